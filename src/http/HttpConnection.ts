@@ -82,11 +82,6 @@ export class HttpConnection {
     return !this.isAnswering || this.onDrained !== undefined
   }
 
-  /** True between two requests. */
-  get isIdle(): boolean {
-    return this.state === "waiting" && !this.hasBegun
-  }
-
   /** True if enough further requests wait. A client may send them faster than the broker answers. */
   private get isInputFull(): boolean {
     return this.isAnswering && this.input.length > this.server.limits.maxHeaderBytes

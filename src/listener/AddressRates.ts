@@ -23,10 +23,6 @@ export class AddressRates {
     return this.perSecond === 0
   }
 
-  get size(): number {
-    return this.buckets.size
-  }
-
   /** Counts a connection of this network (`networkKey`). Returns false if the network is too fast. */
   admits(network: string, now: number): boolean {
     const known = this.buckets.get(network)

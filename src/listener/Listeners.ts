@@ -214,17 +214,6 @@ export class Listeners {
     }))
   }
 
-  /** Reads the certificates of all listeners again. If a new pair is invalid, the old one stays in force. */
-  get reloadCertificates(): Effect.Effect<void> {
-    return this.exclusively(
-      Effect.suspend(() =>
-        Effect.forEach([...this.running.values()], (running) => this.reloadOf(running, running.transport.reload), {
-          discard: true
-        })
-      )
-    )
-  }
-
   /** Accepts no new clients on any listener. Connected clients stay. */
   get stopAccepting(): Effect.Effect<void> {
     return Effect.suspend(() =>

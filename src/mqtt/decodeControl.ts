@@ -10,7 +10,7 @@ import {
   type ProtocolVersion
 } from "./Packet.ts"
 import { nothingFound, PacketKind, readProperties } from "./Properties.ts"
-import { malformed, ProtocolError, protocolError } from "./ProtocolError.ts"
+import { malformed, protocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { RequestDecoder } from "./RequestDecoder.ts"
 

@@ -103,4 +103,4 @@ export const encodeDisconnect = (version: ProtocolVersion, reasonCode: number, p
     ? packet(0xe0, [])
     : packet(0xe0, [Buffer.of(reasonCode), encodePropertyList(properties)])
 
-export const pingreq: Uint8Array = Uint8Array.of(0xc0, 0)
+export const pingreq: Buffer = Buffer.of(0xc0, 0)

@@ -1,7 +1,5 @@
 /** The variable byte integer of section 1.5.5: seven bits a byte, least significant first, at most four bytes. */
 
-export const largestVariableByteInteger = 268_435_455
-
 export const variableByteIntegerSize = (value: number): number =>
   value < 128 ? 1 : value < 16_384 ? 2 : value < 2_097_152 ? 3 : 4
 

@@ -58,11 +58,6 @@ export class SeenMessages {
     this.mostBlocks = Math.max(layers, Math.ceil(capacity / blockSize))
   }
 
-  /** How many blocks there are. Each takes 4 KiB. */
-  get blockCount(): number {
-    return this.blocks.size
-  }
-
   /** Returns false if the message was seen before, and remembers it otherwise. */
   add(mark: Mark, fingerprint: number, copy: Copy): boolean {
     const range = this.rangeOf(mark)

@@ -25,22 +25,6 @@ export const limitNames: Readonly<Record<RetainLimit, string>> = {
   store: "store.max_pending"
 }
 
-/** Totals since the start. */
-export class RetainCounters {
-  /** Messages for a topic that had none. */
-  stored = 0
-  replaced = 0
-  /** Messages deleted by an empty payload. */
-  deleted = 0
-  expired = 0
-  rejectedMaxMessages = 0
-  rejectedMaxPayload = 0
-  rejectedMaxTotal = 0
-  rejectedMailbox = 0
-  /** Rejected while the store fails and store.max_pending is reached. */
-  rejectedStore = 0
-}
-
 /** The broker's timer wheel, which calls `onTimer` at the deadline. */
 export interface RetainWheel {
   schedule(deadlineMillis: number, item: { onTimer(): void }): unknown
@@ -77,7 +61,6 @@ interface Warning {
 }
 
 export class Retainer extends MailboxActor<Message> {
-  readonly counters = new RetainCounters()
   /** Null if there are no other nodes. Set before the broker listens. */
   replicas: RetainedReplicas | null = null
   private tree: RetainedTree
@@ -152,14 +135,13 @@ export class Retainer extends MailboxActor<Message> {
 
   /**
    * Sends a message with RETAIN 1 to the retainer. An empty payload deletes the retained message. Returns false and
-   * counts the message if it cannot be retained because the mailbox or the store is full. Call `limitFor` first to
+   * reports the message if it cannot be retained because the mailbox or the store is full. Call `limitFor` first to
    * learn about other limits.
    */
   store(message: Message): boolean {
     const { journal } = this.options
     const isFull = journal?.failing !== null && journal?.isFull === true
     if (isFull || (journal?.isOverQuota === true && message.payloadLength > 0)) {
-      this.counters.rejectedStore++
       this.warn("store", message)
       return false
     }
@@ -173,7 +155,6 @@ export class Retainer extends MailboxActor<Message> {
       this.wakeNext()
       return true
     }
-    this.counters.rejectedMailbox++
     this.warn("mailbox", message)
     return false
   }
@@ -204,12 +185,12 @@ export class Retainer extends MailboxActor<Message> {
   }
 
   protected override handle(message: Message): void {
-    const { counters, tree } = this
+    const { tree } = this
     if (message.payloadLength === 0) {
       // [MQTT-3.3.1-10] [MQTT-3.3.1-11] [MQTT5-3.3.1-6] [MQTT5-3.3.1-7] An empty payload deletes the retained message
       // and is not retained itself.
       this.changing = true
-      if (tree.delete(message.topic) !== undefined) counters.deleted++
+      tree.delete(message.topic)
       this.changing = false
       if (this.rejectedNow.has(message.topic)) this.options.journal?.retain(message.topic, null)
       return
@@ -224,11 +205,9 @@ export class Retainer extends MailboxActor<Message> {
     // [MQTT-3.3.1-5] [MQTT-3.3.1-7] [MQTT-3.1.2-7] A message is retained with any QoS, and it outlives its publisher's
     // session.
     this.changing = true
-    const replaced = tree.set(message, this.expiryOf(message))
+    tree.set(message, this.expiryOf(message))
     this.changing = false
     if (this.rejectedNow.has(message.topic)) this.options.journal?.retain(message.topic, message)
-    if (replaced === undefined) counters.stored++
-    else counters.replaced++
     if (tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
   }
 
@@ -269,13 +248,9 @@ export class Retainer extends MailboxActor<Message> {
   }
 
   private reject(limit: RetainLimit, message: Message): void {
-    const { counters } = this
     this.rejectedNow.add(message.topic)
     // The journal has recorded the rejected message already. This records the message that is still retained.
     this.options.journal?.retain(message.topic, this.tree.held(message.topic) ?? null)
-    if (limit === "max_messages") counters.rejectedMaxMessages++
-    else if (limit === "max_payload") counters.rejectedMaxPayload++
-    else counters.rejectedMaxTotal++
     this.warn(limit, message)
   }
 
@@ -297,7 +272,6 @@ export class Retainer extends MailboxActor<Message> {
     this.sweepDue = false
     this.changing = true
     const ended = this.tree.sweep(sweepSteps, (message) => {
-      this.counters.expired++
       this.options.journal?.retain(message.topic, null)
       this.replicas?.expired(message.topic)
     })

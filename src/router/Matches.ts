@@ -8,7 +8,6 @@ const noRoutes: ReadonlyArray<Route> = []
 const noGroups: ReadonlyArray<SharedGroup> = []
 
 export class Matches {
-  readonly topic: string
   /** One for each session with a normal subscription. The array never changes: read the field once, then iterate. */
   routes: ReadonlyArray<Route>
   /** The same without "$local/" subscriptions, for messages from other nodes. */
@@ -18,19 +17,10 @@ export class Matches {
   /** The table that made this answer. Undefined: the answer is not valid any more. */
   table: object | undefined
 
-  constructor(topic: string, routes: ReadonlyArray<Route>, groups: ReadonlyArray<SharedGroup>, table: object) {
-    this.topic = topic
+  constructor(routes: ReadonlyArray<Route>, groups: ReadonlyArray<SharedGroup>, table: object) {
     this.routes = this.forwardedRoutes = routes
     this.groups = groups
     this.table = table
-  }
-
-  get valid(): boolean {
-    return this.table !== undefined
-  }
-
-  get isEmpty(): boolean {
-    return this.routes.length === 0 && this.groups.length === 0
   }
 
   /** Only the table calls this. */

@@ -86,16 +86,6 @@ export class RouteTable {
     return this.trie.size + this.localTrie.size
   }
 
-  /** The number of answers in the cache. */
-  get answerCount(): number {
-    return this.answers.size
-  }
-
-  /** The number of nodes in the tries. It is 0 if no subscription has a wildcard. */
-  get nodeCount(): number {
-    return this.trie.nodes + this.localTrie.nodes
-  }
-
   /** The filters that other nodes have to know: all except those of "$local/" subscriptions. */
   filters(): IterableIterator<string> {
     return this.trie.filters()
@@ -163,11 +153,6 @@ export class RouteTable {
     const existed: Array<boolean> = []
     for (const topicFilter of topicFilters) existed.push(this.remove(subscriber, topicFilter))
     return existed
-  }
-
-  /** Removes a session that has ended. `topicFilters` are all its filters. */
-  removeSubscriber(subscriber: Subscriber, topicFilters: Iterable<string>): void {
-    for (const topicFilter of topicFilters) this.remove(subscriber, topicFilter)
   }
 
   /** Returns the group of a shared filter, which is written as the client wrote it. */
@@ -324,13 +309,13 @@ export class RouteTable {
     const notLocal = found.length
     if (localTrie.size > 0) localTrie.match(topic, found)
     this.spend?.(trie.visits + localTrie.visits - before + found.length)
-    if (found.length === 0) return new Matches(topic, noRoutes, noGroups, this)
+    if (found.length === 0) return new Matches(noRoutes, noGroups, this)
     const only = found.length === 1 ? found[0] : undefined
     const matches = only === undefined
-      ? new Matches(topic, mergedRoutes(found), groupsOf(found), this)
+      ? new Matches(mergedRoutes(found), groupsOf(found), this)
       : only instanceof Route
-      ? new Matches(topic, [only], noGroups, this)
-      : new Matches(topic, only.handOut(), only.groups, this)
+      ? new Matches([only], noGroups, this)
+      : new Matches(only.handOut(), only.groups, this)
     if (found.length > notLocal) matches.forwardedRoutes = mergedRoutes(found.slice(0, notLocal))
     found.length = 0
     return matches

@@ -58,7 +58,7 @@ describe.each([1, 2, 3])("bridges, seed %i", (seed) => {
       const message = [mark, fingerprint, { publisher: `bridge ${random(2)}`, qos: 1, retain: false }] as const
       const isNew = !known.has(`${series} ${number} ${fingerprint}`)
       known.add(`${series} ${number} ${fingerprint}`)
-      expect([large.add(...message), small.add(...message) || !isNew, small.blockCount <= 4]).toEqual([
+      expect([large.add(...message), small.add(...message) || !isNew, small["blocks"].size <= 4]).toEqual([
         isNew,
         true,
         true

@@ -4,12 +4,11 @@ import { afterAll, assert, beforeAll, beforeEach, describe, it } from "vitest"
 import { Authentication } from "../../src/access/authentication/Authentication.ts"
 import { type Answer, type Authenticator, type Credentials } from "../../src/access/authentication/Authenticator.ts"
 import { FailureGuard } from "../../src/access/authentication/FailureGuard.ts"
-import { parsePasswordFile } from "../../src/access/authentication/authenticators/parsePasswordFile.ts"
 import { passwordFileAuthenticator } from "../../src/access/authentication/authenticators/passwordFileAuthenticator.ts"
 import { PasswordChecks } from "../../src/access/authentication/passwords/PasswordChecks.ts"
-import { parseRules } from "../../src/access/rules/loadRules.ts"
 import { defaultListener, defaultSettings } from "../../src/config/Settings.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
+import { parsePasswordFile, parseRules } from "../support/parseAccessFiles.ts"
 import { wireSettings } from "../support/Wire.ts"
 
 let inner: InnerBroker
@@ -96,9 +95,9 @@ describe("an answer that takes time", () => {
     const clientId = id()
     const client = await inner.open(5)
     client.sendConnect({ clientId })
-    while (chain.awaited === 0) await new Promise((resolve) => setImmediate(resolve))
+    while (chain["waiting"] === 0) await new Promise((resolve) => setImmediate(resolve))
     client.drop()
-    while (chain.awaited > 0) await new Promise((resolve) => setImmediate(resolve))
+    while (chain["waiting"] > 0) await new Promise((resolve) => setImmediate(resolve))
     assert.strictEqual(inner.broker.sessions.get(clientId), undefined)
   })
 

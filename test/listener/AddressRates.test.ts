@@ -29,7 +29,7 @@ describe("AddressRates", () => {
       known.admits(`n${n}`, 0)
       if (n % 500 === 0) assert.isFalse(known.admits("busy", 0), `${n}`)
     }
-    assert.strictEqual(known.size, 1_000)
+    assert.strictEqual(known["buckets"].size, 1_000)
   })
 
   it("a new bound reduces the number of networks, and a new rate resets all of them", () => {
@@ -38,10 +38,10 @@ describe("AddressRates", () => {
     known.change(1, 0, 100)
     assert.isFalse(known.admits("n49", 0))
     known.change(1, 0, 16)
-    assert.strictEqual(known.size, 16)
+    assert.strictEqual(known["buckets"].size, 16)
     assert.isFalse(known.admits("n49", 0))
     known.change(2, 0, 16)
-    assert.strictEqual(known.size, 0)
+    assert.strictEqual(known["buckets"].size, 0)
     assert.isFalse(known.isOff)
     known.change(0, 0, 16)
     assert.isTrue(known.isOff)

@@ -362,7 +362,7 @@ describe.skipIf(opensslMissing !== undefined)("certificates that are exchanged",
     copyFileSync(files.file(`${name}.key`), target.key)
     return target
   }
-  const reload = ({ broker }: InnerBroker) => Effect.runPromise(broker.listeners.reloadCertificates)
+  const reload = ({ broker }: InnerBroker) => Effect.runPromise(broker.listeners.apply(broker.listeners["settings"]))
 
   it("new clients see the new certificate, and no client is disconnected", async () => {
     const broker = await startWith(put("server"))

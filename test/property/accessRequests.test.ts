@@ -11,6 +11,7 @@ import { awaited } from "../../src/access/rules/AskedRules.ts"
 import { FetchedSource } from "../../src/access/rules/FetchedRules.ts"
 import { anyQoS, nobodyKnown } from "../../src/access/rules/Rule.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
+import { checkCount } from "../support/innerState.ts"
 import { rule, same } from "../support/invariants/rule.ts"
 import { fiberHistory, othersRun, takeOne } from "./histories.ts"
 
@@ -106,7 +107,7 @@ fiberHistory("PasswordChecks keeps its limits while clients come and go", functi
       rule(waiting().length <= limits.hashesWaiting, "hashes_waiting holds")
       rule(addresses.every((address) => waitingAt(address).length <= 3), "hashes_waiting_per_address holds")
       rule(waiting().length === 0 || running.length === limits.hashesAtATime, "no check waits without need")
-      same(checks.size, running.length + waiting().length, "the number of checks")
+      same(checkCount(checks), running.length + waiting().length, "the number of checks")
       for (const { fiber, overtaken } of clients.filter(({ isFirst }) => isFirst)) {
         rule(overtaken < addresses.length, "addresses take turns")
         rule(typeof fiber.pollUnsafe()?.value !== "string", "the first client of an address is not refused")

@@ -1,8 +1,8 @@
 import { describe, it } from "@effect/vitest"
-import { parseRules } from "../../src/access/rules/loadRules.ts"
 import { permissionsOf } from "../access/rules/asking.ts"
 import { blocks } from "../access/rules/decisionTable.ts"
 import { randomOf } from "../router/recorder.ts"
+import { parseRules } from "../support/parseAccessFiles.ts"
 import { assert } from "../support/quickAssert.ts"
 
 const alphabet = [

@@ -97,7 +97,7 @@ describe("access control", () => {
       same(flapping.disconnected(clientId, now), flaps, "the decision about flapping")
       list = list.filter((one) => one.clientId !== clientId)
       if (!flaps) list = [...list, { clientId, since: now }].slice(-3)
-      same(flapping.size, list.length, "the number of client ids")
+      same(flapping["counts"].size, list.length, "the number of client ids")
     }
   })
 
@@ -134,7 +134,7 @@ describe("access control", () => {
         rule(now < answer.at + 3, "an expired answer is never used")
       })
       rules.settle()
-      rule(rules.remembered <= cacheSize, "authorization.cache_size holds")
+      rule(rules["kept"].size <= cacheSize, "authorization.cache_size holds")
     }
   })
 
@@ -203,7 +203,7 @@ describe("the path of packets", () => {
         "the decision that a message is new"
       )
       offsets.add(offset)
-      same(seen.blockCount, blocks.length, "the number of blocks")
+      same(seen["blocks"].size, blocks.length, "the number of blocks")
     }
   })
 

@@ -42,7 +42,7 @@ describe("bounded tables against a list", () => {
         const network = `network ${r.below(7)}`
         assert.strictEqual(rates.admits(network, 0), !known.includes(network), `seed ${seed}, step ${step}`)
         known = [...known.filter((one) => one !== network), network].slice(-bound)
-        assert.strictEqual(rates.size, known.length, `seed ${seed}, step ${step}`)
+        assert.strictEqual(rates["buckets"].size, known.length, `seed ${seed}, step ${step}`)
       }
     }
   })

@@ -5,9 +5,9 @@ import { parseCommandTemplate } from "../../src/access/backends/parseCommandTemp
 import { parseDirectoryTemplate } from "../../src/access/backends/parseDirectoryTemplate.ts"
 import { parseSqlTemplate } from "../../src/access/backends/parseSqlTemplate.ts"
 import { placeholdersOfConnect, RequestTemplate } from "../../src/access/http/RequestTemplate.ts"
-import { parseRules } from "../../src/access/rules/loadRules.ts"
 import { NamePattern } from "../../src/access/rules/NamePattern.ts"
 import { assertCostBelow } from "../support/cost.ts"
+import { parseRules } from "../support/parseAccessFiles.ts"
 
 const request = (url: string, params = "", headers: ReadonlyArray<string> = []) =>
   RequestTemplate.parse({ url: `http://127.0.0.1/${url}`, method: "get", params }, headers, placeholdersOfConnect)

@@ -1,10 +1,11 @@
 // Rules are written as text in each format, in the ways that people write them, and read back. Seeded.
 import { describe, it } from "@effect/vitest"
 import { readTerms, type Term } from "../../src/access/rules/ErlangTerms.ts"
-import { parseRules, type RuleTextType } from "../../src/access/rules/loadRules.ts"
+import { type RuleTextType } from "../../src/access/rules/loadRules.ts"
 import { NamePattern } from "../../src/access/rules/NamePattern.ts"
 import { anyQoS, type Rule, type TopicSpec, type Who } from "../../src/access/rules/Rule.ts"
 import { holds, randomOf } from "../router/recorder.ts"
+import { parseRules } from "../support/parseAccessFiles.ts"
 import { assert } from "../support/quickAssert.ts"
 
 type Random = (n: number) => number

@@ -4,6 +4,7 @@ import { TopicName } from "../../src/mqtt/TopicTable.ts"
 import { RouteTable } from "../../src/router/RouteTable.ts"
 import type { Subscription } from "../../src/router/Subscription.ts"
 import { holds, randomOf, Recorder, subscription } from "../router/recorder.ts"
+import { isEmpty, nodeCount } from "../support/innerState.ts"
 import { checkRouteTable } from "../support/invariants/routes.ts"
 import { checkAt } from "../support/invariants/rule.ts"
 import { assert } from "../support/quickAssert.ts"
@@ -104,7 +105,7 @@ describe("RouteTable against a list of subscriptions", () => {
           holds(table.unsubscribe(subscriber, [topicFilter])[0] === model.delete(key), () => `seed ${seed}: ${key}`)
         } else {
           const own = [...model].filter(([, entry]) => entry.subscriber === subscriber)
-          table.removeSubscriber(subscriber, own.map(([, entry]) => entry.subscription.topicFilter))
+          table.unsubscribe(subscriber, own.map(([, entry]) => entry.subscription.topicFilter))
           for (const [ownKey] of own) model.delete(ownKey)
         }
         holds(table.size === model.size, () => `seed ${seed}`)
@@ -130,11 +131,11 @@ describe("RouteTable against a list of subscriptions", () => {
         holds(table.unsubscribe(subscriber, [topicFilter])[0] === true, () => `seed ${seed}: ${topicFilter}`)
       }
       assert.deepStrictEqual(
-        [table.size, table.filterCount, table.nodeCount],
+        [table.size, table.filterCount, nodeCount(table)],
         [0, 0, 0],
         `seed ${seed}: something is left`
       )
-      for (const name of names) assert.isTrue(table.match(name).isEmpty, `seed ${seed}: ${name.text}`)
+      for (const name of names) assert.isTrue(isEmpty(table.match(name)), `seed ${seed}: ${name.text}`)
     }
   })
 })

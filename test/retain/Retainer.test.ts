@@ -27,6 +27,34 @@ const turns = (scheduler: Scheduler): Effect.Effect<void> =>
     while (scheduler.busy)
   })
 
+/** Counts what the retainer does to its tree, and what it rejects. */
+const countersOf = (retainer: Retainer) => {
+  const counters = { stored: 0, replaced: 0, deleted: 0, expired: 0, rejected: new Map<string, number>() }
+  const tree = retainer["tree"]
+  const [set, remove, sweep] = [tree.set.bind(tree), tree.delete.bind(tree), tree.sweep.bind(tree)]
+  const warn = retainer["warn"].bind(retainer)
+  tree.set = (message, expiresAt) => {
+    const former = set(message, expiresAt)
+    counters[former === undefined ? "stored" : "replaced"]++
+    return former
+  }
+  tree.delete = (topic) => {
+    const former = remove(topic)
+    if (former !== undefined) counters.deleted++
+    return former
+  }
+  tree.sweep = (steps, onExpired) =>
+    sweep(steps, (message) => {
+      counters.expired++
+      onExpired?.(message)
+    })
+  retainer["warn"] = (limit, message) => {
+    counters.rejected.set(limit, (counters.rejected.get(limit) ?? 0) + 1)
+    warn(limit, message)
+  }
+  return counters
+}
+
 const supervised = (settings: Partial<RetainSettings> = {}, options: Partial<RetainerOptions> = {}) =>
   Effect.gen(function* () {
     let now = 1_000
@@ -58,7 +86,7 @@ const supervised = (settings: Partial<RetainSettings> = {}, options: Partial<Ret
           yield* turns(scheduler)
         }
       })
-    return { retainer, scheduler, limits, crashes, wheel, pass }
+    return { counters: countersOf(retainer), retainer, scheduler, limits, crashes, wheel, pass }
   })
 
 const topicsOf = (retainer: Retainer, filter = "#"): ReadonlyArray<string> => {
@@ -71,7 +99,7 @@ const topicsOf = (retainer: Retainer, filter = "#"): ReadonlyArray<string> => {
 describe("Retainer", () => {
   it.effect("[MQTT-3.3.1-5] [MQTT-3.3.1-7] [MQTT-3.3.1-10] [MQTT-3.3.1-11] stores and replaces messages of any QoS, and deletes them on an empty payload", () =>
     Effect.gen(function* () {
-      const { retainer, scheduler } = yield* supervised()
+      const { counters, retainer, scheduler } = yield* supervised()
       assert.isTrue(retainer.store(messageOn("a", { payload: "1", qos: 2 })))
       assert.isTrue(retainer.store(messageOn("b")))
       yield* turns(scheduler)
@@ -83,13 +111,13 @@ describe("Retainer", () => {
       assert.strictEqual(retainer.get("a"), zero)
       assert.deepStrictEqual(topicsOf(retainer), ["a"])
       assert.deepStrictEqual([retainer.count, retainer.payloadBytes], [1, 2])
-      const { deleted, replaced, stored } = retainer.counters
+      const { deleted, replaced, stored } = counters
       assert.deepStrictEqual({ deleted, replaced, stored }, { deleted: 1, replaced: 1, stored: 2 })
     }))
 
   it.effect("max_messages: refuses a new topic, but replaces a known one, and deleting makes room", () =>
     Effect.gen(function* () {
-      const { limits, retainer, scheduler } = yield* supervised({ maxMessages: 2 })
+      const { counters, limits, retainer, scheduler } = yield* supervised({ maxMessages: 2 })
       for (const topic of ["a", "b", "c"]) retainer.store(messageOn(topic))
       yield* turns(scheduler)
       assert.deepStrictEqual(topicsOf(retainer), ["a", "b"])
@@ -103,26 +131,26 @@ describe("Retainer", () => {
       yield* turns(scheduler)
       assert.deepStrictEqual(topicsOf(retainer), ["a", "c"])
       assert.strictEqual(retainer.get("a"), again)
-      assert.strictEqual(retainer.counters.rejectedMaxMessages, 1)
+      assert.strictEqual(counters.rejected.get("max_messages"), 1)
       assert.deepStrictEqual(limits, ["max_messages 1 c"])
     }))
 
   it.effect("max_payload: refuses only larger payloads", () =>
     Effect.gen(function* () {
-      const { limits, retainer, scheduler } = yield* supervised({ maxPayloadBytes: 4 })
+      const { counters, limits, retainer, scheduler } = yield* supervised({ maxPayloadBytes: 4 })
       retainer.store(messageOn("a", { payload: "1234" }))
       retainer.store(messageOn("b", { payload: "12345" }))
       yield* turns(scheduler)
       assert.deepStrictEqual(topicsOf(retainer), ["a"])
       assert.isDefined(retainer.limitFor(messageOn("a", { payload: "12345" })))
-      assert.strictEqual(retainer.counters.rejectedMaxPayload, 1)
+      assert.strictEqual(counters.rejected.get("max_payload"), 1)
       assert.deepStrictEqual(limits, ["max_payload 1 b"])
     }))
 
   it.effect("max_total: counts whole packets, and only the difference for a replacement", () =>
     Effect.gen(function* () {
       const { end, start } = messageOn("a", { payload: "12345" })
-      const { retainer, scheduler } = yield* supervised({ maxTotalBytes: 2 * (end - start) })
+      const { counters, retainer, scheduler } = yield* supervised({ maxTotalBytes: 2 * (end - start) })
       retainer.store(messageOn("a", { payload: "12345" }))
       retainer.store(messageOn("b", { payload: "12345" }))
       retainer.store(messageOn("c", { payload: "1" }))
@@ -132,19 +160,22 @@ describe("Retainer", () => {
       yield* turns(scheduler)
       assert.deepStrictEqual(topicsOf(retainer), ["a", "b"])
       assert.strictEqual(retainer.payloadBytes, 10)
-      assert.strictEqual(retainer.counters.rejectedMaxTotal, 2)
+      assert.strictEqual(counters.rejected.get("max_total"), 2)
       assert.isDefined(retainer.limitFor(messageOn("c")))
     }))
 
   it.effect("counts messages rejected by a full mailbox, and logs them rarely for each limit, with their number", () =>
     Effect.gen(function* () {
-      const { limits, pass, retainer, scheduler } = yield* supervised({ mailboxCapacity: 2, maxMessages: 1 }, {
-        warnMillis: 1_000
-      })
+      const { counters, limits, pass, retainer, scheduler } = yield* supervised(
+        { mailboxCapacity: 2, maxMessages: 1 },
+        {
+          warnMillis: 1_000
+        }
+      )
       assert.deepStrictEqual([1, 2, 3, 4].map((n) => retainer.store(messageOn(`${n}`))), [true, true, false, false])
       assert.isDefined(retainer.limitFor(messageOn("1")))
       yield* turns(scheduler)
-      assert.strictEqual(retainer.counters.rejectedMailbox, 2)
+      assert.strictEqual(counters.rejected.get("mailbox"), 2)
       retainer.store(messageOn("5"))
       yield* turns(scheduler)
       assert.deepStrictEqual(limits, ["mailbox 1 3", "max_messages 1 2"])
@@ -156,7 +187,7 @@ describe("Retainer", () => {
 
   it.effect("[MQTT5-3.3.2-5] expired messages are not returned and their memory is freed; the default expiry applies to messages without one", () =>
     Effect.gen(function* () {
-      const { pass, retainer, scheduler, wheel } = yield* supervised({ expiryMillis: 20_000 })
+      const { counters, pass, retainer, scheduler, wheel } = yield* supervised({ expiryMillis: 20_000 })
       retainer.store(messageOn("own", { expirySeconds: 10, now: 1_000 }))
       retainer.store(messageOn("default", { now: 1_000 }))
       retainer.store(messageOn("long", { expirySeconds: 3_600, now: 1_000 }))
@@ -169,7 +200,7 @@ describe("Retainer", () => {
       assert.deepStrictEqual(topicsOf(retainer), ["long"])
       yield* pass(6_000)
       assert.strictEqual(retainer.count, 1)
-      assert.strictEqual(retainer.counters.expired, 2)
+      assert.strictEqual(counters.expired, 2)
       // An expiry set anew counts from the new message.
       retainer.store(messageOn("long", { expirySeconds: 1, now: 27_000 }))
       yield* turns(scheduler)

@@ -4,6 +4,7 @@ import { noRemoteRoutes, type RemoteRoutes } from "../../src/router/RemoteRoutes
 import { RouteTable } from "../../src/router/RouteTable.ts"
 import { Recorder, subscription } from "./recorder.ts"
 import { assertCostBelow } from "../support/cost.ts"
+import { isEmpty, isValid, nodeCount } from "../support/innerState.ts"
 
 const topic = (text: string): TopicName => new TopicName(text, text.split("/").length)
 
@@ -137,7 +138,7 @@ describe("RouteTable", () => {
     assert.deepStrictEqual(table.unsubscribe(a, ["$local/x"]), [true])
     assert.deepStrictEqual(table.match(topic("x")).routes.map((route) => route.qos), [0])
     assert.deepStrictEqual(table.unsubscribe(a, ["$share/g/x", "$local/$share/g/x", "x"]), [false, true, true])
-    assert.isTrue(table.match(topic("x")).isEmpty)
+    assert.isTrue(isEmpty(table.match(topic("x"))))
     assert.strictEqual(table.filterCount, 0)
   })
 
@@ -148,12 +149,12 @@ describe("RouteTable", () => {
     const filters = ["x", "x/+", "#", "$share/g/x/+", "$queue/q", "$local/l/#"]
     table.subscribe(a, filters.map((filter) => subscription(filter)))
     table.subscribe(b, [subscription("x/+")])
-    table.removeSubscriber(a, [...filters, "never/subscribed"])
+    table.unsubscribe(a, [...filters, "never/subscribed"])
     assert.strictEqual(table.size, 1)
     assert.strictEqual(table.sharedSize, 0)
     assert.deepStrictEqual(whoGets(table, "x/y"), ["b"])
-    table.removeSubscriber(b, ["x/+"])
-    assert.deepStrictEqual([table.size, table.filterCount, table.nodeCount], [0, 0, 0])
+    table.unsubscribe(b, ["x/+"])
+    assert.deepStrictEqual([table.size, table.filterCount, nodeCount(table)], [0, 0, 0])
   })
 })
 
@@ -170,19 +171,19 @@ describe("answers are remembered", () => {
     assert.strictEqual(table.match(x).routes[0], forX.routes[0])
 
     table.subscribe(new Recorder("b"), [subscription("x")])
-    assert.isFalse(forX.valid)
+    assert.isFalse(isValid(forX))
     assert.strictEqual(table.match(y), forY, "an exact filter concerns its own topic alone")
     assert.strictEqual(table.match(x).routes.length, 2)
 
     table.subscribe(new Recorder("c"), [subscription("z/+")])
-    assert.isFalse(forY.valid, "one with wildcards concerns all")
+    assert.isFalse(isValid(forY), "one with wildcards concerns all")
     assert.strictEqual(table.match(y).routes.length, 1)
   })
 
   it("a topic that nobody had subscribed to is answered anew when somebody does", () => {
     const table = new RouteTable()
     const name = topic("x")
-    assert.isTrue(table.match(name).isEmpty)
+    assert.isTrue(isEmpty(table.match(name)))
     table.subscribe(new Recorder("a"), [subscription("x")])
     assert.strictEqual(table.match(name).routes.length, 1)
     table.subscribe(new Recorder("b"), [subscription("$share/g/x")])
@@ -204,7 +205,7 @@ describe("answers are remembered", () => {
     ) {
       const known = table.match(name)
       assert.deepStrictEqual(table.subscribe(a, [subscription("x/+", options)]), [true])
-      assert.isFalse(known.valid, JSON.stringify(options))
+      assert.isFalse(isValid(known), JSON.stringify(options))
     }
   })
 
@@ -220,7 +221,7 @@ describe("answers are remembered", () => {
     assert.strictEqual(table.match(name), before)
     assert.strictEqual(before.groups[0]?.size, 1)
     table.unsubscribe(b, ["$share/g/x"])
-    assert.isTrue(table.match(name).isEmpty)
+    assert.isTrue(isEmpty(table.match(name)))
   })
 
   it("what was handed out does not change under its reader, and a stale answer holds nobody", () => {
@@ -243,15 +244,15 @@ describe("answers are remembered", () => {
     table.subscribe(new Recorder("a"), [subscription("t/#")])
     const names = Array.from({ length: 100 }, (_, n) => topic(`t/${n}`))
     const answers = names.map((name) => table.match(name))
-    assert.strictEqual(table.answerCount, 10)
-    assert.deepStrictEqual(answers.map((answer) => answer.valid), names.map((_, n) => n >= 90))
+    assert.strictEqual(table["answers"].size, 10)
+    assert.deepStrictEqual(answers.map((answer) => isValid(answer)), names.map((_, n) => n >= 90))
     for (const name of names) assert.strictEqual(table.match(name).routes.length, 1)
     // exact changes and evictions together
     for (let n = 0; n < 1_000; n++) {
       const text = `t/${n % 37}`
       table.match(topic(text))
       if (n % 3 === 0) table.subscribe(new Recorder(`b${n}`), [subscription(text)])
-      assert.isAtMost(table.answerCount, 10)
+      assert.isAtMost(table["answers"].size, 10)
       const expected = 1 + [...Array(n + 1).keys()].filter((m) => m % 3 === 0 && m % 37 === n % 37).length
       assert.strictEqual(table.match(topic(text)).routes.length, expected)
     }
@@ -267,7 +268,7 @@ describe("answers are remembered", () => {
     assert.strictEqual(old.match(name).routes.length, 1)
     const answer = old.match(name)
     old.retire()
-    assert.isFalse(answer.valid)
+    assert.isFalse(isValid(answer))
   })
 })
 
@@ -327,7 +328,7 @@ describe("a filter with 100,000 sessions", () => {
     const other = table.match(topic("news/1")).routes
     assert.strictEqual(other.length, 99_000)
     for (const session of sessions) table.unsubscribe(session, ["news/+"])
-    assert.deepStrictEqual([table.size, table.filterCount, table.nodeCount], [0, 0, 0])
+    assert.deepStrictEqual([table.size, table.filterCount, nodeCount(table)], [0, 0, 0])
   })
 })
 

@@ -8,6 +8,7 @@ import type { Route, Subscriber } from "../../src/router/Route.ts"
 import { Router, type RouterOptions } from "../../src/router/Router.ts"
 import { RouteTable } from "../../src/router/RouteTable.ts"
 import type { Subscription } from "../../src/router/Subscription.ts"
+import { isEmpty, isValid } from "../support/innerState.ts"
 import { messageOn, Recorder, subscription } from "./recorder.ts"
 
 /** The defect to inject: a table that throws on some filters and topics. */
@@ -295,8 +296,8 @@ describe("a router that crashes", () => {
       sessions.recorded.clear()
       router.crash(new Error("injected"))
       yield* turns(scheduler)
-      assert.isFalse(before.valid)
-      assert.isTrue(router.match(name).isEmpty)
+      assert.isFalse(isValid(before))
+      assert.isTrue(isEmpty(router.match(name)))
     }))
 
   it.effect("peers hear the whole set of filters again", () =>

@@ -92,11 +92,6 @@ export class Authentication {
     this.cache = this.cacheable.size === 0 || cache.isOff ? undefined : cache
   }
 
-  /** The number of clients that wait for an answer. */
-  get awaited(): number {
-    return this.waiting
-  }
-
   /** Called when another chain has replaced this one. Calls `idle` when no client waits for this chain any more. */
   retire(idle: () => void): void {
     this.whenIdle = idle

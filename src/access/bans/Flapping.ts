@@ -24,10 +24,6 @@ export class Flapping {
     this.shrink()
   }
 
-  get size(): number {
-    return this.counts.size
-  }
-
   /** Counts a disconnect. Returns true if there were too many, and starts again from 0. */
   disconnected(clientId: string, now: number): boolean {
     const { disconnects, windowMillis } = this.limits

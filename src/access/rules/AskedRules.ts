@@ -85,11 +85,6 @@ export class AskedRules {
     this.taken.clear()
   }
 
-  /** The number of answers that are kept. */
-  get remembered(): number {
-    return this.kept.size
-  }
-
   private decide(action: Action, topic: string, qos: number, retain: boolean): Decision | undefined {
     const key = keyOf(action, topic, qos, retain)
     const kept = this.kept.get(key)

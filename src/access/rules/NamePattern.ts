@@ -17,13 +17,11 @@ interface State {
 const none = -1
 
 export class NamePattern {
-  readonly source: string
   private readonly states: ReadonlyArray<State>
   private readonly first: number
   private readonly last: number
 
-  private constructor(source: string, states: ReadonlyArray<State>, first: number, last: number) {
-    this.source = source
+  private constructor(states: ReadonlyArray<State>, first: number, last: number) {
     this.states = states
     this.first = first
     this.last = last
@@ -36,7 +34,7 @@ export class NamePattern {
     const states: Array<State> = []
     const last = add(states, undefined, none, none)
     const first = build(states, parsed, last)
-    return new NamePattern(source, states, first, last)
+    return new NamePattern(states, first, last)
   }
 
   /** Returns undefined if the name is too long. */

@@ -90,10 +90,6 @@ export class RuleDatabase {
     return [...this.rules]
   }
 
-  get file(): RuleFile {
-    return ruleFileOf(this.rules)
-  }
-
   /**
    * `before` is the number of the rule that the new one precedes. Undefined adds it at the end. Returns a text that
    * says what is wrong, if the rule has a fault.

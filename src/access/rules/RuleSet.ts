@@ -40,11 +40,6 @@ export class RuleSet {
     return set
   }
 
-  /** The number of topics in all rules. A topic that is in several tables counts several times. */
-  get size(): number {
-    return [...this.named.values()].reduce((sum, { size }) => sum + size, this.common.size)
-  }
-
   for(subject: Subject): ClientRules {
     const named = this.named.size === 0 ? [] : this.tablesOf(subject)
     // Mosquitto denies a client whose name has a wildcard, whatever its patterns would have decided.

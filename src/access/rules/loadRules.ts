@@ -4,7 +4,6 @@
 import { Data, Effect, type FileSystem, type Scope } from "effect"
 import type { DatabaseSettings, DatabaseType, RuleSourceType, Settings } from "../../config/Settings.ts"
 import { isDatabaseType } from "../../config/sections/databases.ts"
-import { atOnce } from "../../otp/inSlices.ts"
 import { parseDynamicSecurity } from "../dynamicSecurity/parseDynamicSecurity.ts"
 import { RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import { readText } from "../readText.ts"
@@ -33,15 +32,12 @@ export class RulesInvalid extends Data.TaggedError("RulesInvalid")<{ readonly fa
 /** Sources that are text. */
 export type RuleTextType = Exclude<RuleSourceType, "built_in" | "jwt" | "http" | "dynamic_security" | DatabaseType>
 
-const parsers: { readonly [Type in RuleTextType]: (file: string, text: string) => Steps<ParsedRules> } = {
+export const parsers: { readonly [Type in RuleTextType]: (file: string, text: string) => Steps<ParsedRules> } = {
   default: parseAclConfig,
   acl_config: parseAclConfig,
   mosquitto: parseMosquittoAcl,
   toml: parseTomlRules
 }
-
-export const parseRules = (type: RuleTextType, file: string, text: string): ParsedRules =>
-  atOnce(parsers[type](file, text))
 
 export type RuleSettings = Pick<Settings, "authorization" | "auth_http"> & DatabaseSettings
 

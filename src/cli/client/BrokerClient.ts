@@ -176,7 +176,7 @@ export class BrokerClient {
   }
 
   /** Sends CONNECT, and returns the code of CONNACK. */
-  async logIn(packet: Uint8Array): Promise<number> {
+  async logIn(packet: Buffer): Promise<number> {
     this.trace?.("sending CONNECT")
     const [code = 0] = await this.ask(connackKey, packet)
     return code
@@ -273,7 +273,7 @@ export class BrokerClient {
     return this.lastIdentifier
   }
 
-  private ask(key: number, packet: Uint8Array): Promise<Answer> {
+  private ask(key: number, packet: Buffer): Promise<Answer> {
     if (this.failure === undefined) this.writer.send(packet)
     return this.answerTo(key)
   }

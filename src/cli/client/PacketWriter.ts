@@ -42,10 +42,8 @@ export class PacketWriter {
     return out
   }
 
-  send(packet: Uint8Array): void {
-    const out = this.room(packet.length)
-    out.buffer.set(packet, out.position)
-    out.position += packet.length
+  send(packet: Buffer): void {
+    this.room(packet.length).append(packet, 0, packet.length)
   }
 
   drained(): Promise<void> {

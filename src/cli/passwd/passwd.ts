@@ -2,7 +2,7 @@
 // Invariants: a reader always finds a complete file, the old one or the new one. All other lines keep their text. The
 // password itself is neither printed nor stored, only its hash.
 import { Console, Effect, Result } from "effect"
-import { userNameFault, userOnLine } from "../../access/authentication/authenticators/parsePasswordFile.ts"
+import { userNameFault, userOnLine } from "../../access/authentication/authenticators/passwordFileParser.ts"
 import {
   type Algorithm,
   formatPasswordHash,

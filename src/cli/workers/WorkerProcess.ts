@@ -18,7 +18,6 @@ export interface WorkerEvents {
 }
 
 export class WorkerProcess {
-  readonly worker: number
   isReady = false
   /** True if a SIGHUP arrived before the worker could handle one. */
   private isOwedHangUp = false
@@ -27,7 +26,6 @@ export class WorkerProcess {
 
   /** `worker` is its number, from 1 to `workers`. `args` are the parent's command line arguments. */
   constructor(worker: number, workers: number, args: ReadonlyArray<string>, events: WorkerEvents) {
-    this.worker = worker
     const self = selfCommand()
     this.child = spawn(self.program, [...self.args, ...args, "--set", `node.worker=${worker}`], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
@@ -46,10 +44,6 @@ export class WorkerProcess {
     })
     this.child.once("exit", (code, signal) => ended(code ?? undefined, signal ?? undefined))
     this.child.once("error", () => ended(undefined, undefined))
-  }
-
-  get pid(): number | undefined {
-    return this.child.pid
   }
 
   signal(signal: "SIGTERM" | "SIGKILL"): void {

@@ -126,10 +126,10 @@ describe("the chain", () => {
       ])
       const waiting = yield* Effect.forkChild(verdict(chain, credentials()))
       yield* Effect.yieldNow
-      assert.strictEqual(chain.awaited, 1)
+      assert.strictEqual(chain["waiting"], 1)
       yield* Deferred.succeed(gate, ignore)
       assert.deepInclude(yield* Fiber.join(waiting), { _tag: "Allow", by: "next" })
-      assert.strictEqual(chain.awaited, 0)
+      assert.strictEqual(chain["waiting"], 0)
     }))
 
   const failing: ReadonlyArray<readonly [what: string, check: Authenticator["check"]]> = [
@@ -173,7 +173,7 @@ describe("the chain", () => {
       first.cancel()
       const second = yield* Effect.forkChild(verdict(chain, credentials()))
       yield* Effect.yieldNow
-      assert.strictEqual(chain.awaited, 1)
+      assert.strictEqual(chain["waiting"], 1)
       yield* Deferred.succeed(gate, allow)
       assert.deepInclude(yield* Fiber.join(second), { _tag: "Allow" })
     }))

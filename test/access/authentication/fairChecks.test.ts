@@ -3,6 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber } from "effect"
 import { PasswordChecks } from "../../../src/access/authentication/passwords/PasswordChecks.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
+import { checkCount } from "../../support/innerState.ts"
 
 const limits = { hashesAtATime: 1, hashesWaiting: 8, hashesWaitingPerAddress: 6 }
 
@@ -38,7 +39,7 @@ describe("password checks", () => {
       const flood = yield* Effect.forEach(Array.from({ length: 6 }), () => come("10.0.0.1"))
       assert.strictEqual(yield* Fiber.join(yield* come("10.0.0.1")), "address busy")
       const others = yield* Effect.forEach([2, 3, 4, 5, 6], (n) => come(`10.0.0.${n}`))
-      assert.strictEqual(checks.size, 1 + limits.hashesWaiting)
+      assert.strictEqual(checkCount(checks), 1 + limits.hashesWaiting)
       yield* open
       const answers = yield* Fiber.joinAll(flood)
       assert.deepStrictEqual(answers.filter((one) => one === "busy").length, 3)
@@ -55,10 +56,10 @@ describe("password checks", () => {
       const { checks, come, open } = yield* held
       const [first, second] = [yield* come("10.0.0.2"), yield* come("10.0.0.2")]
       yield* Fiber.interrupt(first)
-      assert.strictEqual(checks.size, 2)
+      assert.strictEqual(checkCount(checks), 2)
       yield* open
       yield* Fiber.join(second)
-      assert.strictEqual(checks.size, 0)
+      assert.strictEqual(checkCount(checks), 0)
       assert.strictEqual(yield* checks.run(Effect.succeed(7), "10.0.0.2"), 7)
     }))
 })

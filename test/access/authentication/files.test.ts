@@ -11,8 +11,7 @@ import {
   type Credentials
 } from "../../../src/access/authentication/Authenticator.ts"
 import { AuthenticationInvalid, makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
-import { clientIdsParser, parseClientIds } from "../../../src/access/authentication/authenticators/parseClientIds.ts"
-import { parsePasswordFile } from "../../../src/access/authentication/authenticators/parsePasswordFile.ts"
+import { clientIdsParser } from "../../../src/access/authentication/authenticators/clientIdsParser.ts"
 import { readLineFile } from "../../../src/access/authentication/authenticators/readLineFile.ts"
 import { passwordFileAuthenticator } from "../../../src/access/authentication/authenticators/passwordFileAuthenticator.ts"
 import { clientIdFileAuthenticator } from "../../../src/access/authentication/authenticators/clientIdFileAuthenticator.ts"
@@ -21,6 +20,7 @@ import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
 import { authenticatorParts } from "../../support/authenticatorParts.ts"
+import { parseClientIds, parsePasswordFile } from "../../support/parseAccessFiles.ts"
 
 const who = (change: Partial<Credentials>): Credentials => ({
   clientId: "c",

@@ -14,6 +14,7 @@ import {
   verifyPassword
 } from "../../../src/access/authentication/passwords/verifyPassword.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
+import { checkCount } from "../../support/innerState.ts"
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
@@ -147,12 +148,12 @@ describe("PasswordChecks", () => {
         yield* Effect.forkChild(checks.run(work))
       ]
       yield* Effect.yieldNow
-      assert.deepStrictEqual([running, checks.size], [2, 3])
+      assert.deepStrictEqual([running, checkCount(checks)], [2, 3])
       assert.strictEqual(yield* checks.run(work), "busy")
       assert.strictEqual(counters.password_checks_refused_total, 1)
       yield* Deferred.succeed(gate, undefined)
       for (const fiber of fibers) assert.isTrue(yield* Fiber.join(fiber))
-      assert.deepStrictEqual([checks.size, counters.password_checks_total], [0, 3])
+      assert.deepStrictEqual([checkCount(checks), counters.password_checks_total], [0, 3])
     }))
 
   it.effect("who goes while it is checked keeps the place until it is done: nobody burns more than their number", () =>

@@ -5,12 +5,13 @@ import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import { nobodyKnown } from "../../../src/access/rules/Rule.ts"
 import type { RuleFile } from "../../../src/access/rules/Rule.ts"
 import type { RuleSet } from "../../../src/access/rules/RuleSet.ts"
-import { RuleDatabase } from "../../../src/access/rules/RuleDatabase.ts"
+import { RuleDatabase, ruleFileOf } from "../../../src/access/rules/RuleDatabase.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { Scheduler } from "../../../src/otp/Scheduler.ts"
 import type { Changes } from "../../../src/store/Engine.ts"
 import { Journal } from "../../../src/store/Journal.ts"
 import { randomOf } from "../../router/recorder.ts"
+import { topicCount } from "../../support/innerState.ts"
 
 const setup = () => {
   const scheduler = new Scheduler({ clock: () => 1, onDefect: (defect) => assert.fail(String(defect)) })
@@ -51,7 +52,7 @@ describe("built-in rules", () => {
     assert.isDefined(rules.remove(1))
     assert.isUndefined(rules.remove(1))
     assert.deepStrictEqual(numbers(rules), [3, 4, 2])
-    assert.deepStrictEqual(rules.file.rules.map(({ line }) => line), [3, 4, 2])
+    assert.deepStrictEqual(ruleFileOf(rules["rules"]).rules.map(({ line }) => line), [3, 4, 2])
     assert.lengthOf(seen, 5)
     assert.strictEqual(seen.at(-1), rules.set)
     await settle()
@@ -116,10 +117,10 @@ describe("built-in rules", () => {
           topic
         ) => [permissions.publish(topic, 0, false).by, permissions.subscribe(topic, 0).by])
       }
-      assert.deepStrictEqual(decisionsOf(rules.set), decisionsOf(rules.file), `change ${change}`)
+      assert.deepStrictEqual(decisionsOf(rules.set), decisionsOf(ruleFileOf(rules["rules"])), `change ${change}`)
     }
     for (const { number } of rules.list) rules.remove(number)
-    assert.strictEqual(rules.set.size, 0)
+    assert.strictEqual(topicCount(rules.set), 0)
   })
 
   it("decide by user, by client id and for all, and the decision names the rule", () => {
@@ -127,7 +128,7 @@ describe("built-in rules", () => {
     rules.add({ effect: "deny", topics: ["secret/#"] }, undefined)
     rules.add({ effect: "allow", client: "c1", action: "publish", topics: ["secret/c1"] }, 1)
     rules.add({ effect: "allow", user: "bob", topics: ["home/%u/#"] }, undefined)
-    const authorization = new Authorization([rules.file], { noMatch: "deny", denyCovers: true })
+    const authorization = new Authorization([ruleFileOf(rules["rules"])], { noMatch: "deny", denyCovers: true })
     const ask = (clientId: string, userName: string | undefined) =>
       new Permissions({ authorization }, { ...nobodyKnown(clientId), userName }, 0)
     assert.deepInclude(ask("c1", undefined).publish("secret/c1", 0, false), { allowed: true, by: "built_in:2" })

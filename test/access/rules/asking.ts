@@ -1,9 +1,10 @@
 // What the tests of the rules share: rules from a text, subjects, and answers as short texts.
 import { assert } from "@effect/vitest"
 import { Authorization } from "../../../src/access/rules/Authorization.ts"
-import { parseRules, type RuleTextType } from "../../../src/access/rules/loadRules.ts"
+import { type RuleTextType } from "../../../src/access/rules/loadRules.ts"
 import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import type { RuleFile, Subject } from "../../../src/access/rules/Rule.ts"
+import { parseRules } from "../../support/parseAccessFiles.ts"
 
 export const subjectOf = (given: Partial<Subject> = {}): Subject => ({
   clientId: "c1",

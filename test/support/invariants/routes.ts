@@ -34,11 +34,11 @@ const checkMembers = ({ positions, routes }): void => {
   routes.forEach((route, at) => same(positions.get(route.subscriber), at, "the position of a subscriber"))
 }
 
-const checkAnswer = (answer, entries): void => {
+const checkAnswer = (topic, answer, entries): void => {
   const qosBySubscriber = new Map()
   const groups = new Set()
   for (const { filter, route: { group, qos, subscriber } } of entries) {
-    if (!matches(filter, answer.topic)) continue
+    if (!matches(filter, topic)) continue
     if (group !== undefined) groups.add(group)
     else qosBySubscriber.set(subscriber, Math.max(qos, qosBySubscriber.get(subscriber) ?? 0))
   }
@@ -70,10 +70,10 @@ export const checkRouteTable = (table): Array<Route> => {
   same(table.size, routes.length, "the number of subscriptions")
   same(table.sharedSize, routes.filter(({ group }) => group !== undefined).length, "the number of shared subscriptions")
   same(table.wantsSystem, entries.some(({ filter }) => isSystemTopic(filter)), "wantsSystem")
-  rule(table.answerCount <= table.topicCache, "the topic cache keeps its limit")
-  for (const answer of table.answers.values()) {
+  rule(table.answers.size <= table.topicCache, "the topic cache keeps its limit")
+  for (const [topic, answer] of table.answers) {
     rule(answer.table === table, "a cached answer is valid")
-    checkAnswer(answer, entries)
+    checkAnswer(topic, answer, entries)
   }
   return routes
 }

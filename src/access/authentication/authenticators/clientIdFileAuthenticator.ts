@@ -5,7 +5,7 @@ import { Effect } from "effect"
 import type { AuthClientIdFileSettings } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { allow, type Authenticator, type Deny, ignore } from "../Authenticator.ts"
-import { clientIdsParser, type ParsedClientIds } from "./parseClientIds.ts"
+import { clientIdsParser, type ParsedClientIds } from "./clientIdsParser.ts"
 import { readLineFile } from "./readLineFile.ts"
 
 const denied = (reason: string): Deny => ({ _tag: "Deny", reasonCode: ReasonCode.NotAuthorized, reason })

@@ -3,7 +3,7 @@
 import { Effect, FileSystem } from "effect"
 import { readTextFile } from "../../../config/readTextFile.ts"
 import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
-import { type FileFault, type LineParser, linesOfFile } from "./parsePasswordFile.ts"
+import { type FileFault, type LineParser, linesOfFile } from "./passwordFileParser.ts"
 
 /** Reading this many lines takes a few ms. Then other work runs, because a file may have a hundred thousand lines. */
 const linesAtATime = 500

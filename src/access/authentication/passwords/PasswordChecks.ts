@@ -51,11 +51,6 @@ export class PasswordChecks {
     })
   }
 
-  /** The number of checks that run or wait. */
-  get size(): number {
-    return this.running + this.waiting.size
-  }
-
   /**
    * Says whether the password fits the hash. `address` is that of the client. `run` takes other work that needs much
    * CPU.

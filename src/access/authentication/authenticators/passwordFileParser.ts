@@ -70,12 +70,6 @@ export const passwordFileParser = (): LineParser<ParsedPasswordFile> => {
   return { take, parsed: { users, faults } }
 }
 
-export const parsePasswordFile = (text: string): ParsedPasswordFile => {
-  const { parsed, take } = passwordFileParser()
-  for (const [index, content] of linesOfFile(text).entries()) take(content, index + 1)
-  return parsed
-}
-
 const noHash = (text: string): string =>
   text.startsWith("$")
     ? "the hash is damaged, of an unknown kind, or too slow to check"

@@ -2,7 +2,7 @@
 // or network: `sensor1`, `sensor2 10.0.0.0/8`.
 // Invariant: a client id with addresses is let in from these addresses only.
 import { AddressRange } from "../../rules/AddressRange.ts"
-import { type FileFault, type LineParser, linesOfFile } from "./parsePasswordFile.ts"
+import { type FileFault, type LineParser } from "./passwordFileParser.ts"
 
 export interface ParsedClientIds {
   /** An empty list means any address. */
@@ -30,10 +30,4 @@ export const clientIdsParser = (): LineParser<ParsedClientIds> => {
     clients.set(clientId, ranges)
   }
   return { take, parsed: { clients, faults } }
-}
-
-export const parseClientIds = (text: string): ParsedClientIds => {
-  const { parsed, take } = clientIdsParser()
-  for (const [index, content] of linesOfFile(text).entries()) take(content, index + 1)
-  return parsed
 }
