@@ -3,14 +3,14 @@
 import { isClientCommand } from "./cli/client/options.ts"
 import { printError } from "./cli/client/printError.ts"
 import { exactArguments } from "./cli/exactArguments.ts"
-import { deferCompiler, resumeCompiler } from "./platform/deferCompiler.ts"
+import { deferCompiler, resumeCompiler } from "./platform/compiler.ts"
 
 const runEmqttd = async (command: string): Promise<void> => {
   deferCompiler()
   const [NodeRuntime, { main }, { chooseExitCode }] = await Promise.all([
     import("@effect/platform-node/NodeRuntime"),
     import("./cli/Emqttd.ts"),
-    import("./cli/chooseExitCode.ts")
+    import("./cli/Exit.ts")
   ])
   // Most runs of `ctl` end before compiled code would pay off.
   if (command !== "ctl") resumeCompiler()

@@ -144,8 +144,8 @@ const dump = Command.make("dump", {
 }, ({ json }) =>
   Effect.gen(function* () {
     const loaded = yield* settings(yield* base)
-    const { configDump } = yield* Effect.promise(() => import("./configDump.ts"))
-    yield* configDump(loaded, json)
+    const { renderJson, renderToml } = yield* Effect.promise(() => import("../config/renderSettings.ts"))
+    yield* Console.log((json ? renderJson : renderToml)(loaded.settings).trimEnd())
   })).pipe(
     Command.withDescription(
       "Print all settings with the values that the broker would use, from defaults, file, environment and flags"

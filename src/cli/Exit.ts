@@ -1,6 +1,6 @@
 // Ends a command that failed: prints lines on stderr and sets the exit code. All subcommands use it.
 // The codes from 64 on are those of sysexits.h. Scripts and service managers rely on them.
-import { Context, Data, Effect, Runtime } from "effect"
+import { Cause, Context, Data, Effect, Exit, Runtime } from "effect"
 
 export const ExitCode = {
   /** A part of the broker crashed too often. */
@@ -50,3 +50,10 @@ export const exitWith = (
     else for (const line of lines) console.error(line)
     return yield* new ExitWith({ code })
   })
+
+/**
+ * A signal interrupts the main fiber. That is an orderly end: systemd and Docker would count the library's exit code
+ * 130 as a failure.
+ */
+export const chooseExitCode: Runtime.Teardown = (exit, onExit) =>
+  Exit.isFailure(exit) && Cause.hasInterruptsOnly(exit.cause) ? onExit(0) : Runtime.defaultTeardown(exit, onExit)

@@ -4,7 +4,7 @@ import { illFormed, sawNull, scanUtf8 } from "./scanUtf8.ts"
 
 /**
  * Reads the data types of section 1.5 from buffer[position..end) and throws ProtocolError if the bytes are invalid.
- * Only control packets use it: PUBLISH and its acknowledgements have faster decoders.
+ * Control packets and the clients of this program use it: PUBLISH and its acknowledgements have faster decoders.
  */
 export class ByteReader {
   readonly buffer: Buffer

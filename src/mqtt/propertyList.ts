@@ -6,8 +6,8 @@ import { malformed } from "./ProtocolError.ts"
 import { variableByteInteger } from "./variableByteInteger.ts"
 
 /**
- * Reads and writes the properties of any MQTT 5 packet as a list, in their order. Used where this program is a client;
- * the broker has stricter and faster code in Properties.ts and publishProperties.ts.
+ * Reads and writes the properties of any MQTT 5 packet as a list, in their order. Clients and rare packets use it;
+ * the packet path has stricter and faster code in Properties.ts and publishProperties.ts.
  */
 
 export type PropertyForm = "byte" | "uint16" | "uint32" | "variable" | "string" | "binary" | "pair"

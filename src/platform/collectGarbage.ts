@@ -1,12 +1,15 @@
-// Asks the runtime for a full garbage collection, without blocking the event loop, after much memory was freed at once.
-// Otherwise the collector waits until the heap has doubled, and the process keeps memory that nothing uses.
+// Asks Bun's collector for work that it would do too late. Deno has no such calls, and V8 collects in time.
 
-const bunCollector = (): (() => void) | undefined => {
-  const bun: unknown = Reflect.get(globalThis, "Bun")
-  if (typeof bun !== "object" || bun === null || !("gc" in bun) || typeof bun.gc !== "function") return undefined
-  const { gc } = bun
-  return () => void gc(false)
-}
+const jsc = typeof Bun === "undefined" ? undefined : process.getBuiltinModule("bun:jsc") as typeof import("bun:jsc")
 
-/** Does nothing on Deno: V8 counts the memory of buffers and collects in time. */
-export const collectGarbage: () => void = bunCollector() ?? (() => {})
+/**
+ * Starts a full collection without blocking the event loop, after much memory was freed at once. Otherwise the
+ * collector waits until the heap has doubled, and the process keeps memory that nothing uses.
+ */
+export const collectGarbage = (): void => void (jsc !== undefined && Bun.gc(false))
+
+/**
+ * Collects young garbage in 1 to 5 ms. Accepting a client creates several times more garbage than lasting data. The
+ * collector would let it pile up, and the heap never returns those pages.
+ */
+export const collectYoung = (): void => void jsc?.edenGC()

@@ -4,7 +4,7 @@
 import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
 import type { Decision } from "../access/rules/Rule.ts"
-import { unmountedTopic } from "../access/rules/unmountedTopic.ts"
+import { unmountedTopic } from "../access/rules/Rule.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"

@@ -1,4 +1,4 @@
-// One level of the retained topics, with its message and the levels below it. Used by RetainedTree and RetainedWalk. A
+// One level of the retained topics, with its message and the levels below it. Only RetainedTree changes it. A
 // node keeps a single child in a field, and several children in a Map. A Map is never turned back into a field, so its
 // iterators stay valid.
 import type { Message } from "../mqtt/Message.ts"

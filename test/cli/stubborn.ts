@@ -4,7 +4,7 @@ import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Effect } from "effect"
 import { type RunningBroker, start, type StartBroker } from "../../src/cli/start.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
-import { chooseExitCode } from "../../src/cli/chooseExitCode.ts"
+import { chooseExitCode } from "../../src/cli/Exit.ts"
 
 const [misbehaviour = "", dataDir = ""] = process.argv.slice(2)
 

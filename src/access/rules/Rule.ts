@@ -150,3 +150,7 @@ export const concerns = (who: Who, subject: Subject, ifUnknown: boolean): boolea
       return who satisfies never
   }
 }
+
+/** Returns the topic as the client wrote it, without its mount point. The access rules check this form. */
+export const unmountedTopic = (mountpoint: string, topic: string): string =>
+  mountpoint === "" ? topic : topic.slice(mountpoint.length)

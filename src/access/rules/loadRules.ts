@@ -9,7 +9,6 @@ import { RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import { readText } from "../readText.ts"
 import type { AskedSource } from "./AskedRules.ts"
 import { Authorization, ownRules, type RuleSourceInForce } from "./Authorization.ts"
-import { defaultRules, defaultRulesName } from "./defaultRules.ts"
 import type { FetchedSource, KnownRules } from "./FetchedRules.ts"
 import type { SourceParts } from "./HttpRules.ts"
 import { parseAclConfig } from "./parseAclConfig.ts"
@@ -137,3 +136,13 @@ const fetchedRules = (
     Effect.promise(() => import("./makeFetchedRules.ts")),
     ({ makeFetchedRules }) => makeFetchedRules(type, settings, known, parts)
   )
+
+/** The name of the default rules in decisions. */
+export const defaultRulesName = "default rules"
+
+/** A copy of etc/acl.config, for a node without such a file. Other machines may do everything but read `$SYS`. */
+export const defaultRules = `{allow, {user, "dashboard"}, subscribe, ["$SYS/#"]}.
+{allow, {'or', [{ipaddr, "127.0.0.0/8"}, {ipaddr, "::1"}]}, pubsub, ["$SYS/#", "#"]}.
+{deny, all, subscribe, ["$SYS/#"]}.
+{allow, all}.
+`

@@ -1,4 +1,4 @@
-// Describes the address of a broker and opens a socket to it: TCP, TLS or Unix. BrokerClient uses it.
+// Describes the address of a broker and opens a socket to it: TCP, TLS or Unix.
 import { connect as connectTcp, isIP, type Socket } from "node:net"
 import { connect as connectTls, type SecureVersion } from "node:tls"
 import { unixPath } from "../../platform/hostPort.ts"

@@ -3,8 +3,9 @@
 // no workers running.
 // Invariant: `ended` is called exactly once.
 import { type ChildProcess, spawn } from "node:child_process"
+import { availableParallelism } from "node:os"
 import { workerEnvironment } from "../../config/environment.ts"
-import { compilerEnvironment } from "../../platform/compilerEnvironment.ts"
+import { compilerEnvironment } from "../../platform/compiler.ts"
 import { selfCommand } from "../../platform/selfCommand.ts"
 
 /** The message that a worker sends when it listens. */
@@ -29,7 +30,7 @@ export class WorkerProcess {
     const self = selfCommand()
     this.child = spawn(self.program, [...self.args, ...args, "--set", `node.worker=${worker}`], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
-      env: { ...compilerEnvironment(workers), ...workerEnvironment() }
+      env: { ...compilerEnvironment(workers, availableParallelism()), ...workerEnvironment() }
     })
     const ended = (code: number | undefined, signal: string | undefined) => {
       if (this.isOver) return

@@ -4,7 +4,7 @@
 // Invariant: acknowledgements leave in the order of the packets that they answer [MQTT-4.6.0-2] [MQTT-4.6.0-3].
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import type { Decision, Subject } from "../../access/rules/Rule.ts"
-import { unmountedTopic } from "../../access/rules/unmountedTopic.ts"
+import { unmountedTopic } from "../../access/rules/Rule.ts"
 import type { LimitsSettings } from "../../config/Settings.ts"
 import type { PublishTimes } from "../../metrics/PublishTimes.ts"
 import { writeAcknowledgement } from "../../mqtt/acknowledgement.ts"

@@ -2,7 +2,7 @@
 // DISCONNECT 0x00, it is published after the Will Delay Interval, or earlier if the session ends first. Plain state of
 // one Session. Invariant: a will is published at most once, and never after it was cancelled.
 import { Permissions } from "../../access/rules/Permissions.ts"
-import { unmountedTopic } from "../../access/rules/unmountedTopic.ts"
+import { unmountedTopic } from "../../access/rules/Rule.ts"
 import { type Decision, nobodyKnown, type Subject } from "../../access/rules/Rule.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"

@@ -3,7 +3,7 @@
 // will is stored. Facts that are not in the text are unknown.
 import { RuleSet } from "../../access/rules/RuleSet.ts"
 import { anyQoS, nobodyKnown, type RuleFile, type Subject } from "../../access/rules/Rule.ts"
-import { unmountedTopic } from "../../access/rules/unmountedTopic.ts"
+import { unmountedTopic } from "../../access/rules/Rule.ts"
 import type { Will } from "../../mqtt/Packet.ts"
 
 /** "" means that only the client id is known. */

@@ -1,5 +1,5 @@
 import { afterAll, assert, describe, it } from "@effect/vitest"
-import { defaultRules } from "../../../src/access/rules/defaultRules.ts"
+import { defaultRules } from "../../../src/access/rules/loadRules.ts"
 import { blocks } from "./decisionTable.ts"
 import { permissionsOf, rulesOf } from "./asking.ts"
 

@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { defaultRules } from "../../../src/access/rules/defaultRules.ts"
+import { defaultRules } from "../../../src/access/rules/loadRules.ts"
 import { rulesOf } from "./asking.ts"
 
 const shipped = fs.readFileSync(path.resolve(import.meta.dirname, "../../../etc/acl.config"), "utf8")

@@ -3,10 +3,10 @@
 import { Effect, FileSystem } from "effect"
 import { basename, dirname, resolve } from "node:path"
 import { readTextFile, TextFileUnreadable } from "../../../config/readTextFile.ts"
-import type { Conversion } from "../Conversion.ts"
+import { checkMistakes, checkRules } from "../../../messageRules/checkRules.ts"
+import { type Conversion } from "../Conversion.ts"
 import { convertEmq } from "../convertEmq.ts"
 import { flattenHocon } from "../flatSettings.ts"
-import { checkConvertedRules } from "./checkConvertedRules.ts"
 import { convertRules, tablesOfRules } from "./convertRules.ts"
 import { hoconAt, HoconFault, type HoconTable, mergeTables, parseHocon } from "./parseHocon.ts"
 import { Section } from "./Section.ts"
@@ -57,4 +57,20 @@ const readHocon = Effect.fnUntraced(function* (
   return parsed instanceof HoconFault
     ? yield* new TextFileUnreadable({ message: parsed.message, why: "unreadable" })
     : parsed
+})
+
+/**
+ * Checks converted message rules as `emqttd check` does, without a connection. One that emqttd would refuse is left out
+ * and named. One with a likely mistake stays and is named.
+ */
+const checkConvertedRules = Effect.fnUntraced(function* (to: Conversion) {
+  const settings = to.validSettings()
+  if (settings === undefined) return
+  for (const rule of settings.message_rules) {
+    const path = `message_rules.${rule.name}`
+    const alone = { ...settings, message_rules: [rule] }
+    const [fault] = yield* checkRules(alone, { dataDir: settings.node.dataDir })
+    if (fault !== undefined) to.leaveOut(path, `the rule is left out: ${fault}`)
+    else for (const mistake of yield* checkMistakes(alone)) to.noteAbout(path, mistake)
+  }
 })
