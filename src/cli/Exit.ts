@@ -7,7 +7,7 @@ export const ExitCode = {
   Crash: 1,
   /** `emqttd ctl`: the node refused the request or reports a problem. */
   Refused: 1,
-  /** `acl test`: the rules deny the request. */
+  /** `acl test`: the access rules deny the request. */
   Denied: 1,
   /** Wrong usage: an unknown flag or an invalid value. */
   Usage: 2,

@@ -54,7 +54,7 @@ export const check = Effect.fnUntraced(function* ({ file, settings, warnings }: 
   return yield* Console.log(`ok: ${file ?? "no file, defaults"}`)
 }, Effect.scoped)
 
-/** Their code is loaded only if the settings have a rule. */
+/** Their code is loaded only if the settings have a message rule. */
 const messageRuleFaults = Effect.fnUntraced(function* (settings: Settings) {
   if (settings.message_rules.length === 0) return []
   const { checkRules } = yield* Effect.promise(() => import("../messageRules/checkRules.ts"))

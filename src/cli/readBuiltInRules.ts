@@ -10,7 +10,10 @@ import { storeFile } from "../store/openEngine.ts"
 import { openPostgresReader } from "../store/postgres/PostgresEngine.ts"
 import { openSqliteReader } from "../store/sqlite/openReader.ts"
 
-/** Returns no rules if the settings keep nothing on disk, if there is no store yet, or if no source is `built_in`. */
+/**
+ * Returns no access rules if the settings keep nothing on disk, if there is no store yet, or if no source is
+ * `built_in`.
+ */
 export const readBuiltInRules = ({ authorization, node, store }: Settings): Effect.Effect<RuleFile, StoreFailure> =>
   Effect.scoped(Effect.gen(function* () {
     const rules: Array<KeptRule> = []

@@ -1,7 +1,7 @@
 // The latest events of each client, for the question "why is this client gone?". The code that writes a reason into the
 // log also records it here, so log and events never differ. An event keeps plain values; describeEvent.ts makes the
 // sentences when somebody reads the events. Events of sockets that have sent no client id are kept by address.
-// Events of bridges and rules only go to a live trace. So the methods that record take the id of a session.
+// Events of bridges and message rules only go to a live trace. So the methods that record take the id of a session.
 // Invariant: the number of clients, the events of each client and the memory are limited. At a limit, the oldest events
 // are dropped first.
 import { isOfClient, sessionIdOf, shownId } from "../config/sessionIds.ts"

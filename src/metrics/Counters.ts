@@ -69,7 +69,7 @@ export class Counters {
   /** Requests to HTTP services that judge clients, and requests for JWT keys. */
   http_backend_requests_total = 0
   http_backend_failures_total = 0
-  /** How often a packet waited because a rule source had to be queried. */
+  /** How often a packet waited because a source of access rules had to be queried. */
   rule_answers_awaited_total = 0
   /** Requests that were not sent: too many were waiting, or the service was paused after failures. */
   http_backend_refused_total = 0
@@ -84,7 +84,10 @@ export class Counters {
   password_checks_refused_total = 0
   /** Included in the refused checks: rejected because of authentication.hashes_waiting_per_address. */
   password_checks_refused_address_total = 0
-  /** Requests to databases of users and rules: all that were sent, those that failed, and those that were not sent. */
+  /**
+   * Requests to databases of users and access rules: all that were sent, those that failed, and those that were not
+   * sent.
+   */
   database_requests_total = 0
   database_failures_total = 0
   database_requests_refused_total = 0

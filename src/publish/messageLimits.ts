@@ -1,4 +1,5 @@
-// Limits the messages that rules and plugins make from the input of clients. The decoder limits all other messages.
+// Limits the messages that message rules and plugins make from the input of clients. The decoder limits all other
+// messages.
 // Invariant: such a message is never larger or deeper than one that a client of some zone may send. Pure.
 import { Buffer } from "node:buffer"
 import type { Settings } from "../config/Settings.ts"

@@ -30,7 +30,7 @@ export interface Allow {
   readonly userName?: string | undefined
   /** Replaces the client id. Undefined keeps the one that the client gave. */
   readonly clientId?: string | undefined
-  /** Rules for this client alone, from claims of a JWT. They are asked before all other sources. */
+  /** Access rules for this client alone, from claims of a JWT. They are asked before all other sources. */
   readonly rules?: RuleFile | undefined
   /** The connection ends at this time, in ms since 1970. Undefined means never. */
   readonly expiresAt?: number | undefined
@@ -62,8 +62,8 @@ export const ignore: Ignore = { _tag: "Ignore" }
 export const allow: Allow = { _tag: "Allow", superuser: false }
 
 /**
- * Returns the user name that counts for rules, mount points, bans and sessions. A name that the client only claims does
- * not count. Otherwise a client that is let in without a password could take the rights of any user.
+ * Returns the user name that counts for access rules, mount points, bans and sessions. A name that the client only
+ * claims does not count. Otherwise a client that is let in without a password could take the rights of any user.
  */
 export const checkedUserName = (
   { isNameCertified, userName }: Pick<Credentials, "isNameCertified" | "userName">,

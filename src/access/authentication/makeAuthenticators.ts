@@ -62,8 +62,8 @@ const withOwnAuthentication = ({ listeners }: Settings) =>
   listeners.filter(({ authentication }) => authentication.length > 0)
 
 /**
- * Says whether anything on this node checks user names. If names are not checked, the rules for a name apply to every
- * client that gives it. If names are checked, an unchecked client must not get the rights of a checked one.
+ * Says whether anything on this node checks user names. If names are not checked, the access rules for a name apply to
+ * every client that gives it. If names are checked, an unchecked client must not get the rights of a checked one.
  */
 const checksUserNames = ({ auth_scram, authentication, listeners }: Settings): boolean =>
   [authentication.links, ...listeners.map((one) => one.authentication)].flat().some((type) => type !== "anonymous") ||

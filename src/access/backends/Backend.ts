@@ -64,7 +64,7 @@ export interface Backend {
   /** Gives undefined if the database has no such user. */
   findUser(names: Names): Effect.Effect<UserRow | undefined, BackendFailure>
   isSuperuser(names: Names): Effect.Effect<boolean, BackendFailure>
-  /** Gives the rules in the order in which they are evaluated. */
+  /** Gives the access rules in the order in which they are evaluated. */
   findRules(names: Names): Effect.Effect<ReadonlyArray<AclRow>, BackendFailure>
 }
 

@@ -13,7 +13,7 @@ export const parseTemplates = <T extends { readonly uses: ReadonlySet<Placeholde
   for (const key of Object.keys(texts) as Array<Key>) {
     const text = texts[key]
     const parsed = text === "" ? undefined : parse(text)
-    // Rules are fetched after the CONNECT, when these values are no longer known.
+    // Access rules are fetched after the CONNECT, when these values are no longer known.
     const unknown = typeof parsed !== "object" || !key.startsWith("acl_")
       ? undefined
       : ["%P" as const, "%d" as const].find((placeholder) => parsed.uses.has(placeholder))

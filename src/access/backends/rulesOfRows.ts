@@ -1,4 +1,4 @@
-// Turns rows of the original emqttd's table mqtt_acl, and its Redis hashes, into rules.
+// Turns rows of the original emqttd's table mqtt_acl, and its Redis hashes, into access rules.
 // Invariant: if one row cannot be read, none of the client's rows count, because the unreadable one may be the one that
 // denies.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"

@@ -1,5 +1,6 @@
-// The rule source "dynamic_security": decides by the roles of a client, as Mosquitto's plugin does. It has separate
-// rules for subscribing and for receiving, so a subscription may be granted while some of its messages are held back.
+// The source "dynamic_security" of access rules: decides by the roles of a client, as Mosquitto's plugin does. It has
+// separate rules for subscribing and for receiving, so a subscription may be granted while some of its messages are
+// held back.
 // Invariant: a subscription that could bring a message which the client may not receive is marked as `filtered`.
 import { hasWildcard } from "../../mqtt/Topic.ts"
 import { covers, matchesName, overlaps } from "../../mqtt/topicRelations.ts"
@@ -10,7 +11,10 @@ import type { Acl, AclType, DynamicSecurity, Role } from "./parseDynamicSecurity
 export class RoleSource {
   readonly file: string
   readonly security: DynamicSecurity
-  /** False if another source follows. It then decides about unknown users, and about a PUBLISH that no rule allows. */
+  /**
+   * False if another source follows. It then decides about unknown users, and about a PUBLISH that no access rule
+   * allows.
+   */
   readonly isLast: boolean
 
   constructor(file: string, security: DynamicSecurity, isLast: boolean) {
@@ -97,7 +101,7 @@ export class RoleRules {
     return this.byDefault(defaults.subscribe && !filter.startsWith(control))
   }
 
-  /** `applies` gets the topic of each rule, with the names of the client in place of %u and %c. */
+  /** `applies` gets the topic of each access rule, with the names of the client in place of %u and %c. */
   private first(role: Role, type: AclType, applies: (own: string, allow: boolean) => boolean): Acl | undefined {
     return role.acls.get(type)?.find(({ allow, topic }) => {
       const own = topic.includes("%")

@@ -1,5 +1,5 @@
 // Parses the file of Mosquitto's plugin "dynamic security": clients, groups, roles and the default access. The
-// authenticator, the rule source and `emqttd import` use it. Pure.
+// authenticator, the source of access rules and `emqttd import` use it. Pure.
 // Invariants: roles and their rules stand in the order in which Mosquitto asks them. No fault quotes a password hash.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { JsonFault, readJson } from "../../platform/json/readJson.ts"
@@ -43,11 +43,11 @@ export interface DynamicSecurity {
   readonly roles: ReadonlyArray<Role>
   /** The roles of clients without a user name. */
   readonly anonymousRoles: ReadonlyArray<Role>
-  /** The decisions if no rule matches. */
+  /** The decisions if no access rule matches. */
   readonly defaults: { readonly [Action in "send" | "receive" | "subscribe" | "unsubscribe"]: boolean }
   /** The version of Mosquitto that the file is written for. In 2.0 the pattern "#" also covers "$SYS/#". */
   readonly version: "2.0" | "2.1"
-  /** True if a rule has %u or %c, which only 2.1 replaces. */
+  /** True if an access rule has %u or %c, which only 2.1 replaces. */
   readonly hasPlaceholders: boolean
   /** Entries that have no effect, here as in Mosquitto. */
   readonly warnings: ReadonlyArray<string>
@@ -163,7 +163,7 @@ const aclsOf = (role: JsonPart, version: DynamicSecurity["version"], warnings: A
       continue
     }
     if (!validateTopicFilter(topic)) part.fault("topic", `${JSON.stringify(topic.slice(0, 60))} is not a topic filter`)
-    // A role may repeat a topic. Then 2.1 takes the first rule. 2.0 takes the last literal, and all other rules.
+    // A role may repeat a topic. Then 2.1 takes the first access rule. 2.0 takes the last literal, and all other rules.
     const key = version === "2.1" || type.endsWith("Literal") ? `${type} ${topic}` : part.place
     if (version === "2.1" && found.has(key)) continue
     found.set(key, { type, topic, allow: part.boolean("allow") ?? false, priority: part.whole("priority") ?? 0 })

@@ -11,7 +11,7 @@ export interface HttpVerdict {
   readonly superuser: boolean
   /** The user name as the service spells it. Undefined if the answer has none. */
   readonly userName: string | undefined
-  /** The rules as they came. Undefined if the answer has none. */
+  /** The access rules as they came. Undefined if the answer has none. */
   readonly acl: unknown
   /** In ms since 1970. Undefined means never. */
   readonly expiresAt: number | undefined

@@ -1,5 +1,5 @@
-// Makes the service and the request headers from `[auth_http]`, for the authenticator "http" and the rule source
-// "http". Each of the two gets its own back end, so a slow one does not delay the other.
+// Makes the service and the request headers from `[auth_http]`, for the authenticator "http" and the source of access
+// rules "http". Each of the two gets its own back end, so a slow one does not delay the other.
 // Invariant: the value of a header reaches no log line and no fault.
 import { Effect, Redacted } from "effect"
 import type { AuthHttpSettings } from "../../config/Settings.ts"

@@ -1,5 +1,5 @@
-// All rule sources in their order, and the decision if none has a matching rule. A reload makes a new object that
-// replaces this one.
+// All sources of access rules in their order, and the decision if none has a matching rule. A reload makes a new object
+// that replaces this one.
 // Invariant: the first source with a matching rule decides. Superusers are always allowed.
 import type { AuthorizationSettings } from "../../config/Settings.ts"
 import { type RoleRules, RoleSource } from "../dynamicSecurity/RoleRules.ts"

@@ -1,4 +1,4 @@
-// The rules of one file for one client: the few tables of a RuleSet that can concern it.
+// The access rules of one file for one client: the few tables of a RuleSet that can concern it.
 // Invariant: the first matching rule in the file's order decides. A decision allocates nothing that stays.
 import type { ClientFacts } from "./ClientFacts.ts"
 import { type Entry, publishBit, subscribeBit } from "./Entry.ts"

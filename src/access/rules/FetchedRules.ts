@@ -1,4 +1,4 @@
-// The rules of one client in a database. They are fetched when the client first needs one, and kept while it is
+// The access rules of one client in a database. They are fetched when the client first needs one, and kept while it is
 // connected. They are also fetched after a reload and after `acl_refresh`, if that is set. All clients share one
 // FetchedSource, and each connection has its own FetchedRules.
 // Invariants: no decision is made before the rules arrive. If a fetch fails, the former rules stay. If there are none,

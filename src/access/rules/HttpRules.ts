@@ -1,5 +1,5 @@
-// The rule source "http": asks the service of `[auth_http]` about each action, topic, QoS and RETAIN, with acl_req as
-// in the original emqttd. All clients share one.
+// The source "http" of access rules: asks the service of `[auth_http]` about each action, topic, QoS and RETAIN, with
+// acl_req as in the original emqttd. All clients share one.
 // Invariants: if the service does not answer, `auth_http.acl_on_failure` decides, and this decision is not kept. A
 // client has only a few requests at a time.
 import { Effect } from "effect"

@@ -1,6 +1,6 @@
 // Checks many topic filters of one client in several turns, so that other clients are served in between. Used for the
 // subscriptions of a session and for the filters of one SUBSCRIBE.
-// Invariant: all filters of one check are judged by the same rules.
+// Invariant: all filters of one check are judged by the same access rules.
 import type { Authorization } from "./Authorization.ts"
 import type { Steps } from "./steps.ts"
 

@@ -1,7 +1,8 @@
-// The rules of one file, ready for evaluation. Rules about one user, client id, address range, listener or certificate
-// are in a table for this kind of name. All other rules are in a common table. So a new client costs a few look-ups for
-// any number of rules. An Authorization owns the set, and only RuleDatabase changes it. Invariant: a name replaces %u
-// or %c only if it is one level without a wildcard. Such a name never grants access to a topic that begins with "$".
+// The access rules of one file, ready for evaluation. Rules about one user, client id, address range, listener or
+// certificate are in a table for this kind of name. All other rules are in a common table. So a new client costs a few
+// look-ups for any number of rules. An Authorization owns the set, and only RuleDatabase changes it. Invariant: a name
+// replaces %u or %c only if it is one level without a wildcard. Such a name never grants access to a topic that begins
+// with "$".
 import { atOnce } from "../../otp/inSlices.ts"
 import { addressBytes } from "./AddressRange.ts"
 import { ClientFacts } from "./ClientFacts.ts"

@@ -1,5 +1,5 @@
-// Finds rules by topic among thousands: a tree of the levels of their filters, shared by all clients. A level with %u
-// or %c is compared with the names of the client in question.
+// Finds access rules by topic among thousands: a tree of the levels of their filters, shared by all clients. A level
+// with %u or %c is compared with the names of the client in question.
 // Invariants: with the same entries, it finds the same rule as TopicList (test/property/accessRules.test.ts). It skips
 // branches that cannot have an earlier rule than the best match so far.
 import type { ClientFacts } from "./ClientFacts.ts"

@@ -1,4 +1,4 @@
-// Finds rules by topic in a short list, by checking each rule in turn.
+// Finds access rules by topic in a short list, by checking each rule in turn.
 // Invariant: with the same entries, it finds the same rule as TopicIndex.
 import type { ClientFacts } from "./ClientFacts.ts"
 import { type Entry, isConditional } from "./Entry.ts"

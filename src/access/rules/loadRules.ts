@@ -1,5 +1,5 @@
-// Reads the sources of `[authorization]` and returns the rules, or all faults of all sources. Used at the start, at a
-// reload and by the command line.
+// Reads the sources of `[authorization]` and returns the access rules, or all faults of all sources. Used at the start,
+// at a reload and by the command line.
 // Invariant: if one rule has a fault, none of them comes into force.
 import { Data, Effect, type FileSystem, type Scope } from "effect"
 import type { DatabaseSettings, DatabaseType, RuleSourceType, Settings } from "../../config/Settings.ts"

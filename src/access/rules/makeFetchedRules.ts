@@ -1,4 +1,4 @@
-// Makes the rule source of a database from its table of settings.
+// Makes the source of access rules of a database from its table of settings.
 // Invariant: if one row has a fault, none of the client's rows count.
 import { Effect, type FileSystem, type Scope } from "effect"
 import type { DatabaseSettings, DatabaseType } from "../../config/Settings.ts"

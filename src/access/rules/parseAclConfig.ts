@@ -1,12 +1,12 @@
-// Parses acl.config of the original emqttd. Each rule is one Erlang term with a full stop at its end:
+// Parses acl.config of the original emqttd. Each access rule is one Erlang term with a full stop at its end:
 //
 //   {allow | deny, all}.
 //   {allow | deny, Who, publish | subscribe | pubsub, [Topic, ...]}.
 //   Who   = all | {user, all | "name"} | {client, all | "id"} | {ipaddr, "10.0.0.0/8"} | {'and', [Who]} | {'or', [Who]}
 //   Topic = "filter" | {eq, "text"}
 //
-// A filter may have %u and %c (older: $u and $c) as whole levels. The words of EMQX 4 and 5 work too: username, clientid,
-// {re, "…"}, ipaddrs, the action all, {publish, [{qos, 1}, {retain, true}]}, ${username} and ${clientid}.
+// A filter may have %u and %c (older: $u and $c) as whole levels. The words of EMQX 4 and 5 work too: username,
+// clientid, {re, "…"}, ipaddrs, the action all, {publish, [{qos, 1}, {retain, true}]}, ${username} and ${clientid}.
 // Invariant: the parser reports every fault with its line, and returns no rule that has a fault.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { AddressRange } from "./AddressRange.ts"

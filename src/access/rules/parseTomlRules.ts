@@ -1,5 +1,5 @@
-// Parses the broker's own form of rules: TOML with a list of tables `[[rules]]`. All conditions of a table have to
-// hold. If a condition is a list, one of its values has to match.
+// Parses the broker's own form of access rules: TOML with a list of tables `[[rules]]`. All conditions of a table have
+// to hold. If a condition is a list, one of its values has to match.
 // Invariant: every fault is found, with its line. An unknown key is a fault, because a misspelled condition would
 // otherwise be ignored.
 import { Predicate, Result } from "effect"

@@ -1,4 +1,4 @@
-// Replaces %u and %c in a rule's topic with the names of a client.
+// Replaces %u and %c in an access rule's topic with the names of a client.
 // Invariant: a name becomes one level without a wildcard, and never grants access to a topic that begins with "$". If
 // that is impossible, the rule has no such topic for the client.
 import type { Subject, TopicSpec } from "./Rule.ts"

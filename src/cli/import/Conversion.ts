@@ -134,7 +134,7 @@ export class Conversion {
         return [origin.split(".")]
       })
       if (paths.length === 0) return undefined
-      // A rule or a sink without one of its settings would write something else, or to another place.
+      // A message rule or a sink without one of its settings would write something else, or to another place.
       const wholes = paths.map((path) => path[0] === "message_rules" || path[0] === "sinks" ? path.slice(0, 2) : path)
       this.#tree = withoutPaths(this.#tree, wholes.filter(([table]) => table !== "bridges"))
       this.#removeFromBridges(paths.filter(([table]) => table === "bridges"))

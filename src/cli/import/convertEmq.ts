@@ -149,7 +149,10 @@ export const convertEmq = (lines: ReadonlyArray<FlatSetting>, to: Conversion): C
   return to
 }
 
-/** The import converts only rule files. Without the rules of a database or service, clients would get more rights. */
+/**
+ * The import converts only files of access rules. Without the rules of a database or service, clients would get more
+ * rights.
+ */
 const denyWithoutRules = (to: Conversion, lines: ReadonlyArray<FlatSetting>): void => {
   const lost = lines.find(({ key, value }) => /^authorization\.sources\.\d+\.type$/.test(key) && value !== "file")
   if (lost === undefined) return

@@ -15,7 +15,7 @@ import { matches } from "../../mqtt/Topic.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 
 export interface RuleTest {
-  /** The rule, or `@` and the path of a file. */
+  /** The message rule, or `@` and the path of a file. */
   readonly sql: string
   readonly topic: string | undefined
   readonly payload: string
@@ -29,7 +29,7 @@ export interface RuleTest {
 
 const usageError = (message: string) => exitWith(ExitCode.Usage, [message])
 
-/** The fault, its line of the rule, and a sign below its place. */
+/** The fault, its line of the message rule, and a sign below its place. */
 const pointedOut = (sql: string, { column, line, message }: RuleFault): string =>
   `${line}:${column}: ${message}\n${sql.split("\n")[line - 1] ?? ""}\n${" ".repeat(column - 1)}^`
 
@@ -105,7 +105,7 @@ export const ruleTest = Effect.fn("ruleTest")(function* (given: RuleTest) {
   if (rule.sources.some((one) => isEventSource(one) || bridgeOf(one) !== undefined || matches(one, topic))) {
     yield* printResults(rule, { ...messageOf(given, topic), ...fieldsOfSource(first), ...more }, template)
   } else yield* Console.error(`No result: the rule is not about the topic ${JSON.stringify(topic)}.`)
-  // The message can settle what the rule alone leaves open.
+  // The message can settle what the message rule alone leaves open.
   const isWrong = ({ field, isCertain, key }: RuleMistake): boolean =>
     (isCertain && !(field !== undefined && Object.hasOwn(more, field))) ||
     (key !== undefined && given.payload.includes(`"${key}"`))

@@ -1,4 +1,4 @@
-// Shows users, rules and their test, bans, and API keys.
+// Shows users, access rules and their test, bans, and API keys.
 import { useEffect } from "preact/hooks"
 import { loadLogin } from "../state/api.ts"
 import { AccessRules } from "./AccessRules.tsx"

@@ -1,4 +1,4 @@
-// Asks the broker whether a client may publish or subscribe, and shows the rule that decides.
+// Asks the broker whether a client may publish or subscribe, and shows the access rule that decides.
 import { useState } from "preact/hooks"
 import type { AccessAnswer } from "../../manage/accessRules/api.ts"
 import { ask, withQuery } from "../state/api.ts"

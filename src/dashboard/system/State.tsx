@@ -1,4 +1,4 @@
-// The state of a bridge, a rule, a plugin or a member, with its reason and its start.
+// The state of a bridge, a message rule, a plugin or a member, with its reason and its start.
 import { numberText } from "../format/numbers.ts"
 import { texts } from "../texts.ts"
 import { Badge, type Tone } from "../widgets/notices.tsx"

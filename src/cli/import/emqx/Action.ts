@@ -11,13 +11,13 @@ export interface Action {
   readonly connector: Section
   /** The topic, statement or body. */
   readonly parameters: Section
-  /** An action with this table or filter, and a source with this table, work without a rule. */
+  /** An action with this table or filter, and a source with this table, work without a message rule. */
   readonly local: Section
 }
 
 const typeOf = (type: string): string => type === "webhook" ? "http" : type
 
-/** The name by which a rule refers to an action or a source, such as "mqtt:cloud". */
+/** The name by which a message rule refers to an action or a source, such as "mqtt:cloud". */
 export const referenceOf = (type: string, name: string): string => `${typeOf(type)}:${name}`
 
 export const isEnabled = ({ connector, own }: Action): boolean =>

@@ -1,5 +1,5 @@
 // Converts the MQTT connectors of EMQX, with their actions and sources, to bridges. Plain code without I/O.
-// In EMQX only rules see these messages, while a bridge carries topics. So a rule publishes for the peer below
+// In EMQX only message rules see these messages, while a bridge carries topics. So a rule publishes for the peer below
 // "$outgoing/ACTION/", and the messages of the peer arrive below "$incoming/SOURCE/". The filter "#" matches neither.
 import { parseSharedFilter } from "../../../mqtt/Topic.ts"
 import type { Conversion } from "../Conversion.ts"
@@ -22,7 +22,10 @@ const qosOf = (parameters: Section): number => {
 
 export class MqttBridges {
   readonly #to: Conversion
-  /** The bridges of each connector, by its key. A rule can name only a whole bridge, so each source needs its own. */
+  /**
+   * The bridges of each connector, by its key. A message rule can name only a whole bridge, so each source needs its
+   * own.
+   */
   readonly #bridges = new Map<string, Array<Bridge>>()
   readonly #prefixes = new Map<Action, string>()
   readonly #names = new Map<Action, string>()
@@ -31,7 +34,10 @@ export class MqttBridges {
     this.#to = to
   }
 
-  /** Returns the prefix under which a rule publishes for the peer. `topic` is the template of the topic at the peer. */
+  /**
+   * Returns the prefix under which a message rule publishes for the peer. `topic` is the template of the topic at the
+   * peer.
+   */
   outgoing(action: Action, topic: string): string {
     const known = this.#prefixes.get(action)
     if (known !== undefined) return known

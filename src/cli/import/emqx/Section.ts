@@ -1,4 +1,4 @@
-// One table in the settings of EMQX, such as a rule or a connector. Plain code without I/O.
+// One table in the settings of EMQX, such as a message rule or a connector. Plain code without I/O.
 // Invariant: `noteRest` names every value that nobody has asked for.
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { flattenHocon } from "../flatSettings.ts"

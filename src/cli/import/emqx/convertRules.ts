@@ -75,14 +75,14 @@ class Converter {
     for (const section of [...all.map(({ own }) => own), ...connectors]) {
       if (!used.has(section.text)) section.noteAll(this.#to, "no converted rule uses it")
     }
-    // A rule that these concern has its own note.
+    // A message rule that these concern has its own note.
     for (const key of ["ignore_sys_message", "jq_function_default_timeout"]) this.#root.at(`rule_engine.${key}`).skip()
     for (const key of tablesOfRules) this.#root.at(key).noteRest(this.#to)
   }
 
   /**
-   * EMQX connects also for MQTT actions and sources without a rule. A source whose rule is left out is not kept, because
-   * it would take messages from the peer and drop them.
+   * EMQX connects also for MQTT actions and sources without a message rule. A source whose rule is left out is not
+   * kept, because it would take messages from the peer and drop them.
    */
   #keepIdle(statements: ReadonlyArray<string>): void {
     const isIdle = (one: Action) =>
@@ -105,7 +105,7 @@ class Converter {
     return { name: rule.name, line, sql, isEnabled: rule.isOn("enable", true), actions }
   }
 
-  /** An action with a local topic gets its messages without a rule, and a source with one publishes there. */
+  /** An action with a local topic gets its messages without a message rule, and a source with one publishes there. */
   #impliedRules(): ReadonlyArray<Rule> {
     const rule = ({ name, own }: Action, from: string, action: Rule["actions"][number]): Rule => {
       const sql = `SELECT * FROM "${from.replaceAll(`"`, `""`)}"`
@@ -164,7 +164,7 @@ class Converter {
     ) {
       to.note(rule.line, "the rule now gets the messages under $SYS, which EMQX has ignored")
     }
-    // A rule of EMQX does not publish again what it has published itself.
+    // A message rule of EMQX does not publish again what it has published itself.
     const feeding = outputs.filter(({ output: { publish_topic: topic } }) =>
       topic !== undefined && filters.some((filter) => overlaps(filter, filterOfTemplate(topic)))
     )
@@ -181,7 +181,7 @@ class Converter {
     }
   }
 
-  /** `action` is an item of a rule's list: a function, or the name of an action. */
+  /** `action` is an item of a message rule's list: a function, or the name of an action. */
   #output(action: Section, sql: string): Output | undefined {
     const reference = action.value
     if (reference !== undefined) {

@@ -1,4 +1,4 @@
-// Reads the files of EMQX 5 and later, and converts them. The dashboard of EMQX saves rules and connectors in
+// Reads the files of EMQX 5 and later, and converts them. The dashboard of EMQX saves message rules and connectors in
 // cluster.hocon, so that file is read together with emqx.conf.
 import { Effect, FileSystem } from "effect"
 import { basename, dirname, resolve } from "node:path"

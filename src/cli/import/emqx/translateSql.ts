@@ -1,5 +1,5 @@
-// Changes the SQL of a rule of EMQX where emqttd needs other words for the same effect. All other text stays as it is.
-// Each function takes SQL that `parseRule` accepts. Pure.
+// Changes the SQL of a message rule of EMQX where emqttd needs other words for the same effect. All other text stays as
+// it is. Each function takes SQL that `parseRule` accepts. Pure.
 import { type Token, tokensOf } from "../../../messageRules/sql/tokens.ts"
 
 type Edit = readonly [from: number, to: number, text: string]
@@ -26,7 +26,7 @@ const replacing = ({ at, text }: Token, other: string): Edit => [at + 1, at + 1 
 const isStar = (tokens: ReadonlyArray<Token>, index: number): boolean =>
   isSymbol(tokens[index], "*") && (isSymbol(tokens[index - 1], ",") || isWord(tokens[index - 1], "SELECT", "DO"))
 
-/** False if no result of the rule can have this field. */
+/** False if no result of the message rule can have this field. */
 export const maySelect = (sql: string, field: string): boolean => {
   const tokens = tokensOf(sql)
   return indexOfKeyword(tokens, "FOREACH") >= 0 ||
@@ -36,7 +36,10 @@ export const maySelect = (sql: string, field: string): boolean => {
 const reasons = new Map([["takenover", "conflict"], ["discarded", "conflict"], ["kicked", "kick"]])
   .set("tcp_closed", "closed").set("ssl_closed", "closed")
 
-/** Replaces the reasons of a disconnect that a rule compares with. Returns the new SQL and a text for each change. */
+/**
+ * Replaces the reasons of a disconnect that a message rule compares with. Returns the new SQL and a text for each
+ * change.
+ */
 export const withOurReasons = (sql: string): readonly [sql: string, changes: ReadonlyArray<string>] => {
   const tokens = tokensOf(sql)
   const changes = new Set<string>()
@@ -67,7 +70,7 @@ export const withSources = (sql: string, names: ReadonlyMap<string, string>): st
   return edited(sql, edits)
 }
 
-/** Gives a field another value for the whole rule, if the rule uses that field. */
+/** Gives a field another value for the whole message rule, if the rule uses that field. */
 export const withField = (sql: string, field: string, expression: string): string => {
   const tokens = tokensOf(sql)
   const selection = `${expression} AS ${field}`
@@ -81,7 +84,7 @@ export const withField = (sql: string, field: string, expression: string): strin
   return edited(sql, isNamed && !isStar(tokens, 1) ? [...edits, [first, first, `${selection}, `]] : edits)
 }
 
-/** The line breaks end a comment in the last line of the rule. */
+/** The line breaks end a comment in the last line of the message rule. */
 export const withCondition = (sql: string, condition: string): string => {
   const tokens = tokensOf(sql)
   const where = indexOfKeyword(tokens, "WHERE")

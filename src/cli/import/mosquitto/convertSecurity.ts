@@ -128,7 +128,7 @@ const doorOf = (
   }
   const lost = checks.find(({ kind }) => kind === "unknown")?.line ?? listener.lost ??
     (isOpen ? general.options.peek("clientid_prefixes") : undefined) ??
-    // Rules with %c rely on this option, because without it a client chooses its id.
+    // Access rules with %c rely on this option, because without it a client chooses its id.
     (rules.length === 0 || isKept("use_username_as_clientid", wordOf(asClientId) ?? "0") ? undefined : asClientId) ??
     (mountPoint === undefined ? undefined : rules[0]?.line)
   return { listener, users, rules, links, lost }
@@ -166,9 +166,9 @@ const writeAuthentication = (to: Conversion, open: ReadonlyArray<Door>): void =>
 }
 
 const writeRules = (to: Conversion, open: ReadonlyArray<Door>, all: ReadonlyArray<Door>): void => {
-  // If all listeners are disabled, their rules are there for the operator who enables one.
+  // If all listeners are disabled, their access rules are there for the operator who enables one.
   const rules = (open.length === 0 ? all : open).find((door) => door.rules.length > 0)?.rules ?? []
-  // Without rules, Mosquitto allows everything.
+  // Without access rules, Mosquitto allows everything.
   const sources = rules.map(({ kind, path }) => ({ type: kind === "acl_file" ? "mosquitto" : kind, path }))
   to.set("authorization.sources", sources, rules[0]?.line)
   const [first, second] = rules
