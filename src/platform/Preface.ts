@@ -12,44 +12,26 @@ import {
   type TcpSocket,
   unknownAddress
 } from "./Tcp.ts"
+import { WrappedSocket } from "./WrappedSocket.ts"
 
 /** No valid preface is longer. This limits the memory that an unknown client can use. */
 const maximumBytes = 64 * 1024
 
 /** The socket of the proxy, with the client address from the preface. */
-class NamedSocket implements TcpSocket {
-  private readonly socket: TcpSocket
-  readonly remoteAddress: string
-  readonly remotePort: number
+class NamedSocket extends WrappedSocket {
+  private readonly client: NamedClient
 
   constructor(socket: TcpSocket, client: NamedClient) {
-    this.socket = socket
-    this.remoteAddress = client.address
-    this.remotePort = client.port
+    super(socket)
+    this.client = client
   }
 
-  get bufferedBytes(): number {
-    return this.socket.bufferedBytes
+  override get remoteAddress(): string {
+    return this.client.address
   }
 
-  write(buffer: Buffer, start: number, end: number): boolean {
-    return this.socket.write(buffer, start, end)
-  }
-
-  end(): void {
-    this.socket.end()
-  }
-
-  destroy(): void {
-    this.socket.destroy()
-  }
-
-  pause(): void {
-    this.socket.pause()
-  }
-
-  resume(): void {
-    this.socket.resume()
+  override get remotePort(): number {
+    return this.client.port
   }
 }
 
@@ -110,17 +92,13 @@ export class PrefaceReader {
 export const latePreface = "the PROXY header did not arrive in time"
 export const tooManyWait = "too many connections are waiting for their PROXY header"
 
-class Waiting<S> {
+interface Waiting<S> {
   readonly socket: TcpSocket
-  reader: PrefaceReader | undefined = undefined
-  opened: { readonly state: S } | undefined = undefined
-
-  constructor(socket: TcpSocket) {
-    this.socket = socket
-  }
+  reader: PrefaceReader | undefined
+  opened: { readonly state: S } | undefined
 }
 
-export const withPreface = <S>(handlers: TcpHandlers<S>, preface: Preface): TcpHandlers<object> => {
+export const withPreface = <S>(handlers: TcpHandlers<S>, preface: Preface): TcpHandlers<Waiting<S>> => {
   let waitingNow = 0
   const over = (waiting: Waiting<S>) => {
     if (waiting.reader === undefined) return
@@ -135,7 +113,7 @@ export const withPreface = <S>(handlers: TcpHandlers<S>, preface: Preface): TcpH
   }
   return {
     open: (socket) => {
-      const waiting = new Waiting<S>(socket)
+      const waiting: Waiting<S> = { socket, reader: undefined, opened: undefined }
       if (waitingNow >= preface.maxWaiting) {
         failed(waiting, tooManyWait)
         return waiting
@@ -144,9 +122,7 @@ export const withPreface = <S>(handlers: TcpHandlers<S>, preface: Preface): TcpH
       waiting.reader = new PrefaceReader(preface, socket.remoteAddress, () => failed(waiting, latePreface))
       return waiting
     },
-    data: (state, chunk) => {
-      if (!(state instanceof Waiting)) return
-      const waiting: Waiting<S> = state
+    data: (waiting, chunk) => {
       if (waiting.opened !== undefined) return handlers.data(waiting.opened.state, chunk)
       const read = waiting.reader?.push(chunk)
       if (read === undefined) return
@@ -158,10 +134,9 @@ export const withPreface = <S>(handlers: TcpHandlers<S>, preface: Preface): TcpH
       if (rest.length > 0) handlers.data(waiting.opened.state, rest)
     },
     drain: (state) => {
-      if (state instanceof Waiting && state.opened !== undefined) handlers.drain(state.opened.state)
+      if (state.opened !== undefined) handlers.drain(state.opened.state)
     },
     close: (state, error) => {
-      if (!(state instanceof Waiting)) return
       if (state.opened !== undefined) return handlers.close(state.opened.state, error)
       if (state.reader === undefined) return
       over(state)

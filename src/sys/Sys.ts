@@ -66,7 +66,7 @@ export class Sys extends Actor implements Timed {
   private beatAt: number
   private reportAt: number
   private reportedAt: number
-  private told = ""
+  private publishedNames = ""
   /** The members have changed. */
   private membersDue = true
 
@@ -148,7 +148,7 @@ export class Sys extends Actor implements Timed {
       }
     }
     if (!router.wantsSystem) return
-    this.here.push(this.brokersMessage(this.told))
+    this.here.push(this.brokersMessage(this.publishedNames))
     this.everywhere.push(this.info("version", this.options.version))
     this.everywhere.push(this.info("sysdescr", this.options.description))
     const current = gauges()
@@ -160,8 +160,8 @@ export class Sys extends Actor implements Timed {
   private tellMembers(now: number): void {
     this.membersDue = false
     const names = this.options.running().join(",")
-    if (names === this.told) return
-    this.told = names
+    if (names === this.publishedNames) return
+    this.publishedNames = names
     const message = this.brokersMessage(names)
     this.keep(message)
     if (now > this.startedAt) this.here.push(message)

@@ -1,6 +1,7 @@
 // An authenticator is one step of the authentication chain. It is asked who a client is, and answers allow, deny or
 // ignore. The folder `authenticators` has a file for each type. A failure or a time-out never counts as an allow.
 import type { Effect } from "effect"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { RuleFile } from "../rules/Rule.ts"
 
 /** The claims of a client in its CONNECT, and the facts that the listener knows about it. */
@@ -102,4 +103,10 @@ export interface Authenticator {
    * stay with the same rights. It must answer at once, without the password. Without this method, all clients stay.
    */
   stillAllows?(who: AdmittedClient): boolean
+}
+
+export const wrongPassword: Deny = {
+  _tag: "Deny",
+  reasonCode: ReasonCode.BadUserNameOrPassword,
+  reason: "wrong password"
 }

@@ -3,7 +3,7 @@
 // denies.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { AddressRange } from "../rules/AddressRange.ts"
-import { anyQoS, type Rule, type RuleFile, type TopicSpec, type Who } from "../rules/Rule.ts"
+import { anyQoS, type Rule, type RuleFile, showValue, type TopicSpec, type Who } from "../rules/Rule.ts"
 
 /** Marks rows from Redis. A symbol cannot be the name of a column. */
 const ofHash = Symbol("of a hash")
@@ -45,14 +45,14 @@ export const rowsOfHash = (hash: ReadonlyArray<readonly [topic: string, access: 
 
 const ruleOf = (row: AclRow, line: number): Rule | string => {
   const effect = effects.get(textOf(row["allow"]))
-  if (effect === undefined) return `allow: expected 1 or 0, got ${show(row["allow"])}`
+  if (effect === undefined) return `allow: expected 1 or 0, got ${showValue(row["allow"])}`
   const action = actions.get(textOf(row["access"]))
   if (action === undefined) {
-    return `access: expected 1 (subscribe), 2 (publish) or 3 (both), got ${show(row["access"])}`
+    return `access: expected 1 (subscribe), 2 (publish) or 3 (both), got ${showValue(row["access"])}`
   }
   // In hashes, the original emqttd replaces placeholders anywhere in a topic.
   const topic = topicOf(row["topic"], row[ofHash] === true ? "anywhere" : "levels")
-  if (topic === undefined) return `topic: ${show(row["topic"])} is not a topic filter`
+  if (topic === undefined) return `topic: ${showValue(row["topic"])} is not a topic filter`
   const who = whoOf(row)
   if (typeof who === "string") return who
   return { effect, action, who, topics: [topic], qos: anyQoS, retain: undefined, line }
@@ -97,7 +97,7 @@ const whoOf = (row: AclRow): Who | string => {
   const all: Array<Who> = []
   if (isGiven(ipaddr)) {
     const range = AddressRange.parse(textOf(ipaddr))
-    if (range === undefined) return `ipaddr: ${show(ipaddr)} is neither an address nor a range`
+    if (range === undefined) return `ipaddr: ${showValue(ipaddr)} is neither an address nor a range`
     all.push({ _tag: "Address", range })
   }
   if (isGiven(username)) all.push({ _tag: "User", name: textOf(username) })
@@ -112,8 +112,3 @@ const whoOf = (row: AclRow): Who | string => {
 }
 
 const isGiven = (value: unknown): boolean => value !== undefined && value !== null && value !== ""
-
-const show = (value: unknown): string => {
-  const text = JSON.stringify(typeof value === "bigint" ? String(value) : value) ?? "nothing"
-  return text.length > 60 ? `${text.slice(0, 57)}...` : text
-}

@@ -154,3 +154,9 @@ export const concerns = (who: Who, subject: Subject, ifUnknown: boolean): boolea
 /** Returns the topic as the client wrote it, without its mount point. The access rules check this form. */
 export const unmountedTopic = (mountpoint: string, topic: string): string =>
   mountpoint === "" ? topic : topic.slice(mountpoint.length)
+
+/** A fault quotes only the beginning of a long value. */
+export const shortened = (text: string): string => text.length > 60 ? `${text.slice(0, 57)}...` : text
+
+export const showValue = (value: unknown): string =>
+  shortened(JSON.stringify(typeof value === "bigint" ? String(value) : value) ?? "nothing")

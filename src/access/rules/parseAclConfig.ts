@@ -12,7 +12,7 @@ import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { readTerms, type Term } from "./ErlangTerms.ts"
 import { NamePattern } from "./NamePattern.ts"
-import { anyQoS, type ParsedRules, type Rule, type RuleFault, type TopicSpec, type Who } from "./Rule.ts"
+import { anyQoS, type ParsedRules, type Rule, type RuleFault, shortened, type TopicSpec, type Who } from "./Rule.ts"
 import type { Steps } from "./steps.ts"
 
 export function* parseAclConfig(file: string, text: string): Steps<ParsedRules> {
@@ -35,11 +35,8 @@ export function* parseAclConfig(file: string, text: string): Steps<ParsedRules> 
 const everyone: Who = { _tag: "All" }
 const nobody: Who = { _tag: "Or", any: [] }
 
-/** Writes the term as in the file, shortened to fit a line. */
-const show = (term: Term): string => {
-  const text = write(term)
-  return text.length > 60 ? `${text.slice(0, 57)}...` : text
-}
+/** Writes the term as in the file. */
+const show = (term: Term): string => shortened(write(term))
 
 const write = (term: Term): string => {
   switch (term._tag) {

@@ -8,7 +8,7 @@ import { nearest } from "../../config/suggest.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { NamePattern } from "./NamePattern.ts"
-import { anyQoS, type ParsedRules, type Rule, type RuleFault, type TopicSpec, type Who } from "./Rule.ts"
+import { anyQoS, type ParsedRules, type Rule, type RuleFault, showValue, type TopicSpec, type Who } from "./Rule.ts"
 import type { Steps } from "./steps.ts"
 
 type Table = { readonly [key: string]: unknown }
@@ -137,11 +137,6 @@ const patternOf = (text: string, who: (pattern: NamePattern) => Who): Who | stri
 
 const knownKeys = [...textConditions.map(([key]) => key), "effect", "anonymous", "action", "topics", "qos", "retain"]
 
-const show = (value: unknown): string => {
-  const text = JSON.stringify(value) ?? "nothing"
-  return text.length > 60 ? `${text.slice(0, 57)}...` : text
-}
-
 const listOf = (value: unknown): ReadonlyArray<unknown> => Array.isArray(value) ? value : [value]
 
 class TableReader {
@@ -166,7 +161,7 @@ class TableReader {
     const action = this.choice("action", ["publish", "subscribe", "pubsub"] as const, "pubsub")
     const { retain } = this.table
     if (retain !== undefined && typeof retain !== "boolean") {
-      this.fault("retain", `expected true or false, got ${show(retain)}`)
+      this.fault("retain", `expected true or false, got ${showValue(retain)}`)
     }
     if (retain !== undefined && action !== "publish") {
       this.fault("retain", `a SUBSCRIBE has no RETAIN: say action = "publish" as well`)
@@ -190,7 +185,7 @@ class TableReader {
     const value = this.table[key]
     if (value === undefined && otherwise !== undefined) return otherwise
     const known = values.find((one) => one === value)
-    if (known === undefined) this.fault(key, `expected ${values.map(show).join(" or ")}, got ${show(value)}`)
+    if (known === undefined) this.fault(key, `expected ${values.map(showValue).join(" or ")}, got ${showValue(value)}`)
     return known
   }
 
@@ -203,13 +198,13 @@ class TableReader {
       for (const one of listOf(value)) {
         const who = typeof one === "string" && one !== "" ? whoOf(one) : ""
         if (typeof who !== "string") any.push(who)
-        else this.fault(key, `expected ${expected}, got ${show(one)}${who === "" ? "" : `: ${who}`}`)
+        else this.fault(key, `expected ${expected}, got ${showValue(one)}${who === "" ? "" : `: ${who}`}`)
       }
       all.push(any.length === 1 && any[0] !== undefined ? any[0] : { _tag: "Or", any })
     }
     const { anonymous } = this.table
     if (anonymous === true) all.push({ _tag: "Anonymous" })
-    else if (anonymous !== undefined) this.fault("anonymous", `expected true, got ${show(anonymous)}`)
+    else if (anonymous !== undefined) this.fault("anonymous", `expected true, got ${showValue(anonymous)}`)
     // A single condition is not wrapped in "And". Then RuleSet finds the rule by name and needs no further check.
     if (all.length === 1 && all[0] !== undefined) return all[0]
     return all.length === 0 ? { _tag: "All" } : { _tag: "And", all }
@@ -223,7 +218,7 @@ class TableReader {
         if (one.split("/").some((level) => level.length > 2 && /%[uc]/.test(level))) {
           this.fault(
             "topics",
-            `%u and %c stand for a whole level, got ${show(one)}; { eq = "text" } takes them as they are`
+            `%u and %c stand for a whole level, got ${showValue(one)}; { eq = "text" } takes them as they are`
           )
         }
         return [{ filter: one, exact: false, placeholders: "levels" }]
@@ -231,7 +226,7 @@ class TableReader {
       if (isTable(one) && Object.keys(one).length === 1 && typeof one["eq"] === "string" && one["eq"] !== "") {
         return [{ filter: one["eq"], exact: true, placeholders: "none" }]
       }
-      this.fault("topics", `expected a topic filter or { eq = "text" }, got ${show(one)}`)
+      this.fault("topics", `expected a topic filter or { eq = "text" }, got ${showValue(one)}`)
       return []
     })
   }
@@ -242,7 +237,7 @@ class TableReader {
     let bits = 0
     for (const one of listOf(qos)) {
       if (one === 0 || one === 1 || one === 2) bits |= 1 << one
-      else this.fault("qos", `expected 0, 1 or 2 or a list of these, got ${show(one)}`)
+      else this.fault("qos", `expected 0, 1 or 2 or a list of these, got ${showValue(one)}`)
     }
     return bits
   }

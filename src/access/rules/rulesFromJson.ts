@@ -4,7 +4,7 @@
 import { Predicate } from "effect"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
-import { anyQoS, type Rule, type RuleFile } from "./Rule.ts"
+import { anyQoS, type Rule, type RuleFile, showValue } from "./Rule.ts"
 
 /** The highest number of topics and rules for one client. */
 const atMost = 1_000
@@ -33,13 +33,13 @@ const fromLists = (file: string, value: object): RuleFile | string => {
   let topics = 0
   for (const [key, filters] of Object.entries(value)) {
     const action = lists.get(key)
-    if (action === undefined) return `unknown key ${show(key)}; expected ${[...lists.keys()].join(", ")}`
+    if (action === undefined) return `unknown key ${showValue(key)}; expected ${[...lists.keys()].join(", ")}`
     if (!Array.isArray(filters)) return `${key}: expected a list of topic filters`
     topics += filters.length
     if (topics > atMost) return `more than ${atMost} topics`
     const specs = filters.map((filter: unknown) => typeof filter === "string" ? specOf(filter) : undefined)
     const wrong = specs.indexOf(undefined)
-    if (wrong >= 0) return `${key}: expected a topic filter, got ${show(filters[wrong])}`
+    if (wrong >= 0) return `${key}: expected a topic filter, got ${showValue(filters[wrong])}`
     const line = rules.length + 1
     rules.push({ ...everyone, effect: "allow", action, topics: specs.filter((spec) => spec !== undefined), line })
   }
@@ -54,7 +54,9 @@ const fromRules = (file: string, value: ReadonlyArray<unknown>): RuleFile | stri
   const rules: Array<Rule> = []
   let topics = 0
   for (const [index, one] of value.entries()) {
-    if (!Predicate.isObject(one) || Array.isArray(one)) return `rule ${index + 1}: expected an object, got ${show(one)}`
+    if (!Predicate.isObject(one) || Array.isArray(one)) {
+      return `rule ${index + 1}: expected an object, got ${showValue(one)}`
+    }
     if (Object.keys(one).length > keysAtMost) return `rule ${index + 1}: more than ${keysAtMost} keys`
     const { faults, rule } = readRuleTable(inOurWords(one), index + 1)
     if (faults[0] !== undefined) return `rule ${index + 1}: ${faults[0].message}`
@@ -88,9 +90,4 @@ const specOf = (filter: string): NonNullable<Rule["topics"]>[number] | undefined
   if (!validateTopicFilter(filter)) return undefined
   if (filter.split("/").some((level) => level.length > 2 && /%[uc]/.test(level))) return undefined
   return { filter, exact: false, placeholders: "levels" }
-}
-
-const show = (value: unknown): string => {
-  const text = JSON.stringify(value) ?? "nothing"
-  return text.length > 60 ? `${text.slice(0, 57)}...` : text
 }

@@ -12,18 +12,18 @@ const test = Command.make("test", {
   fields: optionalFlag("fields", "JSON", "More fields, for example of an event"),
   template: optionalFlag("template", "TEXT", "Also print this template with the values of each result"),
   sql: Argument.String("sql").pipe(Argument.withDescription("The rule, or @FILE for a file with it"))
-}, (given) =>
+}, (asked) =>
   Effect.gen(function* () {
     const { ruleTest } = yield* Effect.promise(() => import("./ruleTest.ts"))
     yield* ruleTest({
-      sql: given.sql,
-      topic: Option.getOrUndefined(given.topic),
-      payload: Option.getOrElse(given.payload, () => ""),
-      clientId: Option.getOrElse(given.clientId, () => "test"),
-      userName: Option.getOrUndefined(given.userName),
-      qos: given.qos,
-      fields: Option.getOrUndefined(given.fields),
-      template: Option.getOrUndefined(given.template)
+      sql: asked.sql,
+      topic: Option.getOrUndefined(asked.topic),
+      payload: Option.getOrElse(asked.payload, () => ""),
+      clientId: Option.getOrElse(asked.clientId, () => "test"),
+      userName: Option.getOrUndefined(asked.userName),
+      qos: asked.qos,
+      fields: Option.getOrUndefined(asked.fields),
+      template: Option.getOrUndefined(asked.template)
     })
   })).pipe(
     Command.withDescription(

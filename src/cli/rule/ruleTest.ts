@@ -36,15 +36,15 @@ const pointedOut = (sql: string, { column, line, message }: RuleFault): string =
 /** A topic that the filter matches, such as "sensors/1/temp" for "sensors/+/temp". */
 const exampleOf = (source: string): string => source.replaceAll("+", "1").replace(/#$/, "1")
 
-const messageOf = (given: RuleTest, topic: string): ValueMap => {
+const messageOf = (asked: RuleTest, topic: string): ValueMap => {
   const now = Date.now()
   return {
     id: newMessageId(),
-    clientid: given.clientId,
-    username: given.userName ?? null,
-    payload: given.payload,
+    clientid: asked.clientId,
+    username: asked.userName ?? null,
+    payload: asked.payload,
     topic,
-    qos: given.qos,
+    qos: asked.qos,
     flags: { retain: false, dup: false },
     peerhost: "127.0.0.1",
     timestamp: now,
@@ -86,29 +86,29 @@ const printResults = Effect.fnUntraced(function* (rule: ParsedRule, fields: Valu
   )
 })
 
-export const ruleTest = Effect.fn("ruleTest")(function* (given: RuleTest) {
-  const sql = given.sql.startsWith("@")
-    ? yield* Effect.catch(readTextFile(given.sql.slice(1)), ({ message }) => usageError(message))
-    : given.sql
+export const ruleTest = Effect.fn("ruleTest")(function* (asked: RuleTest) {
+  const sql = asked.sql.startsWith("@")
+    ? yield* Effect.catch(readTextFile(asked.sql.slice(1)), ({ message }) => usageError(message))
+    : asked.sql
   const rule = parseRule(sql)
   if ("message" in rule) return yield* usageError(pointedOut(sql, rule))
   const unknown = eventFault(rule.sources)
   if (unknown !== undefined) return yield* usageError(unknown)
-  const template = given.template === undefined ? undefined : yield* Effect.catch(
-    Effect.fromResult(parseTemplate(given.template)),
+  const template = asked.template === undefined ? undefined : yield* Effect.catch(
+    Effect.fromResult(parseTemplate(asked.template)),
     ({ message }) => usageError(`--template: ${message}`)
   )
   const [first = ""] = rule.sources
-  const topic = given.topic ?? exampleOf(first)
-  const more = given.fields === undefined ? {} : parseJson(given.fields)
+  const topic = asked.topic ?? exampleOf(first)
+  const more = asked.fields === undefined ? {} : parseJson(asked.fields)
   if (!isMap(more)) return yield* usageError(`--fields: expected an object in JSON, as in {"reason": "normal"}`)
   if (rule.sources.some((one) => isEventSource(one) || bridgeOf(one) !== undefined || matches(one, topic))) {
-    yield* printResults(rule, { ...messageOf(given, topic), ...fieldsOfSource(first), ...more }, template)
+    yield* printResults(rule, { ...messageOf(asked, topic), ...fieldsOfSource(first), ...more }, template)
   } else yield* Console.error(`No result: the rule is not about the topic ${JSON.stringify(topic)}.`)
   // The message can settle what the message rule alone leaves open.
   const isWrong = ({ field, isCertain, key }: RuleMistake): boolean =>
     (isCertain && !(field !== undefined && Object.hasOwn(more, field))) ||
-    (key !== undefined && given.payload.includes(`"${key}"`))
+    (key !== undefined && asked.payload.includes(`"${key}"`))
   for (const one of rule.mistakes) if (!isWrong(one)) yield* Console.error(`warning: ${pointedOut(sql, one)}`)
   const mistakes = [
     ...rule.mistakes.filter(isWrong).map((one) => pointedOut(sql, one)),

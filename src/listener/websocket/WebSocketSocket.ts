@@ -13,6 +13,7 @@ import {
 } from "../../platform/websocket/encodeFrame.ts"
 import { CloseCode, FrameDecoder } from "../../platform/websocket/FrameDecoder.ts"
 import { endOfHead } from "../../platform/httpHead.ts"
+import { WrappedSocket } from "../../platform/WrappedSocket.ts"
 import { answerUpgrade, headTooLarge, notHttp, type Refused, unfinished, type UpgradeRules } from "./upgrade.ts"
 
 export interface WebSocketOptions {
@@ -60,8 +61,7 @@ const copiedUpTo = 32_768
 const scratch = Buffer.allocUnsafeSlow(longestFrameHeader + copiedUpTo)
 const nothing = Buffer.alloc(0)
 
-export class WebSocketSocket<S> implements TcpSocket {
-  private readonly raw: TcpSocket
+export class WebSocketSocket<S> extends WrappedSocket {
   private readonly shared: Shared<S>
   private readonly state: S
   /** The start of an incomplete request. */
@@ -72,7 +72,7 @@ export class WebSocketSocket<S> implements TcpSocket {
   /** After this is true, nothing is sent and received bytes are ignored. */
   private ending = false
   /** True after `close` of the inner handlers was called. */
-  private told = false
+  private isCloseReported = false
   /** Cancels the timer of the next Ping, or of the wait for the client to close. */
   private stopTimer: (() => void) | undefined = undefined
   private isLingering = false
@@ -80,28 +80,24 @@ export class WebSocketSocket<S> implements TcpSocket {
   private isSilent = false
 
   constructor(raw: TcpSocket, shared: Shared<S>) {
-    this.raw = raw
+    super(raw)
     this.shared = shared
     this.state = shared.inner.open(this)
   }
 
-  get remoteAddress(): string {
+  override get remoteAddress(): string {
     return this.clientAddress ?? this.raw.remoteAddress
   }
 
-  get remotePort(): number {
+  override get remotePort(): number {
     return this.clientAddress === undefined ? this.raw.remotePort : 0
-  }
-
-  get bufferedBytes(): number {
-    return this.raw.bufferedBytes
   }
 
   get peerCertificate(): PeerCertificate | undefined {
     return this.raw.peerCertificate
   }
 
-  write(buffer: Buffer, start: number, end: number): boolean {
+  override write(buffer: Buffer, start: number, end: number): boolean {
     const length = end - start
     if (this.ending || length <= 0 || this.frames === undefined) return this.raw.bufferedBytes === 0
     this.isSilent = false
@@ -117,22 +113,14 @@ export class WebSocketSocket<S> implements TcpSocket {
     return this.raw.write(buffer, start, end)
   }
 
-  end(): void {
+  override end(): void {
     if (this.ending) return
     this.sayLast(this.frames === undefined ? unfinished.response : closeFrame(CloseCode.Normal))
   }
 
-  destroy(): void {
+  override destroy(): void {
     this.ending = true
     this.raw.destroy()
-  }
-
-  pause(): void {
-    this.raw.pause()
-  }
-
-  resume(): void {
-    this.raw.resume()
   }
 
   // --- what the platform calls -------------------------------------------------------------------------------------
@@ -144,7 +132,7 @@ export class WebSocketSocket<S> implements TcpSocket {
   }
 
   drain(): void {
-    if (this.told) return
+    if (this.isCloseReported) return
     if (this.frames?.ping !== undefined && !this.ending) this.pong(this.frames)
     this.shared.inner.drain(this.state)
   }
@@ -155,7 +143,7 @@ export class WebSocketSocket<S> implements TcpSocket {
     this.stopTimer = undefined
     if (this.isLingering) this.shared.lingering--
     this.isLingering = false
-    this.tell(error)
+    this.reportClose(error)
   }
 
   onTimer(): void {
@@ -250,12 +238,12 @@ export class WebSocketSocket<S> implements TcpSocket {
       this.stopTimer?.()
       this.stopTimer = this.shared.options.after(lingerMillis, this)
     }
-    this.tell(error)
+    this.reportClose(error)
   }
 
-  private tell(error: string | undefined): void {
-    if (this.told) return
-    this.told = true
+  private reportClose(error: string | undefined): void {
+    if (this.isCloseReported) return
+    this.isCloseReported = true
     this.shared.inner.close(this.state, error)
   }
 }

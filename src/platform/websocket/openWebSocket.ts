@@ -8,6 +8,7 @@ import type { DialFailure } from "../dialFailure.ts"
 import { GrowingBytes } from "../GrowingBytes.ts"
 import { endOfHead } from "../httpHead.ts"
 import type { TcpHandlers, TcpSocket } from "../Tcp.ts"
+import { WrappedSocket } from "../WrappedSocket.ts"
 import { closeFrame, pongFrame } from "./encodeFrame.ts"
 import { endOfMasked, longestMasked, maskedBytes, maskedControl, putMasked } from "./encodeMasked.ts"
 import { CloseCode, FrameDecoder, type StreamEnd } from "./FrameDecoder.ts"
@@ -25,8 +26,7 @@ const longestHead = 16_384
 /** A peer that does not close its socket after the last frame is disconnected after this time, in ms. */
 const lingerMillis = 5_000
 
-class ClientSocket<S> implements TcpSocket {
-  private readonly raw: TcpSocket
+class ClientSocket<S> extends WrappedSocket {
   private readonly inner: TcpHandlers<S>
   private readonly onFailed: (failure: DialFailure) => void
   private readonly key = randomBytes(16).toString("base64")
@@ -48,7 +48,7 @@ class ClientSocket<S> implements TcpSocket {
     inner: TcpHandlers<S>,
     failed: (failure: DialFailure) => void
   ) {
-    this.raw = raw
+    super(raw)
     this.inner = inner
     this.onFailed = failed
     this.timer = setTimeout(
@@ -59,19 +59,7 @@ class ClientSocket<S> implements TcpSocket {
     raw.write(request, 0, request.length)
   }
 
-  get remoteAddress(): string {
-    return this.raw.remoteAddress
-  }
-
-  get remotePort(): number {
-    return this.raw.remotePort
-  }
-
-  get bufferedBytes(): number {
-    return this.raw.bufferedBytes
-  }
-
-  write(buffer: Buffer, start: number, end: number): boolean {
+  override write(buffer: Buffer, start: number, end: number): boolean {
     if (this.isEnding || end <= start) return this.raw.bufferedBytes === 0
     let isSent = true
     for (let at = start; at < end; at += longestMasked) {
@@ -81,21 +69,13 @@ class ClientSocket<S> implements TcpSocket {
     return isSent
   }
 
-  end(): void {
+  override end(): void {
     if (!this.isEnding) this.sayLast(CloseCode.Normal)
   }
 
-  destroy(): void {
+  override destroy(): void {
     this.isEnding = true
     this.raw.destroy()
-  }
-
-  pause(): void {
-    this.raw.pause()
-  }
-
-  resume(): void {
-    this.raw.resume()
   }
 
   cancel(): void {
@@ -123,7 +103,7 @@ class ClientSocket<S> implements TcpSocket {
     this.isEnding = true
     clearTimeout(this.timer)
     if (this.opened === undefined) this.fail("ECONNRESET", error ?? "the peer closes the connection without an answer")
-    else this.tell(error)
+    else this.reportClose(error)
   }
 
   // --- inside --------------------------------------------------------------------------------------------------------
@@ -154,7 +134,7 @@ class ClientSocket<S> implements TcpSocket {
     if (frames.end === undefined) return
     this.sayLast(frames.end.code)
     this.timer = setTimeout(() => this.raw.destroy(), lingerMillis)
-    this.tell(reasonOf(frames.end))
+    this.reportClose(reasonOf(frames.end))
   }
 
   private pong(): void {
@@ -178,7 +158,7 @@ class ClientSocket<S> implements TcpSocket {
     this.onFailed({ step: "websocket", code, reason })
   }
 
-  private tell(error: string | undefined): void {
+  private reportClose(error: string | undefined): void {
     if (this.isOver || this.opened === undefined) return
     this.isOver = true
     this.inner.close(this.opened.state, error)

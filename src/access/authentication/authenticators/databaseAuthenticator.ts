@@ -21,7 +21,8 @@ import {
   checkedUserName,
   type Credentials,
   type Deny,
-  ignore
+  ignore,
+  wrongPassword
 } from "../Authenticator.ts"
 import type { AuthenticatorFailure } from "../Authenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
@@ -36,11 +37,6 @@ export const namesOf = (credentials: Omit<Credentials, "protocolVersion" | "list
   password: passwordText(credentials.password)
 })
 
-const wrongPassword: Deny = {
-  _tag: "Deny",
-  reasonCode: ReasonCode.BadUserNameOrPassword,
-  reason: "wrong password"
-}
 const withoutPassword: Deny = { ...wrongPassword, reason: "no password" }
 
 const otherClientId: Deny = {

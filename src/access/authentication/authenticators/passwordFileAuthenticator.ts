@@ -3,20 +3,13 @@
 // both.
 import { Effect } from "effect"
 import type { EventLog } from "../../../metrics/EventLog.ts"
-import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { type Answer, type Authenticator, type AuthenticatorFailure, type Deny, ignore } from "../Authenticator.ts"
+import { type Answer, type Authenticator, type AuthenticatorFailure, ignore, wrongPassword } from "../Authenticator.ts"
 import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
 import { type PasswordEntry, passwordFileParser } from "./passwordFileParser.ts"
 import { type PasswordChecks, tooBusy } from "../passwords/PasswordChecks.ts"
 import { decoyOf, type PasswordHash } from "../passwords/PasswordHash.ts"
 import { unsupported } from "../passwords/verifyPassword.ts"
 import { isReadableByAll, readLineFile } from "./readLineFile.ts"
-
-const wrongPassword: Deny = {
-  _tag: "Deny",
-  reasonCode: ReasonCode.BadUserNameOrPassword,
-  reason: "wrong password"
-}
 
 type Users = ReadonlyMap<string, Omit<PasswordEntry, "line">>
 

@@ -3,18 +3,11 @@
 // both.
 import { Effect } from "effect"
 import type { AuthUsersSettings } from "../../../config/Settings.ts"
-import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { UserDatabase } from "../../users/UserDatabase.ts"
 import { iterations } from "../../users/makeUser.ts"
-import { type Answer, type Authenticator, type AuthenticatorFailure, type Deny, ignore } from "../Authenticator.ts"
+import { type Answer, type Authenticator, type AuthenticatorFailure, ignore, wrongPassword } from "../Authenticator.ts"
 import { type PasswordChecks, tooBusy } from "../passwords/PasswordChecks.ts"
 import { templateFor } from "../passwords/PasswordHash.ts"
-
-const wrongPassword: Deny = {
-  _tag: "Deny",
-  reasonCode: ReasonCode.BadUserNameOrPassword,
-  reason: "wrong password"
-}
 
 export const usersAuthenticator = (
   { key }: AuthUsersSettings,
