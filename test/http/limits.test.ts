@@ -20,7 +20,7 @@ describe("time limits", () => {
         const client = await server.client()
         client.write(half)
         // The test ends the time itself. A real timer could fire before the first byte is there.
-        const begun = () => [...server.timers].find(({ millis, timed }) => millis === 600_000 && !timed.isIdle)
+        const begun = () => [...server.timers].find(({ millis, timed }) => millis === 600_000 && timed.hasBegun)
         await until(() => begun() !== undefined)
         begun().timed.onTimer()
         const answer = await client.closed
