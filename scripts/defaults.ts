@@ -82,7 +82,7 @@ const tables = Object.entries(sections)
   .sort(([a], [b]) => last.indexOf(a) - last.indexOf(b))
   .flatMap(([name, section]) => shownTables(name, section).map((table) => ({ ...table, section })))
 
-const defaultOf = (one: Setting): string => tomlValue(Schema.encodeSync(one.codec.schema)(one.default))
+const defaultOf = (one: Setting): string => tomlValue(Schema.encodeSync(one.codec.schema())(one.default))
 
 /** Breaks a paragraph into lines of at most 98 characters. A line neither begins nor ends with "=". */
 const linesOf = (paragraph: string): ReadonlyArray<string> =>

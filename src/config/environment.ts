@@ -24,11 +24,11 @@ export const environmentFile = (environment: Environment): string | undefined =>
   environment["EMQTTD_CONFIG"] === "" ? undefined : environment["EMQTTD_CONFIG"]
 
 /** The variables of `emqttd ctl` for a node that it reaches over HTTP. */
-export const remoteEnvironment = (environment: Environment = process.env) => ({
-  url: environment["EMQTTD_CTL_URL"] || undefined,
-  key: environment["EMQTTD_CTL_KEY"] || undefined,
-  keyFile: environment["EMQTTD_CTL_KEY_FILE"] || undefined,
-  cacert: environment["EMQTTD_CTL_CACERT"] || undefined
+export const remoteEnvironment = () => ({
+  url: process.env["EMQTTD_CTL_URL"] || undefined,
+  key: process.env["EMQTTD_CTL_KEY"] || undefined,
+  keyFile: process.env["EMQTTD_CTL_KEY_FILE"] || undefined,
+  cacert: process.env["EMQTTD_CTL_CACERT"] || undefined
 })
 
 export const processEnvironment = (): Environment => process.env
@@ -44,11 +44,7 @@ export interface ServiceEnvironment {
 }
 
 /** The environment of a worker. Only its parent notifies the service manager. */
-export const workerEnvironment = (environment: Environment = process.env): Environment => ({
-  ...environment,
-  NOTIFY_SOCKET: "",
-  WATCHDOG_USEC: ""
-})
+export const workerEnvironment = (): Environment => ({ ...process.env, NOTIFY_SOCKET: "", WATCHDOG_USEC: "" })
 
 /** Ignores a watchdog that is meant for another process. */
 export const serviceEnvironment = (

@@ -29,7 +29,8 @@ interface NumberShape {
 }
 
 export interface SettingCodec<A> {
-  readonly schema: Schema.Codec<A, unknown>
+  /** Makes the schema. A start needs only those of the tables that the operator has written. */
+  readonly schema: () => Schema.Codec<A, unknown>
   readonly shape: ValueShape
   /** True if the value is a secret or can contain one. Errors do not quote it, and encoding hides the secret. */
   readonly isSecret: boolean
@@ -65,18 +66,19 @@ export const codec = <A, Written>(
   parts: Omit<ValueCodec<A, Written>, "schema" | "isSecret"> & { readonly isSecret?: boolean }
 ): ValueCodec<A, Written> => {
   const { isSecret = false, read, write } = parts
-  const schema = Schema.Unknown.pipe(Schema.decodeTo(
-    Schema.declare((value): value is A => value !== undefined),
-    SchemaTransformation.transformEffect({
-      decode: (input: unknown) => {
-        const value = read(input)
-        if (value !== undefined) return Effect.succeed(value)
-        const got = isSecret ? "something else" : describeValue(input) + adviceFor(input)
-        return Effect.fail(new SchemaIssue.InvalidValue({ message: `expected ${expected}, got ${got}` }))
-      },
-      encode: (value: A) => Effect.succeed<unknown>(write(value))
-    })
-  ))
+  const schema = () =>
+    Schema.Unknown.pipe(Schema.decodeTo(
+      Schema.declare((value): value is A => value !== undefined),
+      SchemaTransformation.transformEffect({
+        decode: (input: unknown) => {
+          const value = read(input)
+          if (value !== undefined) return Effect.succeed(value)
+          const got = isSecret ? "something else" : describeValue(input) + adviceFor(input)
+          return Effect.fail(new SchemaIssue.InvalidValue({ message: `expected ${expected}, got ${got}` }))
+        },
+        encode: (value: A) => Effect.succeed<unknown>(write(value))
+      })
+    ))
   return { ...parts, isSecret, schema }
 }
 

@@ -55,16 +55,17 @@ export const setting = <A, Written>(
 
 /** Declares a list of tables with the same keys, as `[[bridges.cloud.topics]]`. `expected` is the text for errors. */
 export const tableList = <F extends Fields>(key: string, expected: string, fields: F) => {
-  const schema = Schema.Unknown.pipe(Schema.decodeTo(
-    Schema.Array(tableSchema(fields)),
-    SchemaTransformation.transformEffect({
-      decode: (input: unknown) =>
-        Array.isArray(input) ? Effect.succeed<ReadonlyArray<unknown>>(input) : Effect.fail(
-          new SchemaIssue.InvalidValue({ message: `expected ${expected}, got ${describeValue(input)}` })
-        ),
-      encode: (list: ReadonlyArray<unknown>) => Effect.succeed<unknown>(list)
-    })
-  ))
+  const schema = () =>
+    Schema.Unknown.pipe(Schema.decodeTo(
+      Schema.Array(tableSchema(fields, defaultsOf(fields))),
+      SchemaTransformation.transformEffect({
+        decode: (input: unknown) =>
+          Array.isArray(input) ? Effect.succeed<ReadonlyArray<unknown>>(input) : Effect.fail(
+            new SchemaIssue.InvalidValue({ message: `expected ${expected}, got ${describeValue(input)}` })
+          ),
+        encode: (list: ReadonlyArray<unknown>) => Effect.succeed<unknown>(list)
+      })
+    ))
   const codec = { schema, shape: { kind: "tables" }, isSecret: false } as const
   return explained<ReadonlyArray<ValuesOf<F>>>({ key, codec, default: [], marks: [], fields })
 }
@@ -90,11 +91,10 @@ export interface Section<Value = unknown> extends Table<Fields>, Partial<Omit<Na
 }
 
 /** Declares a table such as `[store]`. */
-export const section = <F extends Fields>(table: Table<F>): Omit<Section<ValuesOf<F>>, "fields"> & Table<F> => ({
-  ...table,
-  defaults: defaultsOf(table.fields),
-  schema: tableSchema(table.fields)
-})
+export const section = <F extends Fields>(table: Table<F>): Omit<Section<ValuesOf<F>>, "fields"> & Table<F> => {
+  const defaults = defaultsOf(table.fields)
+  return { ...table, defaults, schema: tableSchema(table.fields, defaults) }
+}
 
 export type Named<A> = { readonly name: string } & A
 
@@ -124,31 +124,25 @@ export const defaultsOf = <F extends Fields>(fields: F) =>
 export const withDefault = <A>(schema: Schema.Codec<A, unknown>, value: A) =>
   schema.pipe(Schema.withDecodingDefaultType(Effect.succeed(value)))
 
-/** Converts between the keys of the file and the properties of the code. A missing key gets its default. */
-export const tableSchema = <F extends Fields>(fields: F) =>
-  renamed<ValuesOf<F>>(fields, (one) => withDefault(one.codec.schema, one.default))
-
-/** The same, but a missing key stays missing. */
-export const partialTableSchema = <F extends Fields>(fields: F) =>
-  withDefault(renamed<Partial<ValuesOf<F>>>(fields, (one) => Schema.optionalKey(one.codec.schema)), {})
-
 type Values = { readonly [name: string]: unknown }
 
-const renamed = <S extends Values>(
-  fields: Fields,
-  schemaOf: (one: Setting) => Schema.Codec<unknown, unknown>
-): Schema.Codec<S, unknown> => {
+/** Converts between the keys of the file and the properties of the code. Missing keys get their value from `absent`. */
+export const tableSchema = <S extends Values>(fields: Fields, absent: S): Schema.Codec<S, unknown> => {
   const entries = Object.entries(fields)
-  return Schema.Struct(Object.fromEntries(entries.map(([, one]) => [one.key, schemaOf(one)]))).pipe(Schema.decodeTo(
+  const keys = () => Object.fromEntries(entries.map(([, { codec, key }]) => [key, Schema.optionalKey(codec.schema())]))
+  return Schema.suspend(() => Schema.Struct(keys())).pipe(Schema.decodeTo(
     Schema.declare((value): value is S => typeof value === "object"),
     SchemaTransformation.transform({
-      // The codec of each field has decoded its value, so the result has the type S.
-      decode: (tree: Values) =>
-        Object.fromEntries(
-          entries.filter(([, { key }]) => key in tree).map(([name, { key }]) => [name, tree[key]])
-        ) as S,
+      decode: (tree: Values): S => ({
+        ...absent,
+        ...Object.fromEntries(entries.filter(([, { key }]) => key in tree).map(([name, { key }]) => [name, tree[key]]))
+      }),
       encode: (value: S): Values =>
         Object.fromEntries(entries.filter(([name]) => name in value).map(([name, { key }]) => [key, value[name]]))
     })
   ))
 }
+
+/** The schema of a table that may be missing, and in which a missing key stays missing. */
+export const partialTableSchema = <F extends Fields>(fields: F) =>
+  withDefault(tableSchema<Partial<ValuesOf<F>>>(fields, {}), {})

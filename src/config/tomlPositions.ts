@@ -9,8 +9,6 @@ export const scanToml = (text: string): SettingsScan => {
   return scanner
 }
 
-export const tomlPositions = (text: string): ReadonlyMap<string, number> => scanToml(text).positions
-
 interface Location {
   readonly path: string
   readonly depth: number

@@ -12,7 +12,7 @@ export const uniformSettings = (settings: Settings): ReadonlyMap<string, string>
   for (const [table, { fields, hasUniformNames }] of Record.toEntries(sections)) {
     for (const [name, { codec, key, marks }] of Object.entries(fields)) {
       if (!marks.includes("uniform")) continue
-      values.push([`${table}.${key}`, String(Schema.encodeSync(codec.schema)(valueAt(settings, [table, name])))])
+      values.push([`${table}.${key}`, String(Schema.encodeSync(codec.schema())(valueAt(settings, [table, name])))])
     }
     const tables = settings[table]
     if (hasUniformNames && Array.isArray(tables)) names.push([table, tables.map(({ name }) => name).sort().join()])

@@ -1,6 +1,8 @@
 // Finds the line of each key in a YAML text, in block and in flow style: "listeners.tcp.port" → line 12. It runs before
 // the parser and rejects texts that would take the parser too long. Pure. For an invalid text it returns the lines
 // found so far. Keys merged from anchors have no line.
+// The libraries `yaml` and `js-yaml` cannot do this job. They refuse or misread files that Effect's parser accepts, such
+// as those with `mountpoint: %u/` or `unix_mode: 0660`.
 import { joinPath, SettingsScan } from "./SettingsScan.ts"
 
 /** Each alias can stand for many values. A file with hundreds of listeners may need one alias for each listener. */

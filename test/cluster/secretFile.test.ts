@@ -5,12 +5,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { readSecrets } from "../../src/app/cluster/readClusterFiles.ts"
-import { clusterDefaults } from "../../src/config/sections/cluster.ts"
+import { defaultSettings } from "../../src/config/Settings.ts"
 
 it.for(["utf8", "utf16le"])("a secret in %s with a byte-order mark is the same secret", (encoding, context) => {
   const folder = mkdtempSync(join(tmpdir(), "emqttd-secret-"))
   context.onTestFinished(() => rmSync(folder, { recursive: true }))
   const secretFile = join(folder, "secret")
   writeFileSync(secretFile, Buffer.from("\ufeffopen sesame\r\n", encoding))
-  assert.deepStrictEqual(Effect.runSync(readSecrets({ ...clusterDefaults, secretFile })), ["open sesame"])
+  assert.deepStrictEqual(Effect.runSync(readSecrets({ ...defaultSettings.cluster, secretFile })), ["open sesame"])
 })

@@ -105,6 +105,11 @@ max_total = "1GB"
     assert.strictEqual(retain.maxTotalBytes, 1e9)
   })
 
+  it("reads YAML that stricter parsers refuse or misread", () => {
+    const yaml = "listeners:\n  tcp:\n    mountpoint: %u/\n    unix_mode: 0660\n    deny: [\n    ::1\n    ]"
+    assert.deepInclude(settings({ yaml }).listeners[0], { mountpoint: "%u/", unixMode: "0660", deny: ["::1"] })
+  })
+
   it("YAML and TOML mean the same", () => {
     const toml =
       `[listeners.tcp]\nport = 1884\n[session]\nmax_inflight = 7\n[access]\nrefused_subscriptions = ["a", "b"]\n`

@@ -2,9 +2,10 @@ import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { Toml, Yaml } from "effect/encoding"
 import type { SettingsScan } from "../../src/config/SettingsScan.ts"
-import { scanToml, tomlPositions } from "../../src/config/tomlPositions.ts"
+import { scanToml } from "../../src/config/tomlPositions.ts"
 import { scanYaml } from "../../src/config/yamlPositions.ts"
 
+const tomlPositions = (text: string) => scanToml(text).positions
 const yamlPositions = (text: string) => scanYaml(text).positions
 
 /** Asserts that the text parses, and the line of each key named. */

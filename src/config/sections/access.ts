@@ -8,8 +8,8 @@ export const access = section({
     anonymous: setting("anonymous", choice(["loopback", "anywhere", "nowhere"]), "loopback", "uniform")`
       Which clients may connect without a user name, if authentication.links has "anonymous": "loopback" (clients on
       this machine), "anywhere" or "nowhere". Others get CONNACK 0x87 Not authorized (3.x: 5), and the log says so. If
-      this node does not check user names at all, it accepts any name that a client sends (docs/security.md). On a
-      network that you do not control, "anywhere" lets everybody use the broker.`,
+      this node does not check user names at all, it accepts any name that a client sends (docs/authentication.md).
+      On a network that you do not control, "anywhere" lets everybody use the broker.`,
     refusedSubscriptions: setting("refused_subscriptions", textList("topic filters", isTopicFilter), [], "uniform")`
       Topic filters to which no client may subscribe. They are compared as text: ["#"] rejects "#" but not "a/#". The
       answer is SUBACK 0x80 in all versions.`

@@ -10,5 +10,3 @@ export const admin = section({
       file is in use. "" = none: then there is no ctl, and nothing prevents a second broker. Not available on Windows.`
   }
 })
-
-export type AdminSettings = typeof admin.defaults

@@ -36,8 +36,6 @@ export const authPasswordFile = section({
   }
 })
 
-export type AuthPasswordFileSettings = typeof authPasswordFile.defaults
-
 export const authDynamicSecurity = section({
   isLive: true,
   explanation: `
@@ -49,5 +47,3 @@ export const authDynamicSecurity = section({
       The path of the file; "" = none.`
   }
 })
-
-export type AuthDynamicSecuritySettings = typeof authDynamicSecurity.defaults

@@ -77,4 +77,3 @@ export const authHttp = section({
 })
 
 export type AuthHttpSettings = typeof authHttp.defaults
-export type RequestMethod = AuthHttpSettings["authReqMethod"]

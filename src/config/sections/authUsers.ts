@@ -35,5 +35,3 @@ export const authScram = section({
       the store, for each guess.`
   }
 })
-
-export type AuthScramSettings = typeof authScram.defaults

@@ -23,7 +23,7 @@ export const authentication = section({
   explanation: `
     How clients prove their identity. The authenticators are asked in their order until one allows or denies. If no
     authenticator knows the client, it is rejected: CONNACK 0x86 with a user name, otherwise 0x87 (3.x: 4 and 5). See
-    docs/security.md.`,
+    docs/authentication.md.`,
   fields: {
     links: setting("links", choiceList(authenticatorTypes, () => false), ["anonymous"], "uniform")`
       "client_id_file", "password_file", "dynamic_security", "users", "jwt", "http", "postgres", "mysql", "redis",

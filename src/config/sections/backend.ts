@@ -56,5 +56,3 @@ export const clientRulesFields = {
     After this time the rules of a connected client are read again with its next packet, {range}, or "never". SIGHUP
     does this too. If it fails, the old rules stay in force.`
 }
-
-export type ClientRulesSettings = ValuesOf<typeof clientRulesFields>

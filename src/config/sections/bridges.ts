@@ -21,7 +21,6 @@ import { withShownQuery } from "../shownAddress.ts"
 import { whenFull } from "./queue.ts"
 
 export const bridgeDirections = ["out", "in", "both"] as const
-export type BridgeDirection = (typeof bridgeDirections)[number]
 
 /** Services whose limits the broker knows. "" = any other broker. */
 export const bridgePeers = ["", "aws", "azure-iot-hub", "event-grid", "hivemq-cloud"] as const
@@ -144,6 +143,8 @@ const fields = {
     local_prefix here, and remote_prefix at the peer.`
 }
 
+export const bridgeDefaults = defaultsOf(fields)
+
 export const bridges = namedSection({
   example: "cloud",
   isLive: true,
@@ -154,7 +155,7 @@ export const bridges = namedSection({
     stops and changes the bridges that differ, and keeps their messages. For a bridge, remove the "#" before these two
     headers too.`,
   fields
-}, tableSchema(fields))
+}, tableSchema(fields, bridgeDefaults))
 
 export type BridgeTopic = ValuesOf<typeof topicFields> & {
   /** A suffix of the topic at the peer. Only bridges of `ctl bridges start NODE TOPIC` have it. */
@@ -165,6 +166,5 @@ export type BridgeSettings = Named<Omit<ValuesOf<typeof fields>, "topics">> & {
   readonly topics: ReadonlyArray<BridgeTopic>
 }
 
-export const bridgeDefaults = defaultsOf(fields)
 const { filter: _, ...bridgeTopicDefaults } = defaultsOf(topicFields)
 export { bridgeTopicDefaults }

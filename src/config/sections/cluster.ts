@@ -133,7 +133,6 @@ export const cluster = section({
 })
 
 export type ClusterSettings = typeof cluster.defaults
-export const clusterDefaults = cluster.defaults
 
 /** If this is false, no part of the cluster is started. */
 export const isClustered = ({ discovery, listen, peers }: ClusterSettings): boolean =>

@@ -17,5 +17,4 @@ export const history = section({
   }
 })
 
-export type HistorySettings = typeof history.defaults
 export const historyDefaults = history.defaults

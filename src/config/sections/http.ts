@@ -106,6 +106,8 @@ export const http = section({
   }
 })
 
+export const httpListenerDefaults = defaultsOf(listenerFields)
+
 export const httpListeners = namedSection({
   example: "public",
   isLive: true,
@@ -113,14 +115,13 @@ export const httpListeners = namedSection({
     A table [http_listeners.NAME] opens the API on another address. It has the keys of [http] from \`enabled\` to
     \`ciphers\`, with the same defaults.`,
   fields: listenerFields
-}, tableSchema(listenerFields))
+}, tableSchema(listenerFields, httpListenerDefaults))
 
 export type HttpSettings = typeof http.defaults
 export type HttpListenerSettings = ValuesOf<typeof listenerFields>
 export type NamedHttpListener = Named<HttpListenerSettings>
 
 export const httpDefaults = http.defaults
-export const httpListenerDefaults = defaultsOf(listenerFields)
 
 /**
  * True if the settings configure at most the address of the API, as the container image does. Then an MQTT listener on

@@ -158,4 +158,4 @@ export const listeners = namedSection({
     differ. Other listeners and their clients are not affected. Clients of a removed listener get 0x98 Administrative
     action.`,
   fields
-}, tableSchema(fields))
+}, tableSchema(fields, defaultsOf(fields)))

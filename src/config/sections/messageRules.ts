@@ -72,6 +72,8 @@ const fields = {
     The same limit for their size, {range}. They are in memory and on disk.`
 }
 
+export const messageRuleDefaults = defaultsOf(fields)
+
 export const messageRules = namedSection({
   example: "temperatures",
   hasUniformNames: true,
@@ -81,7 +83,6 @@ export const messageRules = namedSection({
     (docs/rules.md). Each table [message_rules.NAME] is one rule. NAME has letters, digits, - and _. A reload applies
     changes.`,
   fields
-}, tableSchema(fields))
+}, tableSchema(fields, messageRuleDefaults))
 
 export type MessageRuleSettings = Named<ValuesOf<typeof fields>>
-export const messageRuleDefaults = defaultsOf(fields)

@@ -38,5 +38,4 @@ export const node = section({
   }
 })
 
-export type NodeSettings = typeof node.defaults
 export const nodeDefaults = node.defaults

@@ -99,4 +99,4 @@ export const pluginSettings = namedSection({
     inProcess: setting("in_process", trueOrFalse, false)`
       true: the plugin runs in the broker itself. It is faster, but an endless loop stops the broker.`
   }
-}, onePlugin.schema)
+}, onePlugin.schema())

@@ -5,7 +5,6 @@ import { section, setting } from "../table.ts"
 export const whenFull = choice(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"])
 
 /** The limits of one session. A zone may change them. */
-
 export const sessionQueue = {
   capacity: setting("capacity", integer(1, 10_000_000), 1_000, "uniform")`
     Messages that wait for one offline or slow client, {range}, without those in flight. At this limit, when_full
@@ -34,6 +33,3 @@ export const queue = section({
       (docs/limits.md).`
   }
 })
-
-export type QueueSettings = typeof queue.defaults
-export type WhenQueueFull = QueueSettings["whenFull"]

@@ -18,5 +18,3 @@ export const router = section({
       oldest message counts as new.`
   }
 })
-
-export type RouterSettings = typeof router.defaults

@@ -39,5 +39,3 @@ export const session = section({
       within one turn of the event loop. Raise the limit if the counter increases.`
   }
 })
-
-export type SessionSettings = typeof session.defaults

@@ -77,6 +77,8 @@ const fields = {
     The longest pause between two attempts, {range}.`
 }
 
+export const sinkDefaults = defaultsOf(fields)
+
 export const sinks = namedSection({
   example: "database",
   isLive: true,
@@ -84,7 +86,6 @@ export const sinks = namedSection({
     Message rules write to sinks. Each table [sinks.NAME] is one database, web service or file, and several rules can
     use it.`,
   fields
-}, tableSchema(fields))
+}, tableSchema(fields, sinkDefaults))
 
 export type SinkSettings = Named<ValuesOf<typeof fields>>
-export const sinkDefaults = defaultsOf(fields)

@@ -42,5 +42,3 @@ export const store = section({
 
 export type StoreSettings = typeof store.defaults
 export const storeDefaults = store.defaults
-export type StoreEngine = StoreSettings["engine"]
-export type Durability = StoreSettings["durability"]

@@ -1,6 +1,6 @@
 // The settings of a listener that apply only to `ws` and `wss`. They are in `[listeners.<name>]` (listener.ts).
 import { duration, plain, size, textList, trueOrFalse } from "../settingCodecs.ts"
-import { setting, type ValuesOf } from "../table.ts"
+import { setting } from "../table.ts"
 
 const isPath = (value: unknown): value is string =>
   typeof value === "string" && /^\/[!$&'()*+,\-./0-9:;=@A-Z_a-z~%]{0,255}$/.test(value)
@@ -54,5 +54,3 @@ export const webSocketFields = {
     and names a remote client (X-Forwarded-For, X-Real-IP or Forwarded), the client's address is 0.0.0.0, so it does not
     count as local.`
 }
-
-export type WebSocketSettings = ValuesOf<typeof webSocketFields>

@@ -8,5 +8,3 @@ export const will = section({
       The longest Will Delay Interval, {range} or "never" (any). A longer one is reduced to it.`
   }
 })
-
-export type WillSettings = typeof will.defaults

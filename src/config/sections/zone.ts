@@ -30,5 +30,3 @@ export const zones = namedSection({
       max_packet_size = "4KiB"`,
   fields: {}
 }, zone)
-
-export type ZoneSettings = typeof zones.defaults[number]
