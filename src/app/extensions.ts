@@ -33,7 +33,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     sessions,
     supervise: (name) =>
       Effect.tap(
-        Supervisor.make({ name, strategy: "one-for-one", intensity: crashes, onCrash }),
+        Supervisor.make({ name, intensity: crashes, onCrash }),
         (supervisor) => Effect.sync(() => root.startChild(supervisor.asChild))
       ),
     restore: (kind, take) => engine === undefined ? Effect.void : eachRecord(engine, kind, take)

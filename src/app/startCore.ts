@@ -61,10 +61,9 @@ export const startCore = Effect.fn("startCore")(function* (
 ): Effect.fn.Return<Core, never, Scope.Scope> {
   const { clusteredNode, foundation, store } = parts
   const { onCrash, overload, scheduler, slowActors } = foundation
-  const root = yield* Supervisor.make({ name: "emqttd", strategy: "one-for-one", intensity: critical, onCrash })
+  const root = yield* Supervisor.make({ name: "emqttd", intensity: critical, onCrash })
   const sessionSupervisor = yield* Supervisor.make({
     name: "sessions",
-    strategy: "one-for-one",
     intensity: sessionCrashes,
     onCrash,
     shutdown: "together"

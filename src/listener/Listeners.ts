@@ -272,7 +272,6 @@ export class Listeners {
     const supervisor = yield* Scope.provide(
       Supervisor.make({
         name: `listener ${settings.name}`,
-        strategy: "one-for-one",
         // A crashed connection is not restarted, and it must not affect the other connections.
         intensity: { times: 100_000, withinMillis: 10_000 },
         shutdown: "together",

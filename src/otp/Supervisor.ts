@@ -1,6 +1,7 @@
 /**
  * A supervisor as in Erlang/OTP. It starts children, restarts or forgets those that end, and stops them in reverse
  * order (ChildSpec.ts has the exception).
+ * A crashed child restarts alone (docs/adr/0002).
  * If children crash too often, the supervisor stops them all and fails. Its parent decides what happens next.
  * The supervisor's state is plain and changes synchronously. So plain code can start children, and a crash is handled
  * by the time the crashed fiber has ended.
@@ -13,15 +14,8 @@ import type { ChildSpec, CrashReport, TreeNode } from "./ChildSpec.ts"
 import { type Backoff, backoffDelay, defaultBackoff, type Intensity, RestartLimit } from "./RestartLimit.ts"
 import { Roster, type RosterMember } from "./Roster.ts"
 
-/**
- * The children that are restarted after a crash. one-for-one: only the crashed child. rest-for-one: also all children
- * started after it; they stop in reverse order and start in order. one-for-all: all children.
- */
-export type Strategy = "one-for-one" | "rest-for-one" | "one-for-all"
-
 export interface SupervisorOptions {
   readonly name: string
-  readonly strategy: Strategy
   readonly intensity: Intensity
   /** Called when a child ends without being asked to. Must be plain code. */
   readonly onCrash?: (report: CrashReport) => void
@@ -89,17 +83,10 @@ export class Supervisor {
   private readonly named = new Map<string, Child>()
   /** The children with a number as their id. They follow the named ones. */
   private readonly numbered = new Roster<Child>()
-  /** A restart of their group, or of this supervisor, must not start these children again. */
+  /** A restart of this supervisor must not start these children again. */
   private readonly terminated = new WeakSet<Child>()
   private phase: "up" | "stopping" | "down" | "closed" = "up"
   private stopping: Fiber.Fiber<void> | undefined = undefined
-  /**
-   * True while a group restarts (rest-for-one, one-for-all). Crashes in that time wait in `crashedMeanwhile`, with
-   * their delays.
-   */
-  private regrouping = false
-  private regroupFiber: Fiber.Fiber<void> | undefined = undefined
-  private readonly crashedMeanwhile = new Map<Child, number>()
   private failure: IntensityExceeded | undefined = undefined
   private failUpward: ((failure: Effect.Effect<never, IntensityExceeded>) => void) | undefined = undefined
 
@@ -219,11 +206,6 @@ export class Supervisor {
     yield* this.numbered
   }
 
-  private knows(child: Child): boolean {
-    const { id } = child.spec
-    return typeof id === "number" ? this.numbered.has(child) : this.named.get(id) === child
-  }
-
   /** In ms of the monotonic clock. */
   private now(): number {
     return Number(this.clock.monotonicTimeNanosUnsafe() / 1_000_000n)
@@ -263,8 +245,7 @@ export class Supervisor {
     if (restart === "permanent" || (restart === "transient" && cause !== undefined)) return this.recover(child, cause)
     if (cause !== undefined) this.report(child, cause, "ended", 0)
     child.status = "ended"
-    // A group restart also restarts transient children that had ended normally, so they are kept.
-    if (restart === "temporary" || this.options.strategy === "one-for-one") this.forget(child)
+    this.forget(child)
   }
 
   private forget(child: Child): void {
@@ -291,55 +272,12 @@ export class Supervisor {
     recovery.restarts++
     recovery.failures++
     this.report(child, cause, atOnce ? "restarted" : "restart-later", delayMillis)
-    if (this.options.strategy !== "one-for-one") return this.regroup(child, delayMillis)
     if (atOnce) return this.begin(child)
     recovery.delay = this.fork(Effect.flatMap(Effect.sleep(delayMillis), () =>
       Effect.sync(() => {
         recovery.delay = undefined
         this.begin(child)
       })))
-  }
-
-  private regroup(crashed: Child, delayMillis: number): void {
-    if (this.regrouping) {
-      this.crashedMeanwhile.set(crashed, delayMillis)
-      return
-    }
-    this.regrouping = true
-    const all = [...this.all()]
-    const affected = this.options.strategy === "one-for-all" ? all : all.slice(all.indexOf(crashed))
-    // All children are marked at once: a child that fails because another one is gone must not count as crashed.
-    for (const child of affected) {
-      this.crashedMeanwhile.delete(child)
-      if (child.isAlive) child.status = "stopping"
-    }
-    const program = Effect.gen({ self: this }, function* () {
-      yield* this.endInOrder(affected.toReversed())
-      for (const child of affected) {
-        if (child.spec.restart === "temporary") this.forget(child)
-        else child.status = "restarting"
-      }
-      if (delayMillis > 0) yield* Effect.sleep(delayMillis)
-      for (const child of affected) {
-        // A child may have been terminated in the meantime. If another child crashed, its own group restart starts the
-        // rest.
-        if (this.crashedMeanwhile.size > 0 || this.phase !== "up") break
-        if (this.knows(child) && !child.isAlive) this.begin(child)
-      }
-    })
-    const fiber = this.fork(program)
-    this.regroupFiber = fiber
-    fiber.addObserver(() => {
-      this.regroupFiber = undefined
-      this.regrouping = false
-      const delays = [...this.crashedMeanwhile.values()]
-      this.crashedMeanwhile.clear()
-      if (delays.length === 0 || this.phase !== "up") return
-      // The group of the first waiting child includes all other waiting children. That child need not be one that has
-      // crashed.
-      const first = [...this.all()].find(({ status }) => status === "restarting")
-      if (first !== undefined) this.regroup(first, Math.max(...delays))
-    })
   }
 
   private giveUp(child: Child, cause: Cause.Cause<unknown> | undefined): void {
@@ -367,8 +305,6 @@ export class Supervisor {
     return Effect.suspend(() => {
       if (this.phase === "up") {
         this.phase = "stopping"
-        this.crashedMeanwhile.clear()
-        this.regroupFiber?.interruptUnsafe()
         const lastFirst = [...this.all()].reverse()
         for (const child of lastFirst) {
           child.recovery?.delay?.interruptUnsafe()

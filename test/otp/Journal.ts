@@ -57,7 +57,6 @@ export class Journal {
   supervisor(options: Partial<SupervisorOptions> = {}): Effect.Effect<Supervisor, never, Scope.Scope> {
     return Supervisor.make({
       name: "sup",
-      strategy: "one-for-one",
       intensity: { times: 10, withinMillis: 10_000 },
       backoff: { firstMillis: 100, maxMillis: 1000, jitter: 0 },
       onCrash: (report) => void this.reports.push(report),

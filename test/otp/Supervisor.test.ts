@@ -96,143 +96,32 @@ describe("restart kinds", () => {
     }))
 })
 
-describe("strategies", () => {
-  const three = (strategy: "one-for-one" | "rest-for-one" | "one-for-all") =>
+describe("one for one", () => {
+  it.effect("restarts only the crashed child", () =>
     Effect.gen(function* () {
       const journal = new Journal()
-      const supervisor = yield* journal.supervisor({ strategy })
+      const supervisor = yield* journal.supervisor()
       for (const id of ["a", "b", "c"]) supervisor.startChild(journal.child(id))
       assert.deepStrictEqual(journal.news, ["+a", "+b", "+c"])
-      return { journal, supervisor }
-    })
-
-  it.effect("one-for-one restarts only the crashed child", () =>
-    Effect.gen(function* () {
-      const { journal } = yield* three("one-for-one")
       yield* journal.crash("b")
       assert.deepStrictEqual(journal.news, ["-b", "+b"])
-    }))
-
-  it.effect("rest-for-one also restarts the children after it: stops them in reverse order, starts them in order", () =>
-    Effect.gen(function* () {
-      const { journal } = yield* three("rest-for-one")
-      yield* journal.crash("b")
-      yield* TestClock.adjust(0)
-      assert.deepStrictEqual(journal.news, ["-b", "-c", "+b", "+c"])
-      yield* journal.crash("a")
-      yield* TestClock.adjust(0)
-      assert.deepStrictEqual(journal.news, ["-a", "-c", "-b", "+a", "+b", "+c"])
-      assert.deepStrictEqual(journal.actions, ["b restarted", "a restarted"])
-    }))
-
-  it.effect("one-for-all restarts all children", () =>
-    Effect.gen(function* () {
-      const { journal, supervisor } = yield* three("one-for-all")
-      yield* journal.crash("b")
-      yield* TestClock.adjust(0)
-      assert.deepStrictEqual(journal.news, ["-b", "-c", "-a", "+a", "+b", "+c"])
-      assert.deepStrictEqual(supervisor.tree().children.map((child) => [child.name, child.restarts]), [["a", 0], [
-        "b",
-        1
-      ], ["c", 0]])
-    }))
-
-  it.effect("a group restart includes transient children that have ended, but not temporary ones", () =>
-    Effect.gen(function* () {
-      const journal = new Journal()
-      const supervisor = yield* journal.supervisor({ strategy: "one-for-all" })
-      supervisor.startChild(journal.child("once", "temporary"))
-      supervisor.startChild(journal.child("done", "transient"))
-      supervisor.startChild(journal.child("a"))
-      yield* journal.finishNormally("done")
-      assert.strictEqual(supervisor.tree().children[1]?.status, "ended")
-      assert.deepStrictEqual(journal.news, ["+once", "+done", "+a", "-done"])
-      yield* journal.crash("a")
-      yield* TestClock.adjust(0)
-      assert.deepStrictEqual(journal.news, ["-a", "-once", "+done", "+a"])
-      assert.isFalse(supervisor.has("once"))
-    }))
-
-  it.effect("a group restart waits for slow children to end before it starts any", () =>
-    Effect.gen(function* () {
-      const journal = new Journal()
-      const supervisor = yield* journal.supervisor({ strategy: "one-for-all" })
-      supervisor.startChild(journal.child("a"))
-      supervisor.startChild(journal.slowChild("slow"))
-      yield* journal.crash("a")
-      yield* TestClock.adjust("4 seconds")
-      assert.deepStrictEqual(journal.news, ["+a", "+slow", "-a"])
-      assert.deepStrictEqual(supervisor.tree().children.map((child) => child.status), ["restarting", "stopping"])
-      yield* journal.letGo("slow")
-      assert.deepStrictEqual(journal.news, ["-slow", "+a", "+slow"])
-    }))
-
-  it.effect("a crash during a group restart is handled after it", () =>
-    Effect.gen(function* () {
-      const journal = new Journal()
-      const supervisor = yield* journal.supervisor({ strategy: "rest-for-one" })
-      supervisor.startChild(journal.child("a"))
-      supervisor.startChild(journal.child("b"))
-      supervisor.startChild(journal.slowChild("slow"))
-      yield* journal.crash("b")
-      yield* journal.crash("a")
-      assert.deepStrictEqual(journal.news, ["+a", "+b", "+slow", "-b", "-a"])
-      yield* journal.letGo("slow")
-      yield* TestClock.adjust(0)
-      assert.deepStrictEqual(journal.news, ["-slow", "+a", "+b", "+slow"])
-      assert.strictEqual(supervisor.children, 3)
-      assert.isTrue(supervisor.tree().children.every((child) => child.status === "running"))
-    }))
-
-  it.effect("after several crashes during a group restart, the first crashed child determines the next group", () =>
-    Effect.gen(function* () {
-      const journal = new Journal()
-      const supervisor = yield* journal.supervisor({ strategy: "rest-for-one" })
-      for (const id of ["a", "b", "c"]) supervisor.startChild(journal.child(id))
-      supervisor.startChild(journal.slowChild("slow"))
-      for (const id of ["c", "b", "a"]) yield* journal.crash(id)
-      assert.deepStrictEqual(journal.news, ["+a", "+b", "+c", "+slow", "-c", "-b", "-a"])
-      yield* journal.letGo("slow")
-      yield* TestClock.adjust("1 minute")
-      assert.deepStrictEqual(journal.news, ["-slow", "+a", "+b", "+c", "+slow"])
     }))
 
   it.effect("the late end of an abandoned life does not affect the next life", () =>
     Effect.gen(function* () {
       const journal = new Journal()
-      const supervisor = yield* journal.supervisor({ strategy: "one-for-all" })
-      supervisor.startChild(journal.child("a"))
+      const supervisor = yield* journal.supervisor()
       supervisor.startChild(journal.slowChild("stuck"))
-      yield* journal.crash("a")
+      const first = yield* Effect.forkChild(supervisor.run, { startImmediately: true })
+      first.interruptUnsafe()
       yield* TestClock.adjust("5 seconds")
-      assert.deepStrictEqual(journal.news, ["+a", "+stuck", "-a", "+a", "+stuck"])
+      yield* Effect.forkChild(supervisor.run, { startImmediately: true })
+      assert.deepStrictEqual(journal.news, ["+stuck", "+stuck"])
       yield* journal.letGo("stuck")
       yield* TestClock.adjust("1 minute")
       assert.deepStrictEqual(journal.news, ["-stuck"])
-      assert.deepStrictEqual(journal.actions, ["a restarted", "stuck abandoned"])
+      assert.deepStrictEqual(journal.actions, ["stuck abandoned"])
       assert.isTrue(supervisor.tree().children.every((child) => child.status === "running"))
-    }))
-
-  it.effect("a child that crashes at its start delays the children after it until it runs", () =>
-    Effect.gen(function* () {
-      const journal = new Journal()
-      let broken = false
-      const supervisor = yield* journal.supervisor({ strategy: "rest-for-one" })
-      supervisor.startChild({
-        ...journal.child("a"),
-        start: Effect.suspend(() => broken ? Effect.die("cannot start") : journal.life("a"))
-      })
-      supervisor.startChild(journal.child("b"))
-      broken = true
-      yield* journal.crash("a")
-      yield* TestClock.adjust(0)
-      assert.deepStrictEqual(journal.news, ["+a", "+b", "-a", "-b"])
-      broken = false
-      yield* TestClock.adjust("99 millis")
-      assert.isEmpty(journal.news)
-      yield* TestClock.adjust("1 millis")
-      assert.deepStrictEqual(journal.news, ["+a", "+b"])
-      assert.deepStrictEqual(journal.actions, ["a restarted", "a restart-later"])
     }))
 })
 
@@ -464,21 +353,6 @@ describe("stopping", () => {
       assert.deepStrictEqual(journal.news, ["+slow", "+a", "-slow", "-a", "+a", "-a"])
     }))
 
-  it.effect("a child that is terminated during its group's restart stays stopped", () =>
-    Effect.gen(function* () {
-      const journal = new Journal()
-      const supervisor = yield* journal.supervisor({ strategy: "one-for-all" })
-      for (const id of ["a", "b", "c"]) supervisor.startChild(journal.child(id))
-      yield* journal.crash("a")
-      yield* TestClock.adjust(0)
-      yield* journal.crash("a")
-      yield* TestClock.adjust("50 millis")
-      yield* supervisor.terminateChild("b")
-      assert.isEmpty(journal.news.slice(-3).filter((entry) => entry.startsWith("+")))
-      yield* TestClock.adjust("1 minute")
-      assert.deepStrictEqual(journal.news, ["+a", "+c"])
-    }))
-
   it.effect("the end of the scope stops the children one after the other, in reverse order", () =>
     Effect.gen(function* () {
       const journal = new Journal()
@@ -599,10 +473,10 @@ describe("stopping", () => {
       assert.deepStrictEqual(journal.news, ["-slow", "+a", "+slow"])
     }))
 
-  it.effect("a waiting group restart is cancelled when its supervisor's life ends", () =>
+  it.effect("a waiting restart is cancelled when its supervisor's life ends", () =>
     Effect.gen(function* () {
       const journal = new Journal()
-      const supervisor = yield* journal.supervisor({ strategy: "rest-for-one" })
+      const supervisor = yield* journal.supervisor()
       supervisor.startChild(journal.child("a"))
       const fiber = yield* Effect.forkChild(supervisor.run, { startImmediately: true })
       yield* journal.crash("a")
@@ -617,25 +491,23 @@ describe("stopping", () => {
       assert.deepStrictEqual(journal.news, ["-a", "+a"])
     }))
 
-  it.effect("the end of the scope cancels a running and a waiting group restart", () =>
+  it.effect("the end of the scope cancels a waiting restart", () =>
     Effect.gen(function* () {
-      for (const strategy of ["one-for-one", "one-for-all"] as const) {
-        const journal = new Journal()
-        const scope = yield* Scope.make()
-        const supervisor = yield* Scope.provide(journal.supervisor({ strategy }), scope)
-        supervisor.startChild(journal.child("a"))
-        supervisor.startChild(journal.child("b"))
-        yield* journal.crash("a")
-        yield* TestClock.adjust(0)
-        yield* journal.crash("a")
-        yield* TestClock.adjust("50 millis")
-        yield* Scope.close(scope, Exit.void)
-        const begun = journal.entries.filter((entry) => entry.startsWith("+"))
-        const ended = journal.entries.filter((entry) => entry.startsWith("-"))
-        assert.lengthOf(ended, begun.length)
-        yield* TestClock.adjust("1 minute")
-        assert.lengthOf(journal.entries, begun.length + ended.length)
-      }
+      const journal = new Journal()
+      const scope = yield* Scope.make()
+      const supervisor = yield* Scope.provide(journal.supervisor(), scope)
+      supervisor.startChild(journal.child("a"))
+      supervisor.startChild(journal.child("b"))
+      yield* journal.crash("a")
+      yield* TestClock.adjust(0)
+      yield* journal.crash("a")
+      yield* TestClock.adjust("50 millis")
+      yield* Scope.close(scope, Exit.void)
+      const begun = journal.entries.filter((entry) => entry.startsWith("+"))
+      const ended = journal.entries.filter((entry) => entry.startsWith("-"))
+      assert.lengthOf(ended, begun.length)
+      yield* TestClock.adjust("1 minute")
+      assert.lengthOf(journal.entries, begun.length + ended.length)
     }))
 })
 
@@ -728,24 +600,6 @@ describe("actors as children", () => {
       assert.isEmpty(journal.reports)
     }))
 
-  it.effect("rest-for-one restarts the router with the children after it, and keeps its messages", () =>
-    Effect.gen(function* () {
-      const journal = new Journal()
-      const scheduler = new Scheduler(() => 1_000)
-      const supervisor = yield* journal.supervisor({ strategy: "rest-for-one" })
-      const [store, router] = [new Greeter("store", scheduler, 10), new Greeter("router", scheduler, 10)]
-      supervisor.startChild({ id: "store", kind: "worker", restart: "permanent", start: store })
-      supervisor.startChild({ id: "router", kind: "worker", restart: "permanent", start: router })
-      store.cast("crash")
-      router.cast("subscribe")
-      yield* settled(scheduler)
-      yield* TestClock.adjust(0)
-      yield* settled(scheduler)
-      assert.deepStrictEqual([store.ends, router.ends], [1, 1])
-      assert.isFalse(router.ended)
-      assert.deepStrictEqual(router.said, ["subscribe"])
-    }))
-
   class Idle extends Actor {
     protected override receive(): void {}
   }
@@ -774,7 +628,7 @@ describe("actors as children", () => {
       }
     }
     const scheduler = new Scheduler(() => 1_000)
-    const many = Supervisor.make({ name: "many", strategy: "one-for-one", ...noRestart, shutdown: "together" })
+    const many = Supervisor.make({ name: "many", ...noRestart, shutdown: "together" })
     const startAndStop = Effect.scoped(Effect.map(many, (supervisor) => {
       for (let id = 0; id < 100_000; id++) {
         supervisor.startChild({ id, kind: "worker", restart: "temporary", start: new Counted("idle", scheduler) })
@@ -793,7 +647,7 @@ describe("actors as children", () => {
     const startAndStop = Effect.fnUntraced(function* (count: number) {
       const scope = yield* Scope.make()
       const supervisor = yield* Scope.provide(
-        Supervisor.make({ name: "many", strategy: "one-for-one", ...noRestart, shutdown: "together" }),
+        Supervisor.make({ name: "many", ...noRestart, shutdown: "together" }),
         scope
       )
       const actors = Array.from({ length: count }, () => new Idle("idle", scheduler))

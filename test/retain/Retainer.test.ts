@@ -71,7 +71,6 @@ const supervised = (settings: Partial<RetainSettings> = {}, options: Partial<Ret
     })
     const supervisor = yield* Supervisor.make({
       name: "test",
-      strategy: "one-for-one",
       intensity: { times: 10, withinMillis: 60_000 },
       onCrash: ({ cause }) => crashes.push(cause)
     })

@@ -74,7 +74,6 @@ const supervised = (options: Partial<RouterOptions> = {}) =>
     })
     const supervisor = yield* Supervisor.make({
       name: "test",
-      strategy: "one-for-one",
       intensity: { times: 10, withinMillis: 60_000 },
       onCrash: ({ child, cause }) => crashes.push(`${child}: ${cause}`)
     })

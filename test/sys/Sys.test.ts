@@ -75,7 +75,6 @@ const started = (settings: Partial<SysSettings> = {}, options: Partial<SysOption
     })
     const supervisor = yield* Supervisor.make({
       name: "test",
-      strategy: "one-for-one",
       intensity: { times: 10, withinMillis: 60_000 },
       onCrash: ({ cause }) => crashes.push(cause)
     })
