@@ -116,9 +116,9 @@ export class BrokerCluster {
     await until("equal routes", () =>
       nodes.every((of) => {
         of.remote.routes.flush()
-        const truth = JSON.stringify(of.remote.routes.digestOf(of.name))
+        const own = JSON.stringify(of.remote.routes.digestOf(of.name))
         return nodes.every((node) =>
-          node.broker.services.router !== undefined && JSON.stringify(node.remote.routes.digestOf(of.name)) === truth &&
+          node.broker.services.router !== undefined && JSON.stringify(node.remote.routes.digestOf(of.name)) === own &&
           (node === of || node.remote.isUp(node.remote.routes.numberOf(of.name)))
         )
       }))

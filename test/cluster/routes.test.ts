@@ -80,10 +80,10 @@ const given = ({ routes }: Node, topic: string): string => {
 
 const expectEqual = (nodes: ReadonlyArray<Node>, label: string): void => {
   for (const of of nodes) {
-    const truth = of.routes.digestOf(of.name)
-    assert.strictEqual(truth?.rows, of.filters.states.size, label)
+    const own = of.routes.digestOf(of.name)
+    assert.strictEqual(own?.rows, of.filters.states.size, label)
     for (const node of nodes) {
-      assert.deepStrictEqual(node.routes.digestOf(of.name), truth, `${label}: ${of.name} at ${node.name}`)
+      assert.deepStrictEqual(node.routes.digestOf(of.name), own, `${label}: ${of.name} at ${node.name}`)
     }
   }
   for (const topic of ["a", "a/b", "b/c/a", "/a", "d é/b", "a/b/c/d", "x", "c/"]) {
