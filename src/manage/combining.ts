@@ -44,7 +44,7 @@ export type Combining<A> =
   | { readonly _tag: "Everyone"; readonly among: Among }
   | { readonly _tag: "Anyone"; readonly when: (request: RequestParts) => boolean }
   | { readonly _tag: "Streams"; readonly lost: (missing: Missing) => object }
-  | { readonly _tag: "NotWithWorkers"; readonly command: string }
+  | { readonly _tag: "NotWithWorkers"; readonly among: "workers"; readonly command: string }
 
 /** The node that got the request answers. That is right for everything that all nodes have, such as users and bans. */
 export const alone = { _tag: "Alone" } as const
@@ -83,7 +83,7 @@ export const anyone = (when: (request: RequestParts) => boolean) => ({ _tag: "An
 export const mergedStreams = (lost: (missing: Missing) => object) => ({ _tag: "Streams", lost }) as const
 
 /** A node with workers refuses the request, and names the command that does it. */
-export const notWithWorkers = (command: string) => ({ _tag: "NotWithWorkers", command }) as const
+export const notWithWorkers = (command: string) => ({ _tag: "NotWithWorkers", among: "workers", command }) as const
 
 export const sum = (numbers: ReadonlyArray<number>): number => numbers.reduce((total, one) => total + one, 0)
 

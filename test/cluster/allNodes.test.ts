@@ -89,6 +89,11 @@ describe("the HTTP API of a cluster", { timeout: 120_000 }, () => {
     assert.deepInclude(await http.call("DELETE", "/api/v1/users/ann?kick=true"), { status: 404 })
   })
 
+  it("lets the asked node leave the cluster, and no other", async () => {
+    assert.deepInclude(await http.call("POST", "/api/v1/cluster/leave", { body: { not_to: [] } }), { status: 204 })
+    assert.deepStrictEqual(nodes.map(({ broker }) => broker.clusteredNode?.state), ["left", "member", "member"])
+  })
+
   it("names a node that is dead, and what the others know is still an answer", async () => {
     await cluster.kill("c")
     await cluster.sees("a", "c", false)
