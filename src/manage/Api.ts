@@ -87,12 +87,9 @@ const partsOf = (path: string): ReadonlyArray<string> => path.split("/").filter(
 
 const isParameter = (part: string): boolean => part.startsWith(":")
 
-const routes: Array<{ readonly endpoint: HttpApiEndpoint.Top; readonly parts: ReadonlyArray<string> }> = []
-for (const { endpoints } of Object.values<HttpApiGroup.Constraint>(Api.groups)) {
-  for (const endpoint of Object.values(endpoints) as Array<HttpApiEndpoint.Top>) {
-    routes.push({ endpoint, parts: partsOf(endpoint.path) })
-  }
-}
+const routes = Object.values<HttpApiGroup.Constraint>(Api.groups)
+  .flatMap(({ endpoints }) => Object.values(endpoints) as Array<HttpApiEndpoint.Top>)
+  .map((endpoint) => ({ endpoint, parts: partsOf(endpoint.path) }))
 
 /** Returns the endpoints whose path fits, whatever their method is. */
 export const endpointsAt = (path: string): ReadonlyArray<HttpApiEndpoint.Top> => {

@@ -30,15 +30,17 @@ export interface RequestParts {
   readonly body: () => unknown
 }
 
+export interface Merged<A> {
+  readonly _tag: "Merged"
+  readonly among: Among
+  readonly merge: (all: All<NodeAnswer<A>>) => A
+  readonly addsMissing: boolean
+}
+
 /** `A` is the answer of the endpoint. The values below explain the forms. */
 export type Combining<A> =
   | { readonly _tag: "Alone" }
-  | {
-    readonly _tag: "Merged"
-    readonly among: Among
-    readonly merge: (all: All<NodeAnswer<A>>) => A
-    readonly addsMissing: boolean
-  }
+  | Merged<A>
   | { readonly _tag: "Pages" }
   | { readonly _tag: "Holder" }
   | { readonly _tag: "Everyone"; readonly among: Among }
@@ -57,7 +59,7 @@ export const merged = <A>(
   among: Among,
   merge: (answers: All<A>, byNode: All<NodeAnswer<A>>) => A,
   { addsMissing = true } = {}
-): Combining<A> => ({
+): Merged<A> => ({
   _tag: "Merged",
   among,
   merge: (all) => merge([all[0].answer, ...all.slice(1).map(({ answer }) => answer)], all),

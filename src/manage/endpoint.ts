@@ -25,6 +25,10 @@ export interface Declaration<A> extends About {
   readonly exampleQuery?: Readonly<Record<string, string>>
 }
 
+/** Only a page of a long list can use `mergedPages`. */
+type PageCheck<A> = [A] extends [{ readonly total: number; readonly next?: unknown }] ? unknown
+  : { readonly combining: { readonly _tag: Exclude<Combining<A>["_tag"], "Pages"> } }
+
 type AnswerOf<E extends HttpApiEndpoint.Constraint> = E["~Success"]["Type"]
 
 interface Declared<E> {
@@ -37,7 +41,7 @@ const Annotation = Context.Reference<object>("emqttd/manage/Declaration", {
 
 export const endpoint = <E extends HttpApiEndpoint.Constraint>(
   request: E & { readonly annotateMerge: (annotations: Context.Context<never>) => NoInfer<E> },
-  declaration: NoInfer<Declaration<AnswerOf<E>>>
+  declaration: NoInfer<Declaration<AnswerOf<E>> & PageCheck<AnswerOf<E>>>
 ): Declared<E> => ({
   endpoint: request.annotateMerge(Context.add(described(declaration), Annotation, declaration))
 })

@@ -83,5 +83,6 @@ export interface PageHead {
   readonly field: string
   readonly total: number
   readonly next: string | null
+  /** Further fields of the answer. No list has any, but the field is part of the format between nodes. */
   readonly more: object
 }

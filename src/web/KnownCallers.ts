@@ -53,17 +53,17 @@ export class KnownCallers {
     }
     const token = bearerToken(authorization)
     if (token !== undefined) return holderOf(tokens.find(token, Date.now()))
-    const given = basicCredentials(authorization)
-    return given && this.withSecret(given, address)
+    const credentials = basicCredentials(authorization)
+    return credentials && this.withSecret(credentials, address)
   }
 
   /** Returns the caller if the secret is that of its key, or the password that was right before at this address. */
-  withSecret(given: NameAndSecret, address: string): Holder | undefined {
+  withSecret(credentials: NameAndSecret, address: string): Holder | undefined {
     const { keys, settings } = this.parts
-    const key = keys.check(given.name, given.secret, Date.now())
+    const key = keys.check(credentials.name, credentials.secret, Date.now())
     if (key !== undefined && key.isGuessable !== true) return holderOf(key)
-    const place = this.placeOf(given, address)
-    const named = keys.find(given.name)
+    const place = this.placeOf(credentials, address)
+    const named = keys.find(credentials.name)
     const user = named === undefined ? this.users.get(place) : undefined
     if (named?.isGuessable !== true && user === undefined) return undefined
     const limits = settings().authentication
@@ -71,24 +71,24 @@ export class KnownCallers {
     const [guesser, now] = [{ address, clientId: place }, performance.now()]
     if (this.guesses.pauseOf(guesser, now) !== undefined) return undefined
     if (key !== undefined) return holderOf(key)
-    const proof = this.digest(given.secret)
+    const proof = this.digest(credentials.secret)
     if (user?.proof === proof) return user.holder
     this.guesses.failed(guesser, proof, now)
     return undefined
   }
 
   /** Called when the password of an MQTT user was right. */
-  remember(given: NameAndSecret, address: string, { name, role }: Holder): void {
-    const place = this.placeOf(given, address)
+  remember(credentials: NameAndSecret, address: string, { name, role }: Holder): void {
+    const place = this.placeOf(credentials, address)
     this.users.delete(place)
     const [oldest] = this.users.keys()
     if (oldest !== undefined && this.users.size >= mostUsers) this.users.delete(oldest)
-    this.users.set(place, { proof: this.digest(given.secret), holder: { name, role } })
+    this.users.set(place, { proof: this.digest(credentials.secret), holder: { name, role } })
   }
 
   /** Called when a password that was right before has become wrong. */
-  forget(given: NameAndSecret, address: string): void {
-    this.users.delete(this.placeOf(given, address))
+  forget(credentials: NameAndSecret, address: string): void {
+    this.users.delete(this.placeOf(credentials, address))
   }
 
   /** A digest keeps the entries small, however long the names are. */

@@ -28,9 +28,9 @@ export class LoginTokens {
     const content = Buffer.from(encoded, "base64url").toString()
     const key = this.keys.find(content.slice(content.indexOf(".") + 1))
     if (key === undefined || (key.expiresAt !== null && now >= key.expiresAt)) return undefined
-    const given = Buffer.from(signature, "base64url")
+    const sent = Buffer.from(signature, "base64url")
     const right = this.sign(content, key)
-    if (given.length !== right.length || !timingSafeEqual(given, right)) return undefined
+    if (sent.length !== right.length || !timingSafeEqual(sent, right)) return undefined
     return now < Number.parseInt(content) ? key : undefined
   }
 

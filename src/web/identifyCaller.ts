@@ -61,9 +61,9 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
     }
     const token = bearerToken(header)
     if (token !== undefined) return callerWithToken(parts, token, peer)
-    const given = basicCredentials(header)
-    if (given === undefined) return unauthorized("The Authorization header has no Basic credentials.", haveUsers)
-    const { name, secret } = given
+    const basic = basicCredentials(header)
+    if (basic === undefined) return unauthorized("The Authorization header has no Basic credentials.", haveUsers)
+    const { name, secret } = basic
     const { address } = peer
     if (bans.refusal({ clientId: callerId(name), userName: name, address }) !== undefined) {
       return banned()
@@ -71,7 +71,7 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
     const now = Date.now()
     const key = keys.check(name, secret, now)
     // Wrong guesses by others at this address do not lock out a known caller.
-    const isKnown = known.withSecret(given, address) !== undefined
+    const isKnown = known.withSecret(basic, address) !== undefined
     if (key !== undefined && isKnown) return callerWithKey(key, peer)
     const credentials: Credentials = {
       // A client may have one connection, but a program may send several requests at the same time.
@@ -98,8 +98,8 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
     if (user === "busy") {
       return errorAnswer(503, "Busy", "The source of users does not answer at the moment.", { "retry-after": "1" })
     }
-    if (user !== undefined) known.remember(given, address, user)
-    else if (isKnown) known.forget(given, address)
+    if (user !== undefined) known.remember(basic, address, user)
+    else if (isKnown) known.forget(basic, address)
     // The authenticator may know the caller by other names than the one in the request, and bans apply to those too.
     if (user !== undefined) return bans.refusal({ ...user.subject, address }) === undefined ? user : banned()
     chain.countGuess(credentials, credentialsKey(credentials))

@@ -11,8 +11,7 @@ import { sum } from "../combining.ts"
 import { NotFound, Refused } from "../faults.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
-import type { BridgeConnection } from "./api.ts"
-import type { BridgesApi, ListedBridge, NewBridge } from "./api.ts"
+import type { BridgeConnection, BridgesApi, ListedBridge, NewBridge } from "./api.ts"
 
 export const handlers: Handlers<typeof BridgesApi> = (node) => ({
   list: () => Effect.map(listBridges(node), (bridges) => ({ node: nodeName(node), bridges })),

@@ -26,12 +26,12 @@ import type {
   Client,
   ClientConnected,
   ClientDetails,
+  ClientsApi,
   ClientsQuery,
   ClientSubscription,
   ClientWill,
   WaitingMessage
 } from "./api.ts"
-import type { ClientsApi } from "./api.ts"
 
 const subscriptionsShown = 1_000
 const messagesShown = 100

@@ -7,12 +7,11 @@ import { Caller, type CallerFacts } from "../Caller.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { BodyFault, deepestMessages, readJsonBody } from "../server/readJsonBody.ts"
-import type { PublishedMessage } from "./api.ts"
+import type { MessagesApi, PublishedMessage } from "./api.ts"
 import { eventStream } from "./eventStream.ts"
 import { openStream } from "./openStream.ts"
 import { maxPublishList, type MessageFault, type PublishedResult, publishMessages } from "./publishMessages.ts"
 import { FieldInvalid, readMessage, type RequestedMessage } from "./readMessages.ts"
-import type { MessagesApi } from "./api.ts"
 
 export const handlers: Handlers<typeof MessagesApi> = (node) => {
   const handlerOf = (answer: typeof publishRequest) => ({

@@ -1,8 +1,8 @@
 // Reads the counters once a second, and keeps the load of the last hour and the reasons of dropped messages.
 // Invariant: time and memory do not depend on the number of clients or messages.
-import type { CurrentLoad, Load, LoadHistory } from "./api.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Counters } from "../../metrics/Counters.ts"
+import type { CurrentLoad, Load, LoadHistory } from "./api.ts"
 
 export type DropCounter = Extract<keyof Counters, `${"deliveries" | "forward"}_dropped_${string}`>
 

@@ -2,7 +2,6 @@
 // the other nodes learn of the deletion in the usual way.
 // Invariant: a request never deletes a message that arrived after the request.
 import { Effect } from "effect"
-import { changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
@@ -13,6 +12,7 @@ import { PublishQueue } from "../../publish/PublishQueue.ts"
 import { Answer, brokerSource } from "../../publish/Source.ts"
 import type { RetainedCursor } from "../../retain/RetainedCursor.ts"
 import { Invalid, Refused } from "../faults.ts"
+import { changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type Listing, makePage } from "../server/makePage.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { answerPage } from "../server/pageAnswer.ts"

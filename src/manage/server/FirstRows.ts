@@ -19,10 +19,6 @@ export class FirstRows<Row> {
     this.direction = order === "asc" ? 1 : -1
   }
 
-  get size(): number {
-    return this.heap.length
-  }
-
   /** Returns true if `one` comes after `other` in the list. */
   isBehind(one: Position, other: Position): boolean {
     return comparePositions(one, other) * this.direction > 0

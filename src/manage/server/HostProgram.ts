@@ -1,8 +1,8 @@
 // The interface between the management API and the program that started the broker. cli/start.ts implements it, because
 // only the program knows where the settings come from, and it owns the logger.
-import { LogTail } from "../support/LogTail.ts"
 import type { SettingsWithOrigin } from "../../config/listSettings.ts"
 import type { LogLevel } from "../../config/Settings.ts"
+import { LogTail } from "../support/LogTail.ts"
 
 export interface HostProgram {
   readonly logTail: LogTail

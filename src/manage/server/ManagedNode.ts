@@ -3,7 +3,6 @@
 // Invariant: a request that only reads takes plain values and never waits for an actor. A change is a message.
 import type { Effect } from "effect"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
-import type { Reloaded } from "../node/api.ts"
 import type { BuiltInAccess } from "../../app/access/loadBuiltInAccess.ts"
 import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
 import type { Extensions } from "../../app/extensions.ts"
@@ -20,6 +19,7 @@ import type { Engine } from "../../store/Engine.ts"
 import type { LoginLinks } from "../../web/loginLinks.ts"
 import type { CallerRole } from "../Caller.ts"
 import type { Refused } from "../faults.ts"
+import type { Reloaded } from "../node/api.ts"
 import type { HostProgram } from "./HostProgram.ts"
 
 export interface ManagedNode {

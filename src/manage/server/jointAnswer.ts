@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer"
 import type { ApiAnswer } from "../../cluster/requests/requestFrames.ts"
 import type { Work } from "../../otp/inSlices.ts"
-import type { All, Combining, Missing, NodeAnswer, RequestParts } from "../combining.ts"
+import type { All, Combining, Merged, Missing, NodeAnswer, RequestParts } from "../combining.ts"
 import { withinLimit } from "../pages.ts"
 import { bytesAnswer } from "./bytesAnswer.ts"
 import { mergePages } from "./mergePages.ts"
@@ -92,10 +92,7 @@ const readAll = async (
   }
 }
 
-const ofMerged = async (
-  question: Question,
-  { addsMissing, merge }: Extract<Joint, { readonly _tag: "Merged" }>
-): Promise<JointAnswer> => {
+const ofMerged = async (question: Question, { addsMissing, merge }: Merged<unknown>): Promise<JointAnswer> => {
   const read = await readAll(question)
   if ("answer" in read) return read
   const { missing, there: [first, ...rest] } = read

@@ -26,9 +26,8 @@ function* joined(parts: ReadonlyArray<Uint8Array>): Work<Uint8Array> {
   return bytes
 }
 
-/** `field` is the name of the entries, and `more` are further fields of the answer. */
-export function* writePage(field: string, { next, rows, total }: Page<unknown>, more: object = {}): Work<Uint8Array> {
-  const head = JSON.stringify({ total, next, ...more })
+function* writePage(field: string, { next, rows, total }: Page<unknown>): Work<Uint8Array> {
+  const head = JSON.stringify({ total, next })
   const parts = [Buffer.from(`${head.slice(0, -1)},${JSON.stringify(field)}:[`)]
   for (let at = 0; at < rows.length; at += rowsPerPart) {
     const text = JSON.stringify(rows.slice(at, at + rowsPerPart))
@@ -41,10 +40,9 @@ export function* writePage(field: string, { next, rows, total }: Page<unknown>, 
 
 function* writeLines(
   field: string,
-  { next, positions, rows, total }: Page<unknown>,
-  more: object = {}
+  { next, positions, rows, total }: Page<unknown>
 ): Work<Uint8Array> {
-  const head: PageHead = { field, total, next, more }
+  const head: PageHead = { field, total, next, more: {} }
   const parts = [Buffer.from(`${JSON.stringify(head)}\n`)]
   for (let at = 0; at < rows.length; at += rowsPerPart) {
     const lines = positions.slice(at, at + rowsPerPart)

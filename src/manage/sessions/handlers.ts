@@ -5,13 +5,12 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import type { Session } from "../../session/Session.ts"
 import { secondsOf, showClient } from "../clients/handlers.ts"
-import { Refused } from "../faults.ts"
+import { type NotFound, Refused } from "../faults.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { answerPage } from "../server/pageAnswer.ts"
 import type { ListedSession, SessionsApi } from "./api.ts"
-import type { NotFound } from "../faults.ts"
 
 export const handlers: Handlers<typeof SessionsApi> = (node) => ({
   list: ({ query }) => {

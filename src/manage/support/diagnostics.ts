@@ -8,9 +8,8 @@ import { openFileLimit } from "../../platform/openFileLimit.ts"
 import { clusterStatus } from "../cluster/handlers.ts"
 import { nodeStatus } from "../node/handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import type { Diagnostics } from "./api.ts"
+import type { Diagnostics, ListedSetting } from "./api.ts"
 import { settingWithoutNames, withoutNames } from "./withoutNames.ts"
-import type { ListedSetting } from "./api.ts"
 
 const contains = [
   "version and runtime",

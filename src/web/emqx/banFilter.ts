@@ -37,16 +37,16 @@ export const filteredBans = (
     const [filter, other] = filters.filter((name) => query.has(name))
     if (filter === undefined) return bansInForce(node)
     if (other !== undefined) return yield* badRequest(`A request can have ${filter} or ${other}, but not both.`)
-    const given = (yield* textParameter(query, filter)) ?? ""
+    const text = (yield* textParameter(query, filter)) ?? ""
     const kind = banKinds.get(filter)
     if (kind !== undefined) {
-      const value = banValue(kind, given)
+      const value = banValue(kind, text)
       if (value === undefined && kind === "address") {
-        return yield* badRequest(`${filter}: ${quoted(given)} is no address.`)
+        return yield* badRequest(`${filter}: ${quoted(text)} is no address.`)
       }
       return bansInForce(node).filter((ban) => ban.kind === kind && ban.value === value)
     }
-    const regex = regexOf(given)
+    const regex = regexOf(text)
     if (regex instanceof RegexRefused) return yield* badRequest(`${filter}: ${regex.message}.`)
     const found = yield* runInSlices(node, () => matching(bansInForce(node), filter.slice(like.length), regex))
     return found ?? (yield* badRequest(`${filter}: the expression needs too much work.`))

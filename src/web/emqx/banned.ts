@@ -39,11 +39,11 @@ const kindOf = (as: string): Effect.Effect<Ban["kind"], EmqxFault> => {
     : Effect.succeed(kind)
 }
 
-const timeIn = (field: string, given: string | number): Effect.Effect<number, EmqxFault> => {
-  const at = timeOf(given, 1_000)
+const timeIn = (field: string, time: string | number): Effect.Effect<number, EmqxFault> => {
+  const at = timeOf(time, 1_000)
   return at !== undefined ? Effect.succeed(at) : badRequest(
     `${field}: expected seconds since 1970 or a time such as 2030-01-31T12:00:00Z, up to the year 9999, not ${
-      quoted(given)
+      quoted(time)
     }.`
   )
 }

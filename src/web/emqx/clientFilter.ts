@@ -4,13 +4,13 @@ import { AddressRange } from "../../access/rules/AddressRange.ts"
 import { detailFields, type EmqxClient, listedFields } from "./EmqxClient.ts"
 import type { EmqxFault } from "./EmqxFault.ts"
 import {
+  booleanParameter,
   choiceParameter,
   invalidParameter,
   quoted,
   refuseParameters,
   textParameter,
-  timeParameter,
-  truthParameter
+  timeParameter
 } from "./parameters.ts"
 
 export interface ClientFilter {
@@ -36,7 +36,7 @@ export const clientFilter = (query: URLSearchParams): Effect.Effect<ClientFilter
     const likeClient = yield* textParameter(query, "like_clientid")
     const likeUser = (yield* textParameter(query, "like_username")) ?? ""
     const protocol = yield* choiceParameter(query, "proto_ver", ["3", "4", "5"])
-    const cleanStart = yield* truthParameter(query, "clean_start")
+    const cleanStart = yield* booleanParameter(query, "clean_start")
     const from = yield* timeParameter(query, "gte_connected_at")
     const to = yield* timeParameter(query, "lte_connected_at")
     const hasTimes = from !== undefined || to !== undefined

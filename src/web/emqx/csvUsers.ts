@@ -17,7 +17,7 @@ export const onlyPasswords =
 const columns = ["user_id", "password", "is_superuser"]
 
 /** Spreadsheets write these words in the language of their user. */
-const truths: ReadonlyMap<string, boolean> = new Map([
+const booleans: ReadonlyMap<string, boolean> = new Map([
   ..."true 1 yes wahr vrai verdadero verdadeiro vero waar".split(" ").map((word) => [word, true] as const),
   ..."false 0 no falsch faux falso onwaar".split(" ").map((word) => [word, false] as const),
   ["", false]
@@ -69,7 +69,7 @@ const userOf = (
   if (damage !== undefined) return damage
   const fault = userFault(name.text, password.text)
   if (fault !== undefined) return `${fault}.`
-  const is_superuser = truths.get(superuser.text.trim().toLowerCase())
+  const is_superuser = booleans.get(superuser.text.trim().toLowerCase())
   if (is_superuser === undefined) return "is_superuser must be true or false."
   return { user_id: name.text, password: password.text, is_superuser }
 }

@@ -29,7 +29,7 @@ export const choiceParameter = <const A extends string>(
       : invalidParameter(`${name}: expected ${choices.join(" or ")}, not ${quoted(value)}.`)
   })
 
-export const truthParameter = (query: URLSearchParams, name: string): Effect.Effect<boolean | undefined, EmqxFault> =>
+export const booleanParameter = (query: URLSearchParams, name: string): Effect.Effect<boolean | undefined, EmqxFault> =>
   Effect.map(choiceParameter(query, name, ["true", "false"]), (value) => value && value === "true")
 
 /** Returns ms since 1970. */
@@ -61,8 +61,8 @@ const rfc3339 = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?)(Z|
  * EMQX takes a time as RFC 3339, or as a number of seconds or ms since 1970. `unitMillis` is the unit of that number. A
  * time without a zone is in UTC. Returns ms since 1970, or undefined if this is no time from 1970 to 9999.
  */
-export const timeOf = (given: string | number, unitMillis: number): number | undefined => {
-  const at = typeof given === "number" || /^\d{1,16}$/.test(given) ? Number(given) * unitMillis : parsedTime(given)
+export const timeOf = (time: string | number, unitMillis: number): number | undefined => {
+  const at = typeof time === "number" || /^\d{1,16}$/.test(time) ? Number(time) * unitMillis : parsedTime(time)
   return at >= 0 && at <= latestTime ? at : undefined
 }
 

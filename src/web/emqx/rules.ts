@@ -72,9 +72,9 @@ const ownedRoutes = (
           }),
         POST: ({ request }) =>
           Effect.gen(function* () {
-            const given = yield* readBody(request, Schema.Array(Schema.Unknown))
+            const list = yield* readBody(request, Schema.Array(Schema.Unknown))
             const entries: Array<Owned> = []
-            for (const one of given) {
+            for (const one of list) {
               const { rules: wanted, ...rest } = yield* decodeAs(Entry, one)
               const name = String(rest[key])
               entries.push({ name, tables: yield* checkRules({ kind, name }, wanted) })

@@ -8,7 +8,7 @@ import { badRequest, type EmqxFault, notFound } from "./EmqxFault.ts"
 import { type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
 import { NewUser, readImport } from "./readImport.ts"
 import { pageAnswer, type PageAsked, pageAsked } from "./pages.ts"
-import { textParameter, truthParameter } from "./parameters.ts"
+import { booleanParameter, textParameter } from "./parameters.ts"
 import { addUser, changeUser, findUser, listUsers, removeUser } from "../../manage/users/handlers.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
@@ -99,7 +99,7 @@ const listed = (node: ManagedNode, asked: PageAsked, query: URLSearchParams): Ef
   Effect.gen(function* () {
     const from = (asked.page - 1) * asked.limit
     const like = (yield* textParameter(query, "like_user_id")) ?? ""
-    const superuser = yield* truthParameter(query, "is_superuser")
+    const superuser = yield* booleanParameter(query, "is_superuser")
     if (like === "" && superuser === undefined) {
       const page = listUsers(node, "", asked.limit, from)
       return pageAnswer(page.users.map(asEmqx), asked, page.total)

@@ -62,10 +62,10 @@ type Publish = (messages: ReadonlyArray<RequestedMessage>) => Promise<Outcome>
 
 const publishAll = async (
   node: ManagedNode,
-  given: ReadonlyArray<RequestedMessage>,
+  messages: ReadonlyArray<RequestedMessage>,
   caller: CallerFacts
 ): Promise<Outcome> => {
-  const answer = await publishMessages(node, given, caller)
+  const answer = await publishMessages(node, messages, caller)
   if ("fault" in answer) return { refused: answer.fault, results: [] }
   return { refused: answer.results.find(({ reasonCode }) => reasonCode >= 0x80), results: answer.results }
 }
@@ -127,43 +127,43 @@ interface CodedFault {
   readonly message: string
 }
 
-const publishCoded = async (given: unknown, publish: Publish, hasRoom: HasRoom, answer: object): Promise<Response> => {
-  const fault = isObject(given) ? await publishOne(given, publish, hasRoom) : notJson(given)
+const publishCoded = async (body: unknown, publish: Publish, hasRoom: HasRoom, answer: object): Promise<Response> => {
+  const fault = isObject(body) ? await publishOne(body, publish, hasRoom) : notJson(body)
   return Response.json(fault ?? { code: Code.Done, ...answer })
 }
 
-const publishBatch = async (given: unknown, publish: Publish, hasRoom: HasRoom, maxList: number): Promise<Response> => {
-  if (!Array.isArray(given) || !given.every(isObject)) return Response.json(notJson(given))
-  if (given.length > maxList) return Response.json({ code: Code.Failed, message: tooMany(maxList) })
+const publishBatch = async (body: unknown, publish: Publish, hasRoom: HasRoom, maxList: number): Promise<Response> => {
+  if (!Array.isArray(body) || !body.every(isObject)) return Response.json(notJson(body))
+  if (body.length > maxList) return Response.json({ code: Code.Failed, message: tooMany(maxList) })
   const data: Array<object> = []
-  for (const one of given) {
+  for (const one of body) {
     const fault = await publishOne(one, publish, hasRoom)
     data.push({ topic: one["topic"] ?? one["topics"], code: fault?.code ?? Code.Done })
   }
   return new Response(writeJson({ data, code: Code.Done }), { headers: { "content-type": "application/json" } })
 }
 
-const notJson = (given: unknown): CodedFault => ({
+const notJson = (body: unknown): CodedFault => ({
   code: Code.NotJson,
-  message: given instanceof BodyFault ? given.message : "the body has to be JSON with topic and payload"
+  message: body instanceof BodyFault ? body.message : "the body has to be JSON with topic and payload"
 })
 const wrongType = (message: string): CodedFault => ({ code: Code.WrongType, message })
 const tooMany = (maxList: number): string => `the list has more than ${maxList} messages (http.max_publish_list)`
 
 /** Version 4.3 has only the user properties, and names them beside the payload. */
 const propertiesIn = ({ properties, user_properties }: Fields): RequestedMessage["properties"] | FieldInvalid => {
-  const given = properties ?? (user_properties === undefined ? undefined : { user_properties })
+  const body = properties ?? (user_properties === undefined ? undefined : { user_properties })
   try {
     const invalid = (field: string, expected: string) => new FieldInvalid(`${field} has to be ${expected}`)
-    return propertiesOf(isObject(given) ? asProperties(given) : given, invalid)
+    return propertiesOf(isObject(body) ? asProperties(body) : body, invalid)
   } catch (fault) {
     if (fault instanceof FieldInvalid) return fault
     throw fault
   }
 }
 
-const publishOne = async (given: Fields, publish: Publish, hasRoom: HasRoom): Promise<CodedFault | undefined> => {
-  const { encoding, payload = "", qos = 0, retain = false, topic = given["topics"] } = given
+const publishOne = async (body: Fields, publish: Publish, hasRoom: HasRoom): Promise<CodedFault | undefined> => {
+  const { encoding, payload = "", qos = 0, retain = false, topic = body["topics"] } = body
   if (topic === undefined) return { code: Code.Missing, message: "topic is missing" }
   if (typeof topic !== "string" || (qos !== 0 && qos !== 1 && qos !== 2) || typeof retain !== "boolean") {
     return wrongType("topic has to be a text, qos 0, 1 or 2, and retain true or false")
@@ -175,7 +175,7 @@ const publishOne = async (given: Fields, publish: Publish, hasRoom: HasRoom): Pr
   const text = typeof payload === "string" ? payload : writeJson(payload)
   const bytes = encoding === "base64" ? bytesOf(text) : utf8Of(text)
   if (bytes === undefined) return wrongType(`the payload is not valid ${encoding === "base64" ? "base64" : "Unicode"}`)
-  const properties = propertiesIn(given)
+  const properties = propertiesIn(body)
   if (properties instanceof FieldInvalid) return wrongType(properties.message)
   const topics = topicsIn(topic)
   if (topics.length === 0 || !topic.isWellFormed()) return { code: Code.BadTopic, message: "bad_topic" }
@@ -190,12 +190,12 @@ const publishOne = async (given: Fields, publish: Publish, hasRoom: HasRoom): Pr
 
 // --- Version 5: one message or a list, with properties ----------------------------------------------------------------
 
-const publishEmqx = async (given: unknown, publish: Publish, isList: boolean, maxList: number): Promise<Response> => {
-  if (given instanceof BodyFault) return badRequest(given.message)
-  if (isList ? !Array.isArray(given) || given.length === 0 : !isObject(given)) {
+const publishEmqx = async (body: unknown, publish: Publish, isList: boolean, maxList: number): Promise<Response> => {
+  if (body instanceof BodyFault) return badRequest(body.message)
+  if (isList ? !Array.isArray(body) || body.length === 0 : !isObject(body)) {
     return badRequest(isList ? "The body has to be a list of messages." : "The body has to be an object.")
   }
-  const list: ReadonlyArray<unknown> = Array.isArray(given) ? given : [given]
+  const list: ReadonlyArray<unknown> = Array.isArray(body) ? body : [body]
   if (list.length > maxList) return badRequest(tooMany(maxList))
   let read: ReadonlyArray<RequestedMessage>
   try {
