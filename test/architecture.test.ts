@@ -41,6 +41,17 @@ const importsOf = (file: string, text: string = textOf(file)): ReadonlyArray<str
   [...text.matchAll(/(?:\bfrom\s*|\bimport\s*\(?\s*)["'](\.(?:(?!\$\{)[^"'])+)["']/g)]
     .map((match) => path.posix.join(path.posix.dirname(file), match[1] ?? ""))
 
+/** The files and packages that are loaded with this file. Types and dynamic imports load nothing. */
+const loadedWith = (file: string, found = new Set<string>()): ReadonlySet<string> => {
+  if (found.has(file)) return found
+  found.add(file)
+  if (!files.includes(file)) return found
+  for (const [, name = ""] of textOf(file).matchAll(/^(?:import|export) (?!type )(?:[\w\s{},*]+ from )?"([^"]+)"/gm)) {
+    loadedWith(name.startsWith(".") ? path.posix.join(path.posix.dirname(file), name) : name, found)
+  }
+  return found
+}
+
 const linesWith = (pattern: RegExp, among: (file: string) => boolean): ReadonlyArray<string> =>
   files.filter(among).flatMap((file) =>
     codeOf(textOf(file)).split("\n").flatMap((line, index) =>
@@ -204,6 +215,38 @@ describe("the building", () => {
   })
 })
 
+describe("management", () => {
+  const inResources = files.filter((file) => /^manage\/(?!server\/)\w+\//.test(file))
+  const resources = [...new Set(inResources.map((file) => file.split("/")[1]))]
+  const loaded = (start: string, pattern: RegExp) => [...loadedWith(start)].filter((file) => pattern.test(file))
+
+  it("each resource has its api.ts and handlers.ts, and stands in the list", () => {
+    const wanted = resources.flatMap((name) => [`manage/${name}/api.ts`, `manage/${name}/handlers.ts`])
+    assert.includeMembers([...importsOf("manage/Api.ts")], wanted)
+  })
+
+  it("the definition of the API loads no server code", () => {
+    const server =
+      /^(?:manage\/server|app|web|cli|listener|connection|session|cluster|store)\/|\/(?:handlers|ctl\w*)\.ts$/
+    assert.deepStrictEqual(loaded("manage/Api.ts", server), [])
+  })
+
+  it("the start of the broker loads neither the API nor its handlers", () => {
+    const api = /^effect\/http|^manage\/Api\.ts$|^manage\/\w+\/(?:api|handlers)\.ts$/
+    assert.deepStrictEqual(loaded("app/startNode.ts", api), [])
+    assert.isNotEmpty(loaded("web/site.ts", api))
+  })
+
+  it("ctl loads neither the handlers nor the broker", () => {
+    const starts = files.filter((file) => isVerb(file) || file.startsWith("cli/ctl/"))
+    assert.deepStrictEqual(starts.flatMap((file) => loaded(file, /^app\/|\/handlers\.ts$/)), [])
+  })
+
+  it("only endpoint.ts makes groups of endpoints, so each endpoint says how it combines", () => {
+    assert.deepStrictEqual(linesWith(/\bHttpApiGroup\.make\b/, (file) => file !== "manage/endpoint.ts"), [])
+  })
+})
+
 // A rule that finds nothing may be a rule that looks at nothing: each pattern is tried on code that breaks it.
 describe("the rules can see", () => {
   it("imports of every form", () => {
@@ -223,6 +266,12 @@ describe("the rules can see", () => {
   it("JSON that is read without a bound", () => {
     const lines = ["JSON.parse(text)", "lines.map(JSON.parse)", "await request.json()", "Response.json(value)"]
     assert.deepStrictEqual(lines.map((line) => unboundedJson.test(line)), [true, true, true, false])
+  })
+
+  it("what a file loads", () => {
+    const loaded = [...loadedWith("manage/server/lazyApi.ts"), ...loadedWith("manage/bans/api.ts")]
+    assert.includeMembers(loaded, ["node:timers/promises", "manage/combining.ts", "effect/http-api"])
+    for (const file of ["manage/server/ManagedNode.ts", "manage/server/webHandler.ts"]) assert.notInclude(loaded, file)
   })
 
   it("circles", () => {
