@@ -1,11 +1,13 @@
 // A process is killed while it cleans up a store, or while it migrates one of format 2. After any number of kills, the
-// store has the same content as the memory engine. CRASH_ROUNDS sets the number of stores, and CRASH_SEED repeats a run.
+// store has the same content as the memory engine. CRASH_ROUNDS sets the number of stores.
+// CRASH_SEED repeats a run.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { randomInt } from "node:crypto"
 import { type Changes, type Engine, growingChanges, noChanges } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { importStore } from "../../src/store/transfer/importStore.ts"
+import { Random } from "../mqtt/generators.ts"
 import { seeded } from "../otp/turns.ts"
 import { changes, delivery, message, session, subscription } from "../store/rows.ts"
 import { sqliteFolder } from "../store/sqliteFolder.ts"
@@ -69,7 +71,7 @@ interface Work {
 const cleanUp: Work = {
   prepare: ({ place }, model) =>
     Effect.scoped(Effect.gen(function* () {
-      for (const engine of [model, yield* openForTest(place)]) {
+      for (const engine of [model, yield* openForTest(place, new Random(seed))]) {
         yield* engine.commit({ ...stored, messages: [], deliveries: [] }, 1)
         for (const messages of Map.groupBy(stored.messages, (row) => Math.floor(row.message / 200)).values()) {
           const numbers = new Set(messages.map((row) => row.message))
@@ -108,14 +110,14 @@ const round = Effect.fnUntraced(
     let reported = 0
     const runs = []
     for (const killAt of kills) {
-      const input = JSON.stringify(work.batches.filter(({ now }) => now > reported))
+      const input = JSON.stringify({ seed, batches: work.batches.filter(({ now }) => now > reported) })
       const ended = yield* Effect.promise(() => store.run(input, killAt))
       assert.oneOf(ended.code, killAt === undefined ? [0] : [0, null], ended.stderr)
       reported = Math.max(reported, ...ended.stdout.split("\n").map(Number))
       runs.push(ended)
     }
 
-    const engine = yield* openForTest(store.place)
+    const engine = yield* openForTest(store.place, new Random(seed))
     const { committedAt, message, session } = engine.highest
     assert.deepStrictEqual([session, message], [others.at(-1), stored.messages.at(-1)?.message])
     assert.isAtLeast(committedAt, reported, "a batch that was reported as committed is lost")
