@@ -2,7 +2,7 @@
 // settings; each subcommand has a file of its own, which is loaded when the command runs.
 // Invariant: every failure is printed once, on stderr, and has its own exit code.
 import * as NodeServices from "@effect/platform-node/NodeServices"
-import { Console, Effect, Option } from "effect"
+import { Console, Effect } from "effect"
 import { Argument, CliConfig, CliError, CliOutput, Command, Flag, GlobalFlag } from "effect/cli"
 import packageJson from "../../package.json" with { type: "json" }
 import { type LoadedSettings, loadSettings, type SettingsInvalid } from "../config/loadSettings.ts"
@@ -15,7 +15,7 @@ import { clientSubcommands, completionsWithClients } from "./client/command.ts"
 import { copyCommand } from "./copy/command.ts"
 import { ctlCommand } from "./ctl/command.ts"
 import { ExitCode, type ExitWith, exitWith, jsonError } from "./Exit.ts"
-import { optionalFlag, qosFlag, switchFlag, textFlag } from "./flags.ts"
+import { optional, qosFlag, requiredFlag, switchFlag, textFlag } from "./flags.ts"
 import { helpText } from "./helpText.ts"
 import { importCommand } from "./import/command.ts"
 import { passwdCommand } from "./passwd/command.ts"
@@ -24,44 +24,44 @@ import { collectHangUps } from "./reloadSettings.ts"
 import { storeCommand } from "./store/command.ts"
 
 const choice = <const Choices extends ReadonlyArray<string>>(name: string, choices: Choices, description: string) =>
-  Flag.Literals(name, choices).pipe(Flag.withMetavar("WORD"), Flag.withDescription(description), Flag.optional)
+  optional(Flag.withMetavar(Flag.Literals(name, choices), "WORD"), description)
 
 const base = Command.make("emqttd").pipe(
   Command.withSharedFlags({
-    config: optionalFlag(
+    config: textFlag(
       "config",
       "FILE",
       "Read the settings from this TOML or YAML file (default: $EMQTTD_CONFIG, ./emqttd.toml or /etc/emqttd/emqttd.toml)"
     ).pipe(Flag.withAlias("c")),
-    port: optionalFlag("port", "N", "Set the port of the tcp listener (listeners.tcp.port, default 1883)").pipe(
+    port: textFlag("port", "N", "Set the port of the tcp listener (listeners.tcp.port, default 1883)").pipe(
       Flag.withAlias("p")
     ),
-    host: optionalFlag(
+    host: textFlag(
       "host",
       "ADDRESS",
       "Set the address of the tcp listener (listeners.tcp.address, default 0.0.0.0)"
     ),
-    data: optionalFlag("data", "DIRECTORY", "Keep the node's state in this directory (node.data_dir, default ./data)"),
+    data: textFlag("data", "DIRECTORY", "Keep the node's state in this directory (node.data_dir, default ./data)"),
     logLevel: choice("log-level", logLevels, "Log messages of this level and above (log.level, default info)"),
     logFormat: choice("log-format", logFormats, "Set the format of log lines (log.format, default auto)"),
-    nodeName: optionalFlag("node-name", "NAME", "Name this node (node.name, default emqttd@127.0.0.1)"),
-    cluster: textFlag(
+    nodeName: textFlag("node-name", "NAME", "Name this node (node.name, default emqttd@127.0.0.1)"),
+    cluster: requiredFlag(
       "cluster",
       "HOST:PORT",
       "Join the cluster of this member (cluster.peers); repeat the flag for more members"
     ).pipe(Flag.atLeast(0)),
-    clusterListen: optionalFlag(
+    clusterListen: textFlag(
       "cluster-listen",
       "HOST:PORT",
       "Accept connections from other nodes on this address (cluster.listen)"
     ),
-    workers: optionalFlag("workers", "N", "Run this many processes on the same ports (node.workers, default 1)"),
-    clusterSecretFile: optionalFlag(
+    workers: textFlag("workers", "N", "Run this many processes on the same ports (node.workers, default 1)"),
+    clusterSecretFile: textFlag(
       "cluster-secret-file",
       "FILE",
       "Read the secret that all nodes of the cluster share from this file (cluster.secret_file)"
     ),
-    set: textFlag(
+    set: requiredFlag(
       "set",
       "KEY=VALUE",
       "Change any setting, as in --set session.max_inflight=64; repeat the flag for more settings"
@@ -100,7 +100,8 @@ const assignmentsOf = Effect.fnUntraced(function* (flags: Flags): Effect.fn.Retu
     assignments.push({ path: ["cluster", "peers"], value: flags.cluster.join(","), origin: "--cluster" })
   }
   for (const [name, flag, path] of shortcuts) {
-    if (Option.isSome(flags[name])) assignments.push({ path: path.split("."), value: flags[name].value, origin: flag })
+    const value = flags[name]
+    if (value !== undefined) assignments.push({ path: path.split("."), value, origin: flag })
   }
   return assignments
 })
@@ -119,7 +120,7 @@ const tellFaults = ({ exitCode, faults }: SettingsInvalid) =>
 
 const settingsOf = Effect.fnUntraced(function* (flags: Flags) {
   return yield* loadSettings({
-    file: Option.getOrUndefined(flags.config),
+    file: flags.config,
     flags: yield* assignmentsOf(flags)
   })
 })
@@ -171,7 +172,7 @@ const locationOfNode = Effect.fnUntraced(function* (flags: Flags) {
     Effect.gen(function* () {
       if (invalid.faults.every((fault) => fault.startsWith("--"))) return yield* tellFaults(invalid)
       const { locateNode } = yield* Effect.promise(() => import("./ctl/locateNode.ts"))
-      const settings = yield* locateNode(Option.getOrUndefined(flags.config), yield* assignmentsOf(flags))
+      const settings = yield* locateNode(flags.config, yield* assignmentsOf(flags))
       if (settings === undefined) return yield* tellFaults(invalid)
       yield* Console.error(
         "emqttd: the settings have faults (run emqttd check to see them). The running node is asked nevertheless."
@@ -182,7 +183,7 @@ const locationOfNode = Effect.fnUntraced(function* (flags: Flags) {
 
 const ctl = ctlCommand(
   Effect.flatMap(base, locationOfNode),
-  Effect.map(base, ({ config, data }) => Option.isSome(config) || Option.isSome(data))
+  Effect.map(base, ({ config, data }) => config !== undefined || data !== undefined)
 )
 const store = storeCommand(Effect.flatMap(base, settings))
 const plugin = pluginCommand(Effect.flatMap(base, settings))
@@ -190,11 +191,11 @@ const copy = copyCommand(Effect.flatMap(base, settings))
 const bridge = bridgeCommand(Effect.flatMap(base, settings))
 
 const aclTest = Command.make("test", {
-  client: optionalFlag("client", "ID", "Use this client id (default: none)"),
-  user: optionalFlag("user", "NAME", "Use this user name (default: none, an anonymous client)"),
-  address: optionalFlag("address", "IP", "Let the client connect from this address (default 127.0.0.1)"),
-  listener: optionalFlag("listener", "NAME", "Let the client use this listener (default tcp)"),
-  certificateName: optionalFlag(
+  client: textFlag("client", "ID", "Use this client id (default: none)"),
+  user: textFlag("user", "NAME", "Use this user name (default: none, an anonymous client)"),
+  address: textFlag("address", "IP", "Let the client connect from this address (default 127.0.0.1)"),
+  listener: textFlag("listener", "NAME", "Let the client use this listener (default tcp)"),
+  certificateName: textFlag(
     "certificate-cn",
     "NAME",
     "Use this common name of the client's certificate (default: none)"
@@ -211,11 +212,9 @@ const aclTest = Command.make("test", {
     const { aclTest } = yield* Effect.promise(() => import("./aclTest.ts"))
     return yield* aclTest(loaded, {
       ...question,
-      client: Option.getOrElse(question.client, () => ""),
-      user: Option.getOrUndefined(question.user),
-      address: Option.getOrElse(question.address, () => "127.0.0.1"),
-      listener: Option.getOrElse(question.listener, () => "tcp"),
-      certificateName: Option.getOrUndefined(question.certificateName),
+      client: question.client ?? "",
+      address: question.address ?? "127.0.0.1",
+      listener: question.listener ?? "tcp",
       qos: Number(question.qos)
     }).pipe(Effect.catchTag("QuestionInvalid", ({ fault }) => badUsage([fault])))
   })).pipe(

@@ -1,25 +1,25 @@
 // Defines the command `emqttd bridge` with its help. bridgeTest.ts does the work and is loaded only when the command
 // runs.
-import { Effect, Option } from "effect"
+import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { ExitWith } from "../Exit.ts"
-import { optionalFlag, switchFlag } from "../flags.ts"
+import { switchFlag, textFlag } from "../flags.ts"
 
 export const bridgeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
   const test = Command.make("test", {
-    publish: optionalFlag("publish", "TOPIC", "Also publish one message to this topic at the peer"),
+    publish: textFlag("publish", "TOPIC", "Also publish one message to this topic at the peer"),
     sameId: switchFlag(
       "same-id",
       "Use the client id of the bridge itself. The peer then disconnects the running bridge."
     ),
     json: switchFlag("json", "Print JSON, for programs"),
     name: Argument.String("name").pipe(Argument.withDescription("The name of the bridge, as in [bridges.<name>]"))
-  }, ({ publish, ...asked }) =>
+  }, (asked) =>
     Effect.gen(function* () {
       const loaded = yield* settings
       const { bridgeTest } = yield* Effect.promise(() => import("./bridgeTest.ts"))
-      yield* bridgeTest(loaded, { ...asked, publish: Option.getOrUndefined(publish) })
+      yield* bridgeTest(loaded, asked)
     })).pipe(
       Command.withDescription(
         "Connect to each address of a bridge step by step: name, TCP, TLS, WebSocket, CONNACK, and SUBACK for each topic that comes in. " +

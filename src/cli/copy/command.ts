@@ -1,33 +1,33 @@
 // Defines the command `emqttd copy` with its help. copyRetained.ts does the work and is loaded only when the command
 // runs.
-import { Effect, Option } from "effect"
+import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { ExitWith } from "../Exit.ts"
-import { optionalFlag, switchFlag, textFlag } from "../flags.ts"
+import { requiredFlag, switchFlag, textFlag } from "../flags.ts"
 
 /** `settings` identify the node that gets the messages. */
 export const copyCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
   const retained = Command.make("retained", {
-    from: textFlag("from", "HOST[:PORT]", "Copy from this broker (default port 1883, or 8883 with --tls)"),
+    from: requiredFlag("from", "HOST[:PORT]", "Copy from this broker (default port 1883, or 8883 with --tls)"),
     tls: switchFlag("tls", "Connect to the other broker with TLS"),
-    ca: optionalFlag("ca", "FILE", "Trust the certificate authority in this file (default: those of the system)"),
-    user: optionalFlag("user", "NAME", "Log in to the other broker with this user name"),
-    passwordFile: optionalFlag(
+    ca: textFlag("ca", "FILE", "Trust the certificate authority in this file (default: those of the system)"),
+    user: textFlag("user", "NAME", "Log in to the other broker with this user name"),
+    passwordFile: textFlag(
       "password-file",
       "FILE",
       "Read the password for the other broker from the first line of this file"
     ),
-    topic: textFlag("topic", "FILTER", "Copy only topics that match this filter (default #)").pipe(
+    topic: requiredFlag("topic", "FILTER", "Copy only topics that match this filter (default #)").pipe(
       Flag.withDefault("#")
     ),
-    to: optionalFlag(
+    to: textFlag(
       "to",
       "HOST[:PORT]",
       "Connect to this node at this address (default: a tcp listener that the running node reports)"
     ),
-    toUser: optionalFlag("to-user", "NAME", "Log in to this node with this user name"),
-    toPasswordFile: optionalFlag(
+    toUser: textFlag("to-user", "NAME", "Log in to this node with this user name"),
+    toPasswordFile: textFlag(
       "to-password-file",
       "FILE",
       "Read the password for this node from the first line of this file"
@@ -37,15 +37,7 @@ export const copyCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith,
   }, (asked) =>
     Effect.gen(function* () {
       const { copyRetained } = yield* Effect.promise(() => import("./copyRetained.ts"))
-      yield* copyRetained((yield* settings).settings, {
-        ...asked,
-        ca: Option.getOrUndefined(asked.ca),
-        user: Option.getOrUndefined(asked.user),
-        passwordFile: Option.getOrUndefined(asked.passwordFile),
-        to: Option.getOrUndefined(asked.to),
-        toUser: Option.getOrUndefined(asked.toUser),
-        toPasswordFile: Option.getOrUndefined(asked.toPasswordFile)
-      })
+      yield* copyRetained((yield* settings).settings, asked)
     })).pipe(
       Command.withDescription(
         "Copy the retained messages of another broker to the running node, or to the store of a stopped node"

@@ -27,7 +27,7 @@ import { topicsCommand } from "../../manage/topics/ctl.ts"
 import { traceCommand } from "../../manage/trace/ctl.ts"
 import { usersCommand } from "../../manage/users/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
-import { switchFlag, textFlag } from "./flags.ts"
+import { switchFlag, textFlag } from "../flags.ts"
 import { Target } from "./verb.ts"
 
 /** The help lists them in this order. */

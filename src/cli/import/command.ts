@@ -1,8 +1,8 @@
 // Defines the command `emqttd import` with its help. importSettings.ts does the work and is loaded only when the
 // command runs.
-import { Effect, Option } from "effect"
+import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { optionalFlag } from "../flags.ts"
+import { textFlag } from "../flags.ts"
 
 export const importCommand = Command.make("import", {
   file: Argument.String("file").pipe(
@@ -10,13 +10,13 @@ export const importCommand = Command.make("import", {
       "The other broker's settings: mosquitto.conf, emq.conf, emqttd.config, emqx.conf or cluster.hocon"
     )
   ),
-  output: optionalFlag("output", "FILE", "Write the result to this new file (default: standard output)").pipe(
+  output: textFlag("output", "FILE", "Write the result to this new file (default: standard output)").pipe(
     Flag.withAlias("o")
   )
 }, ({ file, output }) =>
   Effect.gen(function* () {
     const { importSettings } = yield* Effect.promise(() => import("./importSettings.ts"))
-    yield* importSettings(file, Option.getOrUndefined(output))
+    yield* importSettings(file, output)
   })).pipe(
     Command.withDescription("Convert the settings of another broker: Mosquitto, the original emqttd, EMQ or EMQX"),
     Command.withExamples([

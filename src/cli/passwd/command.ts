@@ -1,10 +1,10 @@
 // Defines the command `emqttd passwd` with its help. passwd.ts does the work and is loaded only when the command runs.
 // Invariant: exit code 0 on success, 1 for an unknown user, 2 for wrong usage, 74 if the file cannot be read or
 // written, 78 if it has faults.
-import { Effect, Option } from "effect"
+import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { algorithms } from "../../access/authentication/passwords/PasswordHash.ts"
-import { switchFlag } from "../flags.ts"
+import { optionalArgument, switchFlag } from "../flags.ts"
 
 export const passwdCommand = Command.make("passwd", {
   remove: switchFlag("delete", "Delete the user from the file").pipe(Flag.withAlias("D")),
@@ -27,11 +27,11 @@ export const passwdCommand = Command.make("passwd", {
     Argument.withDescription("The password file. It is created if it does not exist.")
   ),
   user: Argument.String("user").pipe(Argument.withDescription("The user name")),
-  password: Argument.String("password").pipe(Argument.withDescription("The password, only with -b"), Argument.optional)
-}, ({ password, ...asked }) =>
+  password: optionalArgument("password", "The password, only with -b")
+}, (asked) =>
   Effect.gen(function* () {
     const { passwd } = yield* Effect.promise(() => import("./passwd.ts"))
-    yield* passwd({ ...asked, password: Option.getOrUndefined(password) })
+    yield* passwd(asked)
   })).pipe(
     Command.withDescription(
       "Set the password of a user in a password file, or delete the user. The command asks for the password, or reads it from standard input. " +

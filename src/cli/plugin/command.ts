@@ -2,16 +2,16 @@
 // a command runs.
 // Invariant: exit code 0 on success, 1 if the plugin fails or refuses the message, 2 for wrong usage, 74 if a file cannot
 // be written, 78 if the plugin has faults.
-import { Effect, Option } from "effect"
+import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { ExitWith } from "../Exit.ts"
-import { optionalFlag, qosFlag, switchFlag, textFlag } from "../flags.ts"
+import { qosFlag, requiredFlag, switchFlag, textFlag } from "../flags.ts"
 
 /** `settings` have the time limit and the values for the plugin. */
 export const pluginCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
   const create = Command.make("new", {
-    directory: textFlag(
+    directory: requiredFlag(
       "directory",
       "DIR",
       "Write the files there. It is created if it does not exist (default: this directory)."
@@ -30,22 +30,22 @@ export const pluginCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWit
     )
 
   const test = Command.make("test", {
-    topic: textFlag("topic", "TOPIC", "Set the topic of the message").pipe(Flag.withAlias("t")),
-    message: textFlag("message", "TEXT", "Set the payload of the message (default: empty)").pipe(
+    topic: requiredFlag("topic", "TOPIC", "Set the topic of the message").pipe(Flag.withAlias("t")),
+    message: requiredFlag("message", "TEXT", "Set the payload of the message (default: empty)").pipe(
       Flag.withAlias("m"),
       Flag.withDefault("")
     ),
     qos: qosFlag("Set the QoS of the message (default 0)"),
     retain: switchFlag("retain", "Set the RETAIN flag of the message"),
-    client: textFlag("client", "ID", "Set the client id of the publisher (default test)").pipe(
+    client: requiredFlag("client", "ID", "Set the client id of the publisher (default test)").pipe(
       Flag.withDefault("test")
     ),
-    user: optionalFlag("user", "NAME", "Set the user name of the publisher (default: none)"),
+    user: textFlag("user", "NAME", "Set the user name of the publisher (default: none)"),
     file: Argument.String("file").pipe(Argument.withDescription("The file of the plugin"))
-  }, ({ user, ...asked }) =>
+  }, (asked) =>
     Effect.gen(function* () {
       const { testPlugin } = yield* Effect.promise(() => import("./testPlugin.ts"))
-      yield* testPlugin(yield* settings, { ...asked, user: Option.getOrUndefined(user) })
+      yield* testPlugin(yield* settings, asked)
     })).pipe(
       Command.withDescription(
         "Show what a plugin does with a message. No broker is needed, and a running one notices nothing. " +

@@ -1,30 +1,21 @@
 // Defines the command `emqttd rule` with its help. ruleTest.ts does the work and is loaded only when the command runs.
-import { Effect, Option } from "effect"
+import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { optionalFlag } from "../flags.ts"
+import { textFlag } from "../flags.ts"
 
 const test = Command.make("test", {
-  topic: optionalFlag("topic", "TOPIC", "The topic of the message. Default: one that the rule matches"),
-  payload: optionalFlag("payload", "TEXT", "The payload of the message"),
-  clientId: optionalFlag("client-id", "ID", "The client id of the publisher"),
-  userName: optionalFlag("username", "NAME", "The user name of the publisher"),
+  topic: textFlag("topic", "TOPIC", "The topic of the message. Default: one that the rule matches"),
+  payload: textFlag("payload", "TEXT", "The payload of the message"),
+  clientId: textFlag("client-id", "ID", "The client id of the publisher"),
+  userName: textFlag("username", "NAME", "The user name of the publisher"),
   qos: Flag.Int("qos").pipe(Flag.withDescription("The QoS of the message: 0, 1 or 2"), Flag.withDefault(0)),
-  fields: optionalFlag("fields", "JSON", "More fields, for example of an event"),
-  template: optionalFlag("template", "TEXT", "Also print this template with the values of each result"),
+  fields: textFlag("fields", "JSON", "More fields, for example of an event"),
+  template: textFlag("template", "TEXT", "Also print this template with the values of each result"),
   sql: Argument.String("sql").pipe(Argument.withDescription("The rule, or @FILE for a file with it"))
 }, (asked) =>
   Effect.gen(function* () {
     const { ruleTest } = yield* Effect.promise(() => import("./ruleTest.ts"))
-    yield* ruleTest({
-      sql: asked.sql,
-      topic: Option.getOrUndefined(asked.topic),
-      payload: Option.getOrElse(asked.payload, () => ""),
-      clientId: Option.getOrElse(asked.clientId, () => "test"),
-      userName: Option.getOrUndefined(asked.userName),
-      qos: asked.qos,
-      fields: Option.getOrUndefined(asked.fields),
-      template: Option.getOrUndefined(asked.template)
-    })
+    yield* ruleTest({ ...asked, payload: asked.payload ?? "", clientId: asked.clientId ?? "test" })
   })).pipe(
     Command.withDescription(
       "Run the SQL of a message rule on one message and print its results as JSON, one line each. No broker is needed. " +

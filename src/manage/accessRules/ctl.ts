@@ -1,7 +1,7 @@
 // `emqttd ctl acl`: the access rules in the node's store, and the files with access rules.
 import { Effect, Predicate, Record } from "effect"
 import { Argument, Command } from "effect/cli"
-import { numberFlag, switchFlag, textFlag } from "../../cli/ctl/flags.ts"
+import { numberFlag, switchFlag, textFlag } from "../../cli/flags.ts"
 import { aligned, plain } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"

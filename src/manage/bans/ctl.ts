@@ -1,7 +1,7 @@
 // `emqttd ctl bans`.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../cli/ctl/flags.ts"
+import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../cli/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
 import { ask, print, printPage } from "../../cli/ctl/verb.ts"
 import { type Ban, banSorts } from "./api.ts"

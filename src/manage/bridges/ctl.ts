@@ -2,7 +2,7 @@
 // but a node and a topic.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { namedArgument, optionalArgument } from "../../cli/ctl/flags.ts"
+import { namedArgument, optionalArgument } from "../../cli/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../cli/Exit.ts"

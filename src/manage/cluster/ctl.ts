@@ -1,7 +1,7 @@
 // `emqttd ctl cluster`. Each worker of a node is a member of its own.
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
-import { namedArgument } from "../../cli/ctl/flags.ts"
+import { namedArgument } from "../../cli/flags.ts"
 import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"

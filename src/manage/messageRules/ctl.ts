@@ -1,7 +1,7 @@
 // `emqttd ctl message-rules`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { namedArgument } from "../../cli/ctl/flags.ts"
+import { namedArgument } from "../../cli/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print, printsJson } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { Buffer } from "node:buffer"
-import { namedArgument, optionalArgument, switchFlag } from "../../cli/ctl/flags.ts"
+import { namedArgument, optionalArgument, switchFlag } from "../../cli/flags.ts"
 import { nodeClient, print } from "../../cli/ctl/verb.ts"
 import { Refused } from "../faults.ts"
 

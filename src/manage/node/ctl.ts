@@ -2,7 +2,7 @@
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
 import type { MissingWorker } from "../../cli/ctl/askWorkers.ts"
-import { numberFlag } from "../../cli/ctl/flags.ts"
+import { numberFlag } from "../../cli/flags.ts"
 import { aligned, bytesText, plain, spanText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"

@@ -1,7 +1,7 @@
 // `emqttd ctl retained`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { listFlags, namedArgument, numberFlag, optionalArgument, sortFlag, textFlag } from "../../cli/ctl/flags.ts"
+import { listFlags, namedArgument, numberFlag, optionalArgument, sortFlag, textFlag } from "../../cli/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print, printPage } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"

@@ -1,7 +1,7 @@
 // `emqttd ctl subscriptions`.
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
-import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/ctl/flags.ts"
+import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print, printPage } from "../../cli/ctl/verb.ts"
 import { clientId } from "../clients/ctl.ts"

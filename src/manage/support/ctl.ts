@@ -2,7 +2,7 @@
 import { Console, Effect, Option } from "effect"
 import { Argument, Command } from "effect/cli"
 import { writeFile } from "node:fs/promises"
-import { switchFlag } from "../../cli/ctl/flags.ts"
+import { switchFlag } from "../../cli/flags.ts"
 import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"

@@ -1,6 +1,6 @@
 // `emqttd ctl topics tree`.
 import { Command } from "effect/cli"
-import { optionalArgument, textFlag } from "../../cli/ctl/flags.ts"
+import { optionalArgument, textFlag } from "../../cli/flags.ts"
 import { aligned, plain } from "../../cli/ctl/render.ts"
 import { askAndPrint } from "../../cli/ctl/verb.ts"
 import type { Branches } from "./api.ts"

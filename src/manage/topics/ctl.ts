@@ -1,7 +1,7 @@
 // `emqttd ctl topics`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { listFlags, namedArgument } from "../../cli/ctl/flags.ts"
+import { listFlags, namedArgument } from "../../cli/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
 import { ask, nodeClient, printPage } from "../../cli/ctl/verb.ts"
 import { withinLimit, writeCursor } from "../pages.ts"

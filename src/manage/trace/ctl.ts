@@ -2,7 +2,7 @@
 // Invariant: text from clients cannot control the terminal.
 import { Console, Effect, Stream } from "effect"
 import { Command, Flag } from "effect/cli"
-import { namedArgument, numberFlag } from "../../cli/ctl/flags.ts"
+import { namedArgument, numberFlag } from "../../cli/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
 import { ask, printsJson } from "../../cli/ctl/verb.ts"
 import { payloadForms } from "../../trace/PayloadForm.ts"

@@ -2,7 +2,7 @@
 // Invariant: a password is never printed.
 import { Console, Effect } from "effect"
 import { Command } from "effect/cli"
-import { namedArgument, numberFlag, switchFlag, textFlag } from "../../cli/ctl/flags.ts"
+import { namedArgument, numberFlag, switchFlag, textFlag } from "../../cli/flags.ts"
 import { aligned, plain } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
