@@ -62,7 +62,6 @@ export type { HttpListenerSettings, HttpSettings, NamedHttpListener } from "./se
 export type { LimitsSettings } from "./sections/limits.ts"
 export type { ListenerSettings, ListenerType } from "./sections/listener.ts"
 export type { LogFormat, LogLevel, LogSettings } from "./sections/log.ts"
-export type { OverloadSettings } from "./sections/overload.ts"
 export type { RetainSettings } from "./sections/retain.ts"
 export type { SharedStrategy } from "./sections/shared.ts"
 export type { StoreSettings } from "./sections/store.ts"

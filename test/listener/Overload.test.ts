@@ -1,13 +1,13 @@
 // Which clients the node refuses and with which reason, and when an overload begins and ends.
 import { assert, describe, it } from "@effect/vitest"
-import { defaultSettings, type OverloadSettings } from "../../src/config/Settings.ts"
+import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { networkKey } from "../../src/access/addresses.ts"
 import { Handshakes } from "../../src/listener/Handshakes.ts"
 import { Overload } from "../../src/listener/Overload.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 
-const judge = (overload: Partial<OverloadSettings> = {}, serverReference = "") => {
+const judge = (overload: Partial<Settings["overload"]> = {}, serverReference = "") => {
   const lines: Array<string> = []
   const counters = new Counters()
   const memory = { high: false }
@@ -107,7 +107,7 @@ describe("Overload", () => {
   })
 
   it("redirects clients to the server reference, but not those that are too fast themselves", () => {
-    const reasonOf = (redirect: OverloadSettings["redirect"], setting: string, reasonCode: number) =>
+    const reasonOf = (redirect: Settings["overload"]["redirect"], setting: string, reasonCode: number) =>
       judge({ redirect }, "b:1883").judge.refuse(0, setting, reasonCode).reasonCode
     assert.deepStrictEqual([
       reasonOf("use_another_server", "overload.max_connections", 0x97),

@@ -29,5 +29,3 @@ export const overload = section({
       redirected.`
   }
 })
-
-export type OverloadSettings = typeof overload.defaults
