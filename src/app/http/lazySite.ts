@@ -1,7 +1,7 @@
 // The site behind the HTTP listeners. Its code is loaded at the first request, so a broker without requests spends no
 // memory on it.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
-import { loadStage } from "../../manage/server/lazyApi.ts"
+import { loadDefinition, loadStage } from "../../manage/server/lazyApi.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { HttpHandler } from "../../http/HttpServer.ts"
@@ -24,7 +24,7 @@ export const lazySite = ({ services, ...parts }: LazySiteParts): HttpSite => {
   const tokens = new LoginTokens(parts.keys)
   const known = new KnownCallers({ ...parts, tokens })
   const load = async () => {
-    await loadStage(() => import("../../manage/Api.ts"))
+    await loadDefinition()
     const { site } = await loadStage(() => import("../../web/site.ts"))
     return site({ ...services, ...parts, known, tokens })
   }

@@ -12,9 +12,15 @@ export const loadStage = async <A>(load: () => Promise<A>): Promise<A> => {
   return loaded
 }
 
+/** Loads the library for HTTP APIs, and then the endpoints of all resources. */
+export const loadDefinition = async (): Promise<void> => {
+  await loadStage(() => import("../endpoint.ts"))
+  await loadStage(() => import("../Api.ts"))
+}
+
 export const lazyApi = (node: ManagedNode, unknownFields: UnknownFields): ApiHandler => {
   const load = async () => {
-    await loadStage(() => import("../Api.ts"))
+    await loadDefinition()
     const { webHandler } = await loadStage(() => import("./webHandler.ts"))
     return webHandler(node, unknownFields)
   }
