@@ -6,7 +6,7 @@ const groups = {
   "the protocol, and its use of Buffer": ["conformance/*", "mqtt/*"],
   "sockets, TLS, WebSocket and HTTP": [
     "{platform,listener,http}/**/*",
-    "admin/AdminSocket",
+    "manage/AdminSocket",
     "bridge/{connections,twoBrokers}",
     "broker/slowConsumer",
     "cli/{bridge/tryPeer,client/BrokerClient,client/clients,listeners}",

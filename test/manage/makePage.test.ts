@@ -1,10 +1,10 @@
 // The pages of a long list while its entries come and go. The steps are counted, so no test depends on time.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { type Page, type PageRequest, readCursor, writeCursor } from "../../../src/manage/pages.ts"
-import { inSlices, stepsPerSlice } from "../../../src/otp/inSlices.ts"
-import type { Task } from "../../../src/otp/Scheduler.ts"
-import { atMost, makePage } from "../../../src/manage/server/makePage.ts"
+import { type Page, type PageRequest, readCursor, writeCursor } from "../../src/manage/pages.ts"
+import { inSlices, stepsPerSlice } from "../../src/otp/inSlices.ts"
+import type { Task } from "../../src/otp/Scheduler.ts"
+import { atMost, makePage } from "../../src/manage/server/makePage.ts"
 
 interface Entry {
   readonly name: string
