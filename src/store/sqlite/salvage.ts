@@ -224,14 +224,15 @@ const scan = (from: DatabaseSync, table: Table, put: (row: Row) => void): number
     // Reads backwards from the next readable key, or from the end, to the unreadable page.
     walk(from, table, "DESC", last, next, put)
     if (next === undefined) return gaps
-    last = table.keys === 1 ? [next - 1] : [next, table.name === "subscription" ? "" : -1]
+    // A search for any lower key could meet the unreadable page again.
+    last = next
   }
 }
 
 const rowsAtOnce = 256
 
 /**
- * Reads the rows between two keys, without the keys themselves, until it reaches an unreadable page. It reads in small
+ * Reads the rows above one key and up to another one, until it reaches an unreadable page. It reads in small
  * steps, and lowers the LIMIT as it nears that page. One statement would be simpler, but Deno's iterator ends at such a
  * page without an error.
  */
@@ -240,7 +241,7 @@ const walk = (
   table: Table,
   direction: "ASC" | "DESC",
   above: Key,
-  below: number | undefined,
+  upTo: Key | undefined,
   put: (row: Row) => void
 ): { readonly whole: boolean; readonly last: Key } => {
   const keys = table.columns.slice(0, table.keys)
@@ -255,7 +256,7 @@ const walk = (
     const low = direction === "ASC" ? last : above
     if (low.length > 0) bounds.push([`${tuple} > ${marks}`, low])
     if (direction === "DESC" && last.length > 0) bounds.push([`${tuple} < ${marks}`, last])
-    if (below !== undefined) bounds.push([`${keys[0]} < ?`, [below]])
+    else if (upTo !== undefined) bounds.push([`${tuple} <= ${marks}`, upTo])
     const where = bounds.length === 0 ? "" : `WHERE ${bounds.map(([sql]) => sql).join(" AND ")}`
     const rows = select(
       from,
@@ -283,15 +284,17 @@ const select = (from: DatabaseSync, sql: string, values: Key): ReadonlyArray<Row
   }
 }
 
-/** The first number from which rows are readable again. The steps grow, so that a wide gap takes few attempts. */
-const nextReadable = (from: DatabaseSync, table: Table, last: Key): number | undefined => {
+/** The key of a row behind the unreadable page. The steps grow, so that a wide gap takes few attempts. */
+const nextReadable = (from: DatabaseSync, table: Table, last: Key): Key | undefined => {
   const [first = ""] = table.columns
   if (first === "topic" || first === "kind") return undefined
   const base = Number(last[0] ?? -1)
   const sql = `SELECT ${table.columns.join(", ")} FROM ${table.name} WHERE ${first} >= ? ORDER BY ${first} LIMIT 1`
   for (let step = 1; step < 2 ** 52; step *= 2) {
     const rows = select(from, sql, [base + step])
-    if (rows !== undefined) return rows.length === 0 ? undefined : numberIn(rows[0] ?? {}, first)
+    if (rows !== undefined) {
+      return rows.map((row) => table.columns.slice(0, table.keys).map((key) => row[key] ?? null))[0]
+    }
   }
   return undefined
 }
