@@ -11,11 +11,11 @@ beforeEach(async () => {
 })
 afterEach(() => broker.stop())
 
-const payload = "x".repeat(20_000)
+const large = "x".repeat(20_000)
 
 /** Publishes until a message is refused; how many were taken. */
-const fill = async (publisher: TestClient): Promise<number> => {
-  for (let messageId = 1; messageId < 200; messageId++) {
+const fill = async (publisher: TestClient, payload = large): Promise<number> => {
+  for (let messageId = 1; messageId < 1_000; messageId++) {
     publisher.send(publishBytes(5, 0x32, "q", { messageId, payload }))
     const { reasonCode } = await publisher.receive("puback", { messageId })
     if (reasonCode === 0x97) return messageId - 1
@@ -37,7 +37,7 @@ describe("a store that has reached store.max_size", () => {
     assert.strictEqual(counters.store_quota_reached_total, 1)
     // MQTT 3.1.1 has no way to say it.
     const old = await broker.connect(4, { clientId: "old" })
-    old.send(publishBytes(4, 0x32, "q", { messageId: 1, payload }))
+    old.send(publishBytes(4, 0x32, "q", { messageId: 1, payload: large }))
     await old.expectClosed()
     // What nobody stores goes on.
     await publisher.publish("nobody", "x", { qos: 1 })
@@ -47,6 +47,27 @@ describe("a store that has reached store.max_size", () => {
     await publisher.publish("q", "again", { qos: 1 })
     await back.receive("publish", { payload: "again" })
     assert.strictEqual(counters.store_quota_reached_total, 1)
+  })
+
+  it("gets its room back again and again from small messages, beside a sleeping client", async () => {
+    for (const [clientId, filter] of [["sleeper", "old"], ["s", "#"]] as const) {
+      const absent = await broker.durable(5, clientId)
+      await absent.subscribe(filter, 1)
+      await absent.disconnect()
+    }
+    const publisher = await broker.connect(5, { clientId: "p" })
+    await publisher.publish("old", "one", { qos: 1 })
+    for (const round of [1, 2, 3]) {
+      const taken = await fill(publisher, "x".repeat(2_000))
+      assert.isAbove(taken, 300)
+      const back = await broker.durable(5, "s")
+      if (round === 1) await back.acknowledge(await back.receive("publish", { topic: "old" }))
+      for (let count = 0; count < taken; count++) await back.acknowledge(await back.receive("publish", { topic: "q" }))
+      while (broker.broker.services.journal.isOverQuota) await publisher.ping()
+      await back.disconnect()
+      assert.isAtLeast(broker.broker.counters.store_quota_reached_total, round)
+    }
+    await (await broker.durable(5, "sleeper")).receive("publish", { payload: "one" })
   })
 
   it("keeps no new retained message, and deletes one that is asked for", async () => {

@@ -1,11 +1,13 @@
 // The contract against a real PostgreSQL, and what is its own: a server that goes away and comes back, the lock, a newer schema.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { isOfTheChange } from "../../src/store/Engine.ts"
 import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { engineContract } from "./Engine.contract.ts"
+import { PostgresPlace } from "./places.ts"
 import { recordsContract } from "./records.contract.ts"
-import { bytes, changes, delivery, message, session } from "./rows.ts"
+import { bytes, changes, delivery, message, session, subscription } from "./rows.ts"
 
 let server: PostgresServer | undefined
 beforeAll(() => {
@@ -19,6 +21,12 @@ const url = () => server?.url(`store_${++stores}`) ?? ""
 const harness = Effect.sync(() => ({ open: openPostgres({ url: url(), durability: "fsync" }), survives: true }))
 engineContract("postgres", harness, missingPostgres)
 recordsContract("postgres", harness, missingPostgres)
+
+const adopted = Effect.sync(() => ({
+  open: new PostgresPlace(server ?? assert.fail(), `store_${++stores}`).emptyFormat2(),
+  survives: true
+}))
+engineContract("an adopted store of format 2 in postgres", adopted, missingPostgres)
 
 describe("postgres", () => {
   const test = (title: string, run: (url: string, server: PostgresServer) => Effect.Effect<void, unknown>) =>
@@ -116,6 +124,35 @@ describe("postgres", () => {
       yield* engine.commit(changes({ retained: topics.map((topic) => ({ topic, message: null })) }), 1)
       assert.isEmpty(yield* engine.readRetained("", 10))
     }).pipe(Effect.scoped))
+
+  test(
+    "a text that the database's encoding lacks is refused at once, and does not block the log",
+    (url, server) =>
+      Effect.gen(function* () {
+        server.query("CREATE DATABASE latin TEMPLATE template0 ENCODING 'LATIN1' LOCALE 'C'")
+        const open = openPostgres({ url: url.replace("/postgres?", "/latin?"), durability: "process" })
+        const retained = (topic: string) => changes({ retained: [{ topic, message: message(1) }] })
+        yield* Effect.scoped(Effect.gen(function* () {
+          const engine = yield* open
+          for (
+            const batch of [
+              retained("温度"),
+              changes({ retained: [{ topic: "温度", message: null }] }),
+              changes({ sessions: [session(1)], subscriptions: [subscription(1, "温度")] }),
+              changes({ records: [{ kind: "user", key: "温度", value: bytes("x") }] })
+            ]
+          ) assert.isTrue(isOfTheChange(yield* Effect.flip(engine.commit(batch, 1))))
+          // Other texts are only bytes in a body.
+          yield* engine.commit({ ...retained("größe"), sessions: [session(1, { clientId: "温度" })] }, 1)
+          // A deletion makes a fold worth its while.
+          yield* engine.commit(changes({ sessionsEnded: [2] }), 1)
+          while (yield* engine.tidy) continue
+        }))
+        const engine = yield* open
+        assert.deepStrictEqual((yield* engine.readRetained("", 10)).map(({ topic }) => topic), ["größe"])
+        assert.deepStrictEqual((yield* engine.readSessions(0, 10)).map(({ row }) => row.clientId), ["温度"])
+      }).pipe(Effect.scoped)
+  )
 
   it.live("reports an invalid address and an unreachable server", () =>
     Effect.gen(function* () {

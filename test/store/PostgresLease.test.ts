@@ -4,6 +4,7 @@ import { Effect, type Scope } from "effect"
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { parseAddress } from "../../src/store/postgres/address.ts"
+import { Lease } from "../../src/store/postgres/Lease.ts"
 import { PgConnector } from "../../src/store/postgres/PgConnector.ts"
 import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { statementsFor } from "../../src/store/postgres/schema.ts"
@@ -11,7 +12,7 @@ import { Certificates, certificates, opensslMissing } from "../support/certifica
 import { freePort } from "../support/freePort.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
-import { changes, session } from "./rows.ts"
+import { changes, numbers, queued, session } from "./rows.ts"
 
 let server: PostgresServer | undefined
 let pooler: PgBouncer | undefined
@@ -68,6 +69,32 @@ describe("the lease of a schema", () => {
       assert.strictEqual(failure.kind, "locked")
       assert.match(failure.message, /another emqttd has taken over this store/)
       assert.deepStrictEqual(yield* sessionsIn(yield* openPostgresReader(server.url("taken"))), [1, 2])
+    }))
+
+  test("another node fences the store and reads one session, while the log has changes of many", (server) =>
+    Effect.gen(function* () {
+      const url = server.url("fenced")
+      const sessions = numbers(3).map((number) => session(number))
+      const traffic = (first: number) => queued(numbers(30, first), (number) => [1 + number % 3])
+      yield* Effect.scoped(Effect.flatMap(open(url), (engine) => engine.commit({ ...traffic(1), sessions }, 1)))
+      // This start has moved the first batch into chunks. The second batch stays in the log.
+      const owner = yield* open(url)
+      yield* owner.commit({ ...traffic(31), deliveriesDone: [{ session: 1, sequence: 3 }] }, 2)
+      // A reader would report these chunks if it read them.
+      server.query("UPDATE fenced.queue SET body = substr(body, 2) WHERE session <> 1")
+
+      const address = yield* parseAddress(url, "")
+      const fence = new PgConnector(address, (connection) => new Lease("fenced", address.name).take(connection, false))
+      yield* Effect.addFinalizer(() => fence.drop())
+      // The heartbeat of the owner may come between reading and taking the lease.
+      yield* Effect.retry(fence.use(() => Effect.void), { times: 5 })
+      assert.strictEqual((yield* Effect.flip(owner.commit(traffic(61), 3))).kind, "locked")
+
+      const reader = yield* openPostgresReader(url)
+      const owed = yield* reader.readDeliveries(1, 0, 100)
+      assert.deepStrictEqual(owed.map(({ sequence }) => sequence), numbers(19, 2).map((number) => 3 * number))
+      assert.deepStrictEqual((yield* reader.readSessions(0, 1)).map(({ owed }) => owed), [19])
+      assert.deepStrictEqual([server.query("SELECT count(*) FROM fenced.log"), reader.damaged.size], ["1", 0])
     }))
 
   pooled(

@@ -1,111 +1,170 @@
-// A store of an earlier version: read as it is by who only reads, made one of this version by the first broker that opens it.
-import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+// A store of an earlier version. Commands read it as it is, and the first broker that opens it migrates it.
+// crash/format2.test.ts serves clients from such stores, and crash/upkeep.test.ts kills the migration.
+import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
-import { DatabaseSync } from "node:sqlite"
-import type { OpenEngine } from "../../src/store/Engine.ts"
-import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
-import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
-import type { OpenReader } from "../../src/store/StoreReader.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
-import { bytes, changes, delivery, message, session, subscription } from "./rows.ts"
-import { sqliteFolder } from "./sqliteFolder.ts"
+import { spawnSync } from "node:child_process"
+import * as fs from "node:fs"
+import * as path from "node:path"
+import { run } from "../cli/EmqttdProcess.ts"
+import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
+import { assertSameContent, deliveriesOf, storeContent } from "../support/storeContent.ts"
+import { inSqlite, type Place, PostgresPlace, withPostgres } from "./places.ts"
+import { bytes, changes, message, numbers, queued, session } from "./rows.ts"
 
-let server: PostgresServer | undefined
-beforeAll(() => {
-  if (missingPostgres === undefined) server = PostgresServer.start()
-})
-afterAll(() => server?.stop())
+const { inBoth, inPostgres } = withPostgres()
 
-interface OldStore {
-  readonly open: OpenEngine
-  readonly read: OpenReader
-  /** Takes away what version 2 has added. */
-  readonly age: () => void
-  readonly version: () => number
-}
+const contentOf = (place: Place) => Effect.scoped(Effect.flatMap(place.read, (reader) => storeContent(reader)))
 
-const sqlite = Effect.map(sqliteFolder, (folder): OldStore => {
-  const within = <A>(work: (database: DatabaseSync) => A): A => {
-    const database = new DatabaseSync(folder.file)
-    try {
-      return work(database)
-    } finally {
-      database.close()
-    }
-  }
-  return {
-    open: folder.open(),
-    read: openSqliteReader(folder.file),
-    age: () => within((database) => database.exec("DROP TABLE record; PRAGMA user_version = 1")),
-    version: () => within((database) => Number(database.prepare("PRAGMA user_version").get()?.["user_version"]))
-  }
+/** Two sessions beside those of the released broker. They share the messages 103 and 105. */
+const moreRows = (count = 5, size = 64) => ({
+  ...queued(numbers(count, 101), (number) => number === 103 || number === 105 ? [100, 101] : [100], size),
+  sessions: [session(100), session(101)]
 })
 
-const postgres = Effect.sync((): OldStore => {
-  const url = server?.url("aged") ?? ""
-  return {
-    open: openPostgres({ url, durability: "fsync" }),
-    read: openPostgresReader(url),
-    age: () => {
-      server?.query("DROP TABLE aged.record")
-      server?.query("UPDATE aged.highest SET version = 1")
-    },
-    version: () => Number(server?.query("SELECT version FROM aged.highest"))
-  }
-})
-
-const content = changes({
-  sessions: [session(3)],
-  subscriptions: [subscription(3, "a/#")],
-  messages: [message(9)],
-  deliveries: [delivery(3, 1, 9)]
-})
 const user = { kind: "user", key: "alice", value: bytes("x") }
 
-describe("a store of version 1", () => {
-  for (const [name, store] of [["sqlite", sqlite], ["postgres", postgres]] as const) {
-    it.live(`${name}: keeps its data and accepts records`, (context) => {
-      context.skip(name === "postgres" && missingPostgres !== undefined, missingPostgres)
-      return Effect.gen(function* () {
-        const { age, open, read, version } = yield* store
-        yield* Effect.scoped(Effect.flatMap(open, (engine) => engine.commit(content, 5)))
-        assert.strictEqual(version(), 2)
-        age()
-        yield* Effect.scoped(Effect.gen(function* () {
-          const reader = yield* read
-          assert.strictEqual((yield* reader.stats).records, 0)
-          assert.strictEqual((yield* reader.stats).deliveries, 1)
-          assert.isEmpty(yield* reader.recordKinds)
-          assert.isEmpty(yield* reader.readRecords("user", "", 10))
-        }))
-        assert.strictEqual(version(), 1)
-        for (const opened of [1, 2]) {
-          yield* Effect.scoped(Effect.gen(function* () {
-            const engine = yield* open
-            if (opened === 1) yield* engine.commit(changes({ records: [user] }), 6)
-            assert.deepStrictEqual(yield* engine.readRecords("user", "", 10), [user])
-            assert.deepStrictEqual(yield* engine.readDeliveries(3, 0, 10), [
-              { ...delivery(3, 1, 9), stored: message(9) }
-            ])
-          }))
-        }
-        assert.strictEqual(version(), 2)
-      }).pipe(Effect.scoped)
-    })
-  }
+const ageToVersion1 = (place: Place): void => {
+  place.sql("DROP TABLE record")
+  place.sql(place.engine === "sqlite" ? "PRAGMA user_version = 1" : "UPDATE highest SET version = 1")
+}
 
-  it.live("sqlite: a damaged one is saved without the missing table", () =>
-    Effect.gen(function* () {
-      const folder = yield* sqliteFolder
-      yield* Effect.scoped(Effect.flatMap(folder.open(), (engine) => engine.commit(content, 5)))
-      const database = new DatabaseSync(folder.file)
-      database.exec("DROP TABLE record; PRAGMA user_version = 1")
-      database.close()
-      folder.overwrite(0, new Uint8Array(24).fill(0))
-      const engine = yield* folder.open()
-      assert.strictEqual((yield* engine.stats).deliveries, 1)
-      assert.strictEqual(folder.log[0]?.[1]["unreadable_places"], 0)
-      yield* engine.commit(changes({ records: [user] }), 6)
-      assert.deepStrictEqual(yield* engine.readRecords("user", "", 10), [user])
-    }).pipe(Effect.scoped))
+/** Opens the store twice. It must have the same content as before, and accept changes. */
+const assertMigrates = Effect.fnUntraced(function* (place: Place) {
+  const { version } = place
+  const before = yield* contentOf(place)
+  assert.strictEqual(place.version, version)
+  yield* Effect.scoped(Effect.gen(function* () {
+    const engine = yield* place.open()
+    assertSameContent(yield* storeContent(engine), before)
+    yield* engine.commit(changes({ records: [user] }), 6)
+  }))
+  assert.strictEqual(place.version, 3)
+  assert.deepStrictEqual(yield* (yield* place.open()).readRecords("user", "", 1), [user])
+}, Effect.scoped)
+
+describe("a store of version 1", () => {
+  inBoth("keeps its data and accepts records", function* (place) {
+    place.writeFormat2()
+    ageToVersion1(place)
+    const { deliveries, records } = yield* Effect.scoped(Effect.flatMap(place.read, ({ stats }) => stats))
+    assert.deepStrictEqual([deliveries, records], [21, 0])
+    yield* assertMigrates(place)
+  })
+
+  inSqlite("a damaged one is saved without the missing table", function* (place) {
+    place.writeFormat2()
+    ageToVersion1(place)
+    place.folder.overwrite(0, new Uint8Array(24))
+    const engine = yield* place.open()
+    assert.strictEqual((yield* engine.stats).deliveries, 21)
+    assert.strictEqual(place.log[0]?.[1]["unreadable_places"], 0)
+    yield* engine.commit(changes({ records: [user] }), 6)
+    assert.deepStrictEqual(yield* engine.readRecords("user", "", 10), [user])
+  })
+})
+
+describe("a store of version 2", () => {
+  inBoth("is migrated once, and the log shows the progress", function* (place) {
+    place.writeFormat2()
+    yield* assertMigrates(place)
+    assert.deepInclude(place.log[0]?.[1], { from_version: 2, to_version: 3, messages: 0, of: 21 })
+    assert.deepInclude(place.log.at(-1)?.[1], { from_version: 2, to_version: 3, messages: 21 })
+    // A slow machine reports more often.
+    assert.match(place.log.map(([line]) => line).join(), /^(store: migrating,)+store: migrated$/)
+  })
+
+  inBoth("damaged rows are named and kept, and the others are migrated", function* (place) {
+    place.writeFormat2(moreRows())
+    place.sql("UPDATE delivery SET body = substr(body, 1, 40) WHERE session = 100 AND sequence = 102")
+    place.sql("UPDATE message SET body = substr(body, 1, 40) WHERE message = 103")
+    const engine = yield* place.open()
+    assert.deepStrictEqual(place.damaged, ["delivery 100 102", "message 103"])
+    const kept = place.engine === "sqlite" ? "damaged" : "(SELECT body FROM delivery UNION SELECT body FROM message) k"
+    assert.deepStrictEqual([place.count(kept), place.count(`${kept} WHERE length(body) = 40`)], [2, 2])
+    assert.deepStrictEqual((yield* deliveriesOf(engine, 100, 10)).map(({ sequence }) => sequence), [101, 104, 105])
+    assert.deepStrictEqual(place.damaged.slice(2), ["delivery 100 103"])
+  })
+
+  inSqlite("a damaged topic that equals another one costs only its own row", function* (place) {
+    const retained = ["twin/1", "twin/2"].map((topic) => ({ topic, message: message(0) }))
+    place.writeFormat2({ ...moreRows(), retained })
+    // The key stands before the body, which has the topic once more.
+    place.folder.overwrite(fs.readFileSync(place.folder.file).indexOf("twin/2"), bytes("twin/1"))
+    const engine = yield* place.open()
+    assert.deepStrictEqual((yield* engine.readRetained("twin", 10)).map(({ topic }) => topic), ["twin/1"])
+    assert.deepStrictEqual([place.damaged, place.count("damaged")], [["retained twin/1"], 1])
+  })
+
+  const mayMount = spawnSync("unshare", ["-rm", "mount", "-t", "tmpfs", "none", "/tmp"]).status === 0
+  inSqlite("on a disk without room, the broker ends before it changes anything", function* (place) {
+    const { directory, file } = place.folder
+    place.writeFormat2(moreRows(2_000, 500))
+    const small = path.join(directory, "small")
+    fs.mkdirSync(small)
+    const script = `mount -t tmpfs -o size=3m,mode=700 none ${small} && cp ${file} ${small} && "$@"; code=$?; ` +
+      `cp ${small}/store.sqlite ${directory}/after; exit $code`
+    const within = ["unshare", "-rm", "sh", "-c", script, "sh"]
+    const args = ["--data", small, "--host", "127.0.0.1", "--port", "0"]
+    const { code, stderr } = yield* Effect.promise(() => run(args, { within }))
+    assert.match(stderr, /the migration to store version 3 needs 3 MB of free space, and the disk has 1 MB/)
+    assert.strictEqual(code, 74)
+    assert.isTrue(fs.readFileSync(path.join(directory, "after")).equals(fs.readFileSync(file)))
+  }, mayMount ? undefined : "this user may not mount a file system in a namespace")
+
+  inPostgres("a row that the server cannot read stays in its table", function* (place) {
+    place.writeFormat2(moreRows(5, 4_000))
+    place.loseLargeValue("message", "packet-102-")
+    const engine = yield* place.open()
+    assert.deepStrictEqual([place.damaged, place.sql("SELECT message FROM message")], [["message 102"], "102"])
+    assert.deepStrictEqual((yield* deliveriesOf(engine, 100, 10)).map(({ sequence }) => sequence), [101, 103, 104, 105])
+  })
+
+  inPostgres("a user who may not create tables gets the SQL for an administrator", function* (place) {
+    const { schema, server, url } = place
+    place.writeFormat2()
+    server.query(
+      `CREATE ROLE "Some One" LOGIN; GRANT USAGE ON SCHEMA ${schema} TO "Some One"; ` +
+        `GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO "Some One"`
+    )
+    const restricted = new PostgresPlace(server, schema, url.replace("emqttd@", "Some%20One@"))
+    const before = server.dump(schema)
+    const { message: refusal } = yield* Effect.flip(restricted.open())
+    assert.strictEqual(server.dump(schema), before)
+    server.load(refusal.split("Let an administrator run this: ")[1] ?? assert.fail(refusal))
+    yield* assertMigrates(restricted)
+    assert.deepStrictEqual([place.count("delivery"), place.count("message")], [0, 0])
+  })
+
+  inPostgres("a migration that fails at its end changes nothing", function* (place) {
+    place.writeFormat2()
+    place.sql(
+      "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$; " +
+        "CREATE TRIGGER refuse BEFORE UPDATE OF version ON highest EXECUTE FUNCTION refuse()"
+    )
+    const before = yield* contentOf(place)
+    const { kind, message: text } = yield* Effect.flip(place.open())
+    assert.deepStrictEqual([kind, place.version, place.sql("SELECT to_regclass('log')")], ["full", 2, ""])
+    assert.match(text, /the migration to store version 3 did not finish/)
+    assertSameContent(yield* contentOf(place), before)
+  })
+
+  inPostgres("a backup that is restored beside the new tables is migrated without their rows", function* (place) {
+    place.writeFormat2()
+    const backup = place.server.dump(place.schema).replace(/^CREATE SCHEMA .*/m, "")
+    yield* place.crashAfter((engine) => engine.commit(moreRows(), 1))
+    // `pg_restore --clean` drops only the tables that the backup has.
+    place.sql("DROP TABLE highest, session, subscription, awaiting_pubrel, retained, record")
+    place.server.load(backup)
+    yield* assertMigrates(place)
+  })
+
+  inPostgres("is migrated behind PgBouncer", function* ({ schema, server, url }) {
+    const pooler = yield* Effect.acquireRelease(
+      Effect.promise(() => PgBouncer.start(url)),
+      (started) => Effect.promise(() => started.stop())
+    )
+    const place = new PostgresPlace(server, schema, pooler.url(schema))
+    place.writeFormat2(moreRows(1_000))
+    yield* assertMigrates(place)
+  }, missingPgBouncer)
 })

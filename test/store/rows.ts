@@ -1,4 +1,5 @@
 // Rows for the tests of the store, each field with a value that a wrong engine would not guess.
+import { createHash } from "node:crypto"
 import {
   type Changes,
   type DeliveryRow,
@@ -84,3 +85,24 @@ export const delivery = (
 })
 
 export const changes = (some: Partial<Changes>): Changes => ({ ...noChanges, ...some })
+
+/** The numbers from `first` on. */
+export const numbers = (count: number, first = 1): Array<number> => Array.from({ length: count }, (_, at) => first + at)
+
+/** Queues each of these messages for its receivers. The number of a message is also its sequence. */
+export const queued = (
+  messages: ReadonlyArray<number>,
+  receiversOf: (message: number) => ReadonlyArray<number>,
+  size = 64
+): Changes =>
+  changes({
+    messages: messages.map((number) => message(number, { packet: packetOf(number, size) })),
+    deliveries: messages.flatMap((number) => receiversOf(number).map((receiver) => delivery(receiver, number, number)))
+  })
+
+/** It begins with "packet-7-". The rest is random, so that no database can compress it. */
+export const packetOf = (number: number, size: number): Uint8Array => {
+  const packet = createHash("shake128", { outputLength: size }).update(`${number}`).digest()
+  packet.write(`packet-${number}-`)
+  return new Uint8Array(packet)
+}

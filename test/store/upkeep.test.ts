@@ -1,127 +1,108 @@
-// Upkeep: messages that nothing names any more go in small steps, and the space of what has gone is given back.
-import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+// Space comes back: the size of a store follows its live data, whatever has passed through it.
+import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
-import * as fs from "node:fs"
-import { DatabaseSync } from "node:sqlite"
 import type { Engine } from "../../src/store/Engine.ts"
-import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
-import { bytes, changes, delivery, message, session } from "./rows.ts"
-import { sqliteFolder } from "./sqliteFolder.ts"
+import { inSqlite, withPostgres } from "./places.ts"
+import { changes, message, numbers, packetOf, queued, session } from "./rows.ts"
 
-const large = bytes("x".repeat(4_000))
-const sessions = 20
-const each = 200
-const unnamed = 2_500
+const { inBoth } = withPostgres()
 
-/** 20 sessions with 200 messages of 4,000 bytes each, of which the first stays. */
-const fill = (engine: Engine) =>
-  Effect.forEach(
-    Array.from({ length: sessions }, (_, at) => at + 1),
-    (number) => {
-      const sequences = Array.from({ length: each }, (_, at) => at + 1)
-      const nameOf = (sequence: number) => 10_000 + number * each + sequence
-      return engine.commit(
-        changes({
-          sessions: [session(number)],
-          messages: sequences.map((sequence) => message(nameOf(sequence), { packet: large })),
-          deliveries: sequences.map((sequence) => delivery(number, sequence, nameOf(sequence)))
-        }),
-        1
-      )
-    },
-    { discard: true }
-  )
+/** A short log makes the constant part of the size small. */
+const limits = { tailBytes: 256 * 1024, stepBytes: 128 * 1024 }
+const constantBytes = 512 * 1024
 
-const endAllButOne = (engine: Engine) =>
-  engine.commit(changes({ sessionsEnded: Array.from({ length: sessions - 1 }, (_, at) => at + 2) }), 2)
-
-/** Steps until there is nothing more to do; `look` after each. */
-const tidyAll = (engine: Engine, look: () => void) =>
-  Effect.gen(function* () {
-    let steps = 0
-    for (let more = true; more; look()) {
-      more = yield* engine.tidy
-      assert.isBelow(++steps, 1_000)
-    }
-    return steps
-  })
-
-describe("sqlite", () => {
-  it.live("frees the space of ended sessions in steps of 1 MiB", () =>
-    Effect.gen(function* () {
-      const folder = yield* sqliteFolder
-      const engine = yield* folder.open("process")
-      const sizes: Array<number> = []
-      const look = () => sizes.push(fs.statSync(folder.file).size)
-      yield* fill(engine)
-      yield* tidyAll(engine, look)
-      const full = sizes.at(-1) ?? 0
-      assert.isAbove(full, 16_000_000)
-      yield* endAllButOne(engine)
-      sizes.length = 0
-      const steps = yield* tidyAll(engine, look)
-      assert.isAbove(steps, 10)
-      let before = full
-      for (const size of sizes) {
-        // And the page that says where the others were.
-        assert.isAtMost(before - size, (256 + 1) * 4096)
-        before = size
-      }
-      assert.isBelow(before, full / 10)
-      assert.strictEqual((yield* engine.readDeliveries(1, 0, 1_000)).length, each)
-    }).pipe(Effect.scoped))
-
-  it.live("removes messages without deliveries, and checks a thousand in one step", () =>
-    Effect.gen(function* () {
-      const folder = yield* sqliteFolder
-      yield* Effect.scoped(Effect.flatMap(folder.open("process"), fill))
-      const database = new DatabaseSync(folder.file)
-      const insert = database.prepare("INSERT INTO message VALUES(?, ?)")
-      database.exec("BEGIN")
-      for (let number = 1; number <= unnamed; number++) insert.run(number, large)
-      database.exec("COMMIT")
-      database.close()
-      const engine = yield* folder.open("process")
-      const left = () => engine.stats
-      const named = sessions * each
-      assert.strictEqual((yield* left()).messages, unnamed + named)
-      assert.isTrue(yield* engine.tidy)
-      assert.strictEqual((yield* left()).messages, unnamed + named - 1_000)
-      yield* tidyAll(engine, () => {})
-      assert.strictEqual((yield* left()).messages, named)
-    }).pipe(Effect.scoped))
+const tidyUp = Effect.fnUntraced(function* (engine: Engine, afterStep: () => void = () => {}) {
+  for (let steps = 0, more = true; more; afterStep()) {
+    more = yield* engine.tidy
+    assert.isBelow(++steps, 1_000, "the clean-up does not end")
+  }
 })
 
-describe("postgres", () => {
-  let server: PostgresServer | undefined
-  beforeAll(() => {
-    if (missingPostgres === undefined) server = PostgresServer.start()
-  })
-  afterAll(() => server?.stop())
+const addSessions = (engine: Engine, count: number) =>
+  engine.commit(changes({ sessions: numbers(count).map((number) => session(number)) }), 1)
 
-  it.live("removes messages without deliveries, and checks a thousand in one step", (context) => {
-    context.skip(missingPostgres !== undefined, missingPostgres)
-    if (server === undefined) return Effect.void
-    const { query } = { query: (sql: string) => server?.query(sql) ?? "" }
-    return Effect.gen(function* () {
-      const engine = yield* openPostgres({ url: server?.url("upkeep") ?? "", durability: "process" })
-      yield* fill(engine)
-      query(
-        `INSERT INTO upkeep.message SELECT n, decode(repeat('78', 4000), 'hex') FROM generate_series(1, ${unnamed}) n`
+describe("a sleeping client with one old message", () => {
+  for (const [kind, receivers] of [["its own", [1]], ["a shared", [1, 2, 3]]] as const) {
+    inBoth(`${kind} message does not hold later traffic`, function* (place) {
+      const engine = yield* place.open(limits)
+      yield* addSessions(engine, 3)
+      // The old message is in the middle of a batch. Each batch is acknowledged when it has reached the chunks.
+      const batches = numbers(60, 0).map((round) =>
+        queued(numbers(100, 1 + 100 * round), (number) => number === 50 ? receivers : number % 2 ? [2] : [2, 3], 1_000)
       )
-      const named = sessions * each
-      assert.strictEqual((yield* engine.stats).messages, unnamed + named)
-      assert.isTrue(yield* engine.tidy)
-      assert.strictEqual((yield* engine.stats).messages, unnamed + named - 1_000)
-      yield* tidyAll(engine, () => {})
-      assert.strictEqual((yield* engine.stats).messages, named)
-      yield* endAllButOne(engine)
-      assert.strictEqual((yield* engine.stats).messages, each)
-      const { bytes: before } = yield* engine.stats
-      for (const table of ["message", "delivery"]) query(`VACUUM upkeep.${table}`)
-      assert.isBelow((yield* engine.stats).bytes, before)
-      assert.strictEqual((yield* engine.readDeliveries(1, 0, 1_000)).length, each)
-    }).pipe(Effect.scoped)
-  })
+      const sizes: Array<number> = []
+      for (const [round, batch] of batches.entries()) {
+        const deliveriesDone = batches[round - 5]?.deliveries.filter((row) => row.session !== 1) ?? []
+        yield* engine.commit({ ...batch, deliveriesDone }, 1)
+        // SQLite's file gets new pages only at a checkpoint, but the engine counts them at once.
+        if (round % 20 === 19) sizes.push(Math.max(place.size(), (yield* engine.stats).bytes))
+      }
+      const [early = 0, , late = 0] = sizes
+      assert.isBelow(late, early + constantBytes, "4 MB of traffic have passed in between")
+
+      yield* engine.commit(changes({ sessionsEnded: [2, 3] }), 1)
+      yield* tidyUp(engine)
+      assert.isBelow(place.size(), constantBytes)
+      const left = yield* engine.readDeliveries(1, 0, 10)
+      assert.deepStrictEqual(left.map(({ stored }) => stored.packet), [packetOf(50, 1_000)])
+    })
+  }
+})
+
+describe("a store at rest has at most twice its live data and a constant", () => {
+  const live = 3_000_000
+  /** The names that a delivery needs count as live data too. */
+  const countOf = (size: number) => Math.floor(live / (size + "publisher".length + "a/#".length) / 100) * 100
+
+  for (const size of [64, 1_100, 2_100, 5_000]) {
+    inBoth(`queued messages of ${size} bytes, also when two of three are acknowledged`, function* (place) {
+      const engine = yield* place.open(limits)
+      yield* addSessions(engine, 10)
+      const batches = numbers(10, 0).map((at) => {
+        const count = countOf(size) / 10
+        return queued(numbers(count, 1 + at * count), (number) => [1 + number % 10], size)
+      })
+      for (const batch of batches) yield* engine.commit(batch, 1)
+      yield* tidyUp(engine)
+      assert.isBelow(place.size(), 2 * live + constantBytes)
+
+      for (const { deliveries } of batches) {
+        yield* engine.commit(changes({ deliveriesDone: deliveries.filter(({ sequence }) => sequence % 3 !== 0) }), 1)
+      }
+      yield* tidyUp(engine)
+      assert.isBelow(place.size(), 2 * live / 3 + constantBytes)
+      assert.strictEqual((yield* engine.stats).deliveries, Math.floor(countOf(size) / 3))
+    })
+
+    inBoth(`retained messages of ${size} bytes, each written twice`, function* (place) {
+      const engine = yield* place.open(limits)
+      const count = Math.min(countOf(size), 2_000)
+      for (const first of [1, 1 + count / 2, 1, 1 + count / 2]) {
+        const retained = numbers(count / 2, first).map((number) => ({
+          topic: `state/${number}`,
+          message: message(0, { packet: packetOf(number, size) })
+        }))
+        yield* engine.commit(changes({ retained }), 1)
+      }
+      yield* tidyUp(engine)
+      assert.isBelow(place.size(), 2 * count * size + constantBytes)
+      assert.strictEqual((yield* engine.stats).retained, count)
+    })
+  }
+})
+
+inSqlite("returns the space of ended sessions in steps of 1 MiB", function* (place) {
+  const engine = yield* place.open()
+  yield* addSessions(engine, 20)
+  for (const number of numbers(20)) yield* engine.commit(queued(numbers(200, 200 * number), () => [number], 4_000), 1)
+  yield* tidyUp(engine)
+  const full = place.size()
+  assert.isAbove(full, 16_000_000)
+  yield* engine.commit(changes({ sessionsEnded: numbers(19, 2) }), 2)
+  const sizes = [full]
+  yield* tidyUp(engine, () => sizes.push(place.size()))
+  // One more page says where the others were.
+  for (const [at, size] of sizes.slice(1).entries()) assert.isAtMost((sizes[at] ?? 0) - size, (256 + 1) * 4096)
+  assert.isBelow(place.size(), full / 10)
+  assert.lengthOf(yield* engine.readDeliveries(1, 0, 1_000), 200)
 })

@@ -18,8 +18,8 @@ export const runSteps = <A>(name: string, steps: () => Step<PgStep<unknown>, A>)
     return yield* steps()
   }).pipe(Effect.mapError((error) => error._tag === "StoreFailure" ? error : failureOf(name, error)))
 
-export const queryWith = (link: PgConnector): Query => (sql, ...parameters) =>
-  link.use((connection) => Effect.map(connection.query(sql, parameters), ({ rows }) => rows))
+export const queryOn = (connection: PgConnection): Query => (sql, ...parameters) =>
+  Effect.map(connection.query(sql, parameters), ({ rows }) => rows)
 
 export interface Connections {
   readonly writer: PgConnector
@@ -42,9 +42,11 @@ export class PgAccess {
   readonly query: Query = (sql, ...parameters) =>
     Effect.suspend(() =>
       this.open === undefined
-        ? queryWith(this.connections.reader)(sql, ...parameters)
-        : Effect.map(this.open.query(sql, parameters), ({ rows }) => rows)
+        ? this.connections.reader.use((connection) => queryOn(connection)(sql, ...parameters))
+        : queryOn(this.open)(sql, ...parameters)
     )
+
+  readonly isInTransaction = (): boolean => this.open !== undefined
 
   /** Locks the row of the lease until the transaction ends. */
   readonly requireLease: PgStep = Effect.suspend(() => {

@@ -3,6 +3,7 @@ import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
 import type { KeyedRow, Tables, Writes } from "../log/Tables.ts"
 import { RecordReader } from "../records/RecordReader.ts"
+import { aroundUnreadable } from "./aroundUnreadable.ts"
 import { leaseKind } from "./Lease.ts"
 import { oldQueueTables, type PgQueueTables, queueTables } from "./queueTables.ts"
 import { storeVersion } from "./schema.ts"
@@ -11,6 +12,7 @@ import { writeRows } from "./writeRows.ts"
 
 export interface PgStatements {
   readonly query: Query
+  readonly isInTransaction: () => boolean
   /** Adds a row to the log. It is missing where the tables have no log, or are only read. */
   readonly append?: (row: number, batch: Uint8Array) => PgStep
   /** Ends the transaction after each `write`. It is missing where the caller makes one transaction of many writes. */
@@ -36,7 +38,8 @@ export class PgTables implements Tables<PgStep<unknown>> {
     this.statements = statements
     this.schema = schema
     this.version = version
-    this.queues = (version < storeVersion ? oldQueueTables : queueTables)(statements.query, schema)
+    const queues = (version < storeVersion ? oldQueueTables : queueTables)(statements.query, schema)
+    this.queues = aroundUnreadable(queues, statements)
   }
 
   readLog(after: number, limit: number) {

@@ -23,12 +23,12 @@ import type { OpenReader } from "../StoreReader.ts"
 import { parseAddress } from "./address.ts"
 import { beatSeconds, Lease } from "./Lease.ts"
 import { migrate } from "./migrate.ts"
-import { PgAccess, queryWith, runSteps } from "./PgAccess.ts"
+import { PgAccess, queryOn, runSteps } from "./PgAccess.ts"
 import { PgConnector } from "./PgConnector.ts"
 import { PgTables } from "./PgTables.ts"
 import { prepareWriter, versionOf } from "./prepareWriter.ts"
 import { storeVersion } from "./schema.ts"
-import { type PgStep, recordKeyText, texts } from "./sql.ts"
+import { type PgStep, type Query, recordKeyText, texts } from "./sql.ts"
 
 export interface PostgresOptions {
   /** postgres://user:password@host:port/database?schema=emqttd */
@@ -165,10 +165,11 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
       })
     if (found < storeVersion && !adopts) yield* migrate(access, address, log, onDamage)
     const hasLog = found === storeVersion || !adopts
-    const { commit, query } = access
+    const { commit, isInTransaction, query } = access
+    const append = (row: number, batch: Uint8Array) => access.append(schema, row, batch)
     const tables = hasLog
-      ? new PgTables({ query, commit, append: (row, batch) => access.append(schema, row, batch) }, schema, storeVersion)
-      : new PgTables({ query }, schema, found)
+      ? new PgTables({ query, isInTransaction, commit, append }, schema, storeVersion)
+      : new PgTables({ query, isInTransaction }, schema, found)
     const store = yield* runSteps(name, () => LogStore.open(tables, onDamage, limits))
     const [row] = yield* runSteps(name, () => query("SELECT current_setting('server_encoding') AS encoding"))
     const takesAllTexts = row?.["encoding"] === "UTF8" || row?.["encoding"] === "SQL_ASCII"
@@ -218,7 +219,10 @@ export const openPostgresReader = (url: string, ca = ""): OpenReader =>
     const version = yield* reader.use((connection) => versionOf(connection, schema, name))
     const damaged = new Set<string>()
     const onDamage = ({ key, table }: Damaged) => void damaged.add(`${table} ${key.join(" ")}`)
-    const tables = new PgTables({ query: queryWith(reader) }, schema, version)
+    // A statement that fails keeps the connection, because a new one would see a later state of the store.
+    const query: Query = (...statement) =>
+      Effect.flatten(reader.use((connection) => Effect.exit(queryOn(connection)(...statement))))
+    const tables = new PgTables({ query, isInTransaction: () => true }, schema, version)
     const store = yield* runSteps(name, () => LogStore.open(tables, onDamage))
     return Object.assign(new PageReader((request) => runSteps(name, () => store.read(request))), {
       description: `postgres ${name}`,

@@ -11,6 +11,7 @@ const kinds: ReadonlyMap<string, StoreFailureKind> = new Map([
   ["53300", "unreachable"],
   ["55P03", "locked"],
   ["57014", "failing"],
+  ["XX001", "damaged"],
   // Broken connections, failed logins, missing databases, and servers that start or stop.
   ["08", "unreachable"],
   ["28", "unreachable"],

@@ -6,12 +6,12 @@ import { Effect } from "effect"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import { migrateQueues } from "../log/format2.ts"
-import type { OnDamage } from "../log/Tables.ts"
+import type { Damaged, OnDamage } from "../log/Tables.ts"
 import type { PgAddress } from "./address.ts"
 import { type PgAccess, runSteps } from "./PgAccess.ts"
 import { PgTables } from "./PgTables.ts"
-import { oldQueueTables } from "./queueTables.ts"
 import { queueStatements, storeVersion } from "./schema.ts"
+import { bigints, numbers } from "./sql.ts"
 
 export const migrate = (
   access: PgAccess,
@@ -19,28 +19,43 @@ export const migrate = (
   log: LogSink,
   onDamage: OnDamage
 ): Effect.Effect<void, StoreFailure> => {
-  const { query } = access
+  const { isInTransaction, query } = access
+  const damaged: Array<Damaged> = []
   const fields = { store: name, from_version: 2, to_version: storeVersion }
   const ask = (question: string, table: string) =>
     Effect.map(
       query(`SELECT 1 FROM pg_class WHERE oid = to_regclass($1) AND ${question}`, PgTypes.text(`${schema}.${table}`)),
       (rows) => rows.length > 0
     )
+  /** Damaged rows stay in their table, because the server may be unable to copy them. */
+  const removeOld = Effect.fnUntraced(function* (table: string, key: ReadonlyArray<string>) {
+    const kept = damaged.filter((one) => one.table === table)
+    if (kept.length === 0 && (yield* ask("pg_has_role(relowner, 'USAGE')", table))) {
+      return yield* query(`DROP TABLE ${schema}.${table}`)
+    }
+    const keptKeys = `SELECT * FROM unnest(${key.map((_, at) => bigints(at + 1)).join()})`
+    return yield* query(
+      `DELETE FROM ${schema}.${table} WHERE (${key.join()}) NOT IN (${keptKeys})`,
+      ...key.map((_, at) => numbers(kept.map((one) => Number(one.key[at]))))
+    )
+  })
   const work = Effect.gen(function* () {
     const began = performance.now()
-    // An administrator may have made the tables.
+    // An administrator may have made the tables. They may also be left over, with rows, beside a restored backup.
     if (!(yield* ask("true", "log"))) yield* Effect.forEach(queueStatements(schema), (sql) => query(sql))
+    for (const table of ["log", "queue", "shared_message"]) yield* query(`DELETE FROM ${schema}.${table}`)
     const messages = yield* runSteps(name, () =>
       migrateQueues({
-        from: oldQueueTables(query, schema),
-        to: new PgTables({ query }, schema, storeVersion),
-        onDamage,
+        from: new PgTables({ query, isInTransaction }, schema, 2).queues,
+        to: new PgTables({ query, isInTransaction }, schema, storeVersion),
+        onDamage: (one) => {
+          damaged.push(one)
+          onDamage(one)
+        },
         onProgress: ({ done, total }) => log("info", "store: migrating", { ...fields, messages: done, of: total })
       }))
-    for (const table of ["delivery", "message"]) {
-      const isOwner = yield* ask("pg_has_role(relowner, 'USAGE')", table)
-      yield* query(`${isOwner ? "DROP TABLE" : "DELETE FROM"} ${schema}.${table}`)
-    }
+    yield* removeOld("delivery", ["session", "sequence"])
+    yield* removeOld("message", ["message"])
     yield* query(`UPDATE ${schema}.highest SET version = ${storeVersion}`)
     // The lease is locked only now, because its heartbeat must go on during a long migration.
     yield* access.requireLease

@@ -4,9 +4,12 @@ import { chunkOf, messageRecordOf, oldDeliveryOf, oldMessageOf } from "../log/fo
 import { recordsIn } from "../log/LogRecord.ts"
 import { type ChunkHead, headIn, type QueueRange, type QueueTables, sumsIn, type Writes } from "../log/Tables.ts"
 import { fixedDeliveryBytes } from "../records/rows.ts"
+import { unreadable } from "./aroundUnreadable.ts"
 import { bigint, bigints, bodies, bytesIn, number, numbers, type PgStep, type Query, type Row } from "./sql.ts"
 
 export interface PgQueueTables extends QueueTables<PgStep<unknown>> {
+  readChunks(heads: ReadonlyArray<ChunkHead>): PgStep<ReadonlyArray<Uint8Array>>
+  readMessages(numbers: ReadonlyArray<number>): PgStep<ReadonlyMap<number, Uint8Array>>
   /** Writes the chunks and the messages. */
   write(writes: Writes): PgStep
 }
@@ -127,6 +130,16 @@ export const queueTables = (run: Query, schema: string): PgQueueTables => {
   }
 }
 
+/** The old rows have no checksums. So damage shows only if a row is shorter than its sizes say. */
+const converted = (convert: () => Uint8Array): Uint8Array => {
+  try {
+    return convert()
+  } catch (error) {
+    if (error instanceof RangeError) return unreadable
+    throw error
+  }
+}
+
 export const oldQueueTables = (run: Query, schema: string): PgQueueTables => {
   const [deliveries, messages] = [`${schema}.delivery`, `${schema}.message`]
   return {
@@ -159,19 +172,21 @@ export const oldQueueTables = (run: Query, schema: string): PgQueueTables => {
         ),
         (rows) =>
           rows.map(({ body, exchange, message, sequence, session, size }) =>
-            chunkOf({
-              session: Number(session),
-              sequence: Number(sequence),
-              message: message === null ? null : Number(message),
-              exchange: Number(exchange),
-              body: bytesIn(body)
-            }, Number(size))
+            converted(() =>
+              chunkOf({
+                session: Number(session),
+                sequence: Number(sequence),
+                message: message === null ? null : Number(message),
+                exchange: Number(exchange),
+                body: bytesIn(body)
+              }, Number(size))
+            )
           )
       ),
     readMessages: byMessage(
       run,
       `SELECT message::float8, body FROM ${messages} ${ofMessages}`,
-      ({ body }, message) => messageRecordOf(message, bytesIn(body))
+      ({ body }, message) => converted(() => messageRecordOf(message, bytesIn(body)))
     ),
     readUsers: byMessage(
       run,

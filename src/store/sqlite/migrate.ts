@@ -10,7 +10,7 @@ import type { Notice, OpenOptions } from "./protocol.ts"
 import { oldQueueTables } from "./queueTables.ts"
 import { namedTables, queueTables, storeVersion } from "./schema.ts"
 import { SqliteTables } from "./SqliteTables.ts"
-import type { Statements } from "./Statements.ts"
+import { bytesIn, type Statements } from "./Statements.ts"
 
 const megabytes = (bytes: number): string => `${Math.ceil(bytes / 1e6)} MB`
 
@@ -24,6 +24,32 @@ const requireRoom = (statements: Statements, { file, name }: OpenOptions): void 
     `store ${name}: the migration to store version ${storeVersion} needs ${megabytes(needed)} of free space, and the ` +
       `disk has ${Math.floor(bavail * bsize / 1e6)} MB; make room or start the former release, the store is unchanged`
   )
+}
+
+const sizeOf = (column: string): string => `length(CAST(${column} AS BLOB))`
+
+/** The body of these rows begins with their key. Each of its texts stands behind a size of four bytes. */
+const bodyHas = (column: string, at: string): string =>
+  `substr(body, ${at}, ${sizeOf(column)}) IS CAST(${column} AS BLOB) AND ${column} NOT NULL`
+
+const named = [
+  { table: "retained", key: "topic", hasItsKey: bodyHas("topic", "5") },
+  {
+    table: "record",
+    key: "kind, key",
+    hasItsKey: `${bodyHas("kind", "5")} AND ${bodyHas("key", `9 + ${sizeOf("kind")}`)}`
+  }
+] as const
+
+/** A damaged key may equal that of another row, and the new table would refuse it. Other damage shows at a read. */
+const reportWrongKeys = (
+  statements: Statements,
+  { hasItsKey, key, table }: (typeof named)[number],
+  onDamage: OnDamage
+): void => {
+  for (const { body, ...keys } of statements.all(`SELECT ${key}, body FROM old_${table} WHERE NOT (${hasItsKey})`)) {
+    onDamage({ table, key: Object.values(keys).map(String), bytes: bytesIn(body) })
+  }
 }
 
 /** `settle` sets the damaged rows aside, so that the same transaction keeps them. */
@@ -44,18 +70,17 @@ export const migrate = (
       onDamage,
       onProgress: ({ done, total }) => notice("info", "store: migrating", { ...fields, messages: done, of: total })
     }))
+    statements.exec("DROP TABLE delivery; DROP TABLE message")
+    if (from < 2) statements.exec("CREATE TABLE record(kind, key, body)")
+    for (const { table } of named) statements.exec(`ALTER TABLE ${table} RENAME TO old_${table}`)
+    statements.exec(namedTables)
+    for (const one of named) reportWrongKeys(statements, one, onDamage)
     settle()
-    statements.exec(`
-      DROP TABLE delivery; DROP TABLE message;
-      ALTER TABLE retained RENAME TO old_retained; ${from < 2 ? "" : "ALTER TABLE record RENAME TO old_record;"}
-      ${namedTables}
-      INSERT INTO retained(topic, body) SELECT topic, body FROM old_retained; DROP TABLE old_retained;
-      ${
-      from < 2
-        ? ""
-        : "INSERT INTO record(kind, key, body) SELECT kind, key, body FROM old_record; DROP TABLE old_record;"
+    for (const { hasItsKey, key, table } of named) {
+      statements.exec(`INSERT INTO ${table}(${key}, body) SELECT ${key}, body FROM old_${table} WHERE ${hasItsKey}`)
+      statements.exec(`DROP TABLE old_${table}`)
     }
-      PRAGMA user_version = ${storeVersion}`)
+    statements.exec(`PRAGMA user_version = ${storeVersion}`)
     return count
   })
   notice("info", "store: migrated", { ...fields, messages, milliseconds: Math.round(performance.now() - began) })

@@ -1,0 +1,116 @@
+// The layout of a store that appends: its log is bounded, a message is stored once, a session reads only its own
+// chunks, and damage costs only the records that it hits.
+import { assert, describe } from "@effect/vitest"
+import { Effect } from "effect"
+import type { Engine } from "../../src/store/Engine.ts"
+import { run } from "../cli/EmqttdProcess.ts"
+import { deliveriesOf } from "../support/storeContent.ts"
+import { type Place, withPostgres } from "./places.ts"
+import { changes, numbers, packetOf, queued, session } from "./rows.ts"
+
+const { inBoth, inPostgres } = withPostgres()
+
+const sessions = (count: number) => changes({ sessions: numbers(count).map((number) => session(number)) })
+
+const sequencesOf = (store: Parameters<typeof deliveriesOf>[0], number: number) =>
+  Effect.map(deliveriesOf(store, number, 100), (rows) => rows.map(({ sequence }) => sequence))
+
+const bytesIn = (place: Place, table: string) => Number(place.sql(`SELECT sum(length(body)) FROM ${table}`))
+
+/** Commits these batches and leaves them in the tables, because a start empties the log. */
+const fill = Effect.fnUntraced(function* (place: Place, ...batches: ReadonlyArray<Parameters<Engine["commit"]>[0]>) {
+  yield* place.crashAfter((engine) => Effect.forEach(batches, (batch) => engine.commit(batch, 1)))
+  yield* Effect.scoped(place.open())
+  assert.strictEqual(place.count("log"), 0)
+})
+
+const check = (place: Place) => Effect.promise(() => run(["store", "check", ...place.args]))
+
+inBoth("the log stays bounded under a load that never pauses", function* (place) {
+  const limits = { tailBytes: 200_000, stepBytes: 20_000 }
+  const engine = yield* place.open(limits)
+  yield* engine.commit(sessions(50), 1)
+  for (const round of numbers(100, 0)) {
+    yield* engine.commit(queued(numbers(50, 1 + 50 * round), (number) => [1 + number % 50], 500), 1)
+    if (round % 9 === 0) assert.isBelow(bytesIn(place, "log"), 2 * limits.tailBytes)
+  }
+  assert.strictEqual((yield* engine.stats).deliveries, 5_000)
+})
+
+inBoth("a message for many sessions is stored once, and ends with its last delivery", function* (place) {
+  yield* place.crashAfter((engine) =>
+    engine.commit({ ...queued([1], () => numbers(200), 3_000), sessions: sessions(200).sessions }, 1)
+  )
+  assert.isBelow(bytesIn(place, "log"), 3_000 + 200 * 100)
+  const engine = yield* place.open()
+  assert.isBelow(bytesIn(place, "queue") + bytesIn(place, "shared_message"), 3_000 + 200 * 30)
+  for (const [ended, messages] of [[numbers(199), 1], [[200], 0]] as const) {
+    assert.deepStrictEqual((yield* engine.readDeliveries(200, 0, 10))[0]?.stored.packet, packetOf(1, 3_000))
+    yield* engine.commit(changes({ deliveriesDone: ended.map((number) => ({ session: number, sequence: 1 })) }), 1)
+    while (yield* engine.tidy) continue
+    assert.strictEqual(place.count("shared_message"), messages)
+  }
+})
+
+inBoth("a start and a session with 10 messages read no chunk of other sessions", function* (place) {
+  yield* fill(place, sessions(3), queued(numbers(5_000), (number) => [number % 500 === 0 ? 2 : 1 + number % 2 * 2]))
+  // The log would name any of these chunks that is read.
+  place.sql("UPDATE queue SET body = substr(body, 2) WHERE session <> 2")
+  const engine = yield* place.open()
+  assert.deepStrictEqual((yield* engine.readSessions(0, 10)).map(({ owed }) => owed), [2_490, 10, 2_500])
+  assert.deepStrictEqual(yield* sequencesOf(engine, 2), numbers(10).map((number) => 500 * number))
+  assert.isEmpty(place.damaged)
+  yield* engine.readDeliveries(1, 0, 1)
+  assert.isNotEmpty(place.damaged)
+})
+
+describe("damage", () => {
+  inBoth("in the log after a crash costs one record, and the log and `store check` name it", function* (place) {
+    yield* place.crashAfter((engine) =>
+      Effect.forEach(
+        [sessions(1), queued([1, 2, 3], () => [1]), queued([4], () => [1])],
+        (batch) => engine.commit(batch, 1)
+      )
+    )
+    place.spoil("log", "packet-2-")
+    const { code, stderr } = yield* check(place)
+    assert.strictEqual(code, 74)
+    assert.match(stderr, /^emqttd: .*: damaged row: log 2\n$/)
+    const engine = yield* place.open()
+    assert.deepStrictEqual(yield* sequencesOf(engine, 1), [1, 3, 4])
+    assert.deepStrictEqual(place.damaged, ["log 2"])
+    if (place.engine === "sqlite") assert.strictEqual(place.count("damaged WHERE from_table = 'log'"), 1)
+  })
+
+  inPostgres("in a chunk or a shared message costs only these messages", function* (place) {
+    yield* fill(place, sessions(2), queued(numbers(5), (number) => number === 4 ? [1, 2] : [1]))
+    place.spoil("queue", "packet-2-")
+    place.spoil("shared_message", "packet-4-")
+    const named = ["delivery 1 2", "message 4", "delivery 1 4", "delivery 2 4"]
+    const { code, stderr } = yield* check(place)
+    assert.deepStrictEqual([code, stderr.match(/(?<=damaged row: ).*/g)], [74, named])
+    const engine = yield* place.open()
+    assert.deepStrictEqual([yield* sequencesOf(engine, 1), yield* sequencesOf(engine, 2)], [[1, 3, 5], []])
+    while (yield* engine.tidy) continue
+    assert.deepStrictEqual(place.damaged, named)
+    assert.strictEqual((yield* check(place)).code, 0)
+  })
+
+  inPostgres(
+    "that the server itself finds in a chunk costs that chunk, and does not stop the store",
+    function* (place) {
+      yield* fill(place, sessions(2), queued(numbers(40), (number) => [1 + number % 2], 4_000))
+      const last = Number(place.sql("SELECT min(last) FROM queue WHERE session = 1"))
+      place.loseLargeValue("queue", "packet-2-")
+      const { code, stderr } = yield* check(place)
+      assert.deepStrictEqual([code, stderr.match(/(?<=damaged row: ).*/g)], [74, [`delivery 1 2-${last}`]])
+
+      // The fold at the next start has to rewrite the chunk.
+      yield* fill(place, changes({ deliveriesDone: [{ session: 1, sequence: 4 }] }))
+      assert.deepStrictEqual(place.damaged, [`delivery 1 2-${last}`])
+      const engine = yield* place.open()
+      assert.deepStrictEqual(yield* sequencesOf(engine, 1), numbers(40).filter((one) => one % 2 === 0 && one > last))
+      assert.lengthOf(yield* sequencesOf(engine, 2), 20)
+    }
+  )
+})
