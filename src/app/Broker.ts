@@ -183,6 +183,7 @@ export class Broker {
       const clusteredNode = yield* prepareCluster(foundation, store)
       const coreParts = { foundation, store, access, clusteredNode }
       const core = yield* startCore(coreParts)
+      const extensions = yield* listExtensions(coreParts, core, (...state): void => sys?.bridgeChanged(...state))
 
       // 3. Recovery
       const beginSessions = yield* restoreFromStore(core, store)
@@ -199,7 +200,6 @@ export class Broker {
       access.builtIn.change(settings)
 
       // 5. Plugins, message rules and bridges
-      const extensions = yield* listExtensions(coreParts, core, sys)
       yield* startExtensions(extensions.all, settings, foundation.log)
 
       // 6. Listeners

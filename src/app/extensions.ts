@@ -3,6 +3,7 @@
 // once, and these must pass the plugins and the message rules.
 import { Effect } from "effect"
 import type { Bridges } from "../bridge/Bridges.ts"
+import type { OnState } from "../bridge/Lane.ts"
 import type { Settings } from "../config/Settings.ts"
 import { type ExtensionFailed, type ExtensionHost, LazyExtension } from "../extension/Extension.ts"
 import type { MessageRules } from "../messageRules/MessageRules.ts"
@@ -11,7 +12,6 @@ import { Supervisor } from "../otp/Supervisor.ts"
 import type { Plugins } from "../plugin/Plugins.ts"
 import { eachRecord } from "../store/eachRecord.ts"
 import type { StoreFailure } from "../store/Engine.ts"
-import type { Sys } from "../sys/Sys.ts"
 import { placementInCluster } from "./cluster/bridgesOfCluster.ts"
 import { bridgeFamilies } from "../manage/bridges/metrics.ts"
 import { messageRuleFamilies } from "../manage/messageRules/metrics.ts"
@@ -26,7 +26,7 @@ export type Extensions = Effect.Success<ReturnType<typeof listExtensions>>
 export const listExtensions = Effect.fnUntraced(function* (
   { clusteredNode, foundation: { onCrash }, store: { engine } }: CoreParts,
   { identity, root, ruleSessions, services, sessions }: Core,
-  sys: Pick<Sys, "bridgeChanged"> | undefined
+  onState: OnState
 ) {
   const host: ExtensionHost = {
     services,
@@ -59,6 +59,8 @@ export const listExtensions = Effect.fnUntraced(function* (
     ),
     metrics: (messageRules) => messageRuleFamilies(messageRules.list())
   })
+  // The results that are set aside belong to the recovery, so they are read before the node joins its cluster.
+  yield* messageRules.prepare(services.settings)
   const register = sessions.bridges
   const bridges = yield* LazyExtension.make<Bridges>({
     noun: "bridge",
@@ -69,14 +71,14 @@ export const listExtensions = Effect.fnUntraced(function* (
         Bridges.prepare(host, {
           identity,
           placement: clusteredNode && placementInCluster(clusteredNode, sessions),
-          onState: (clientId, isConnected) => sys?.bridgeChanged(clientId, isConnected)
+          onState
         })
     ),
     metrics: (bridges) => bridgeFamilies(bridges.list())
   })
   // Another node of the cluster may make or remove a bridge.
   const fork = Effect.runForkWith(yield* Effect.context<never>())
-  let made = JSON.stringify(register.made)
+  let made: string | undefined
   register.follow(() => {
     const before = made
     made = JSON.stringify(register.made)

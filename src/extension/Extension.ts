@@ -77,11 +77,15 @@ export class LazyExtension<A extends Extension = Extension> {
     return this.current === undefined ? [] : this.definition.metrics(this.current)
   }
 
-  private take(settings: Settings): Effect.Effect<void, ExtensionFailed | StoreFailure> {
+  /** Loads the extension if the settings need it. `apply` does this too. */
+  prepare(settings: Settings): Effect.Effect<void, StoreFailure> {
     return Effect.gen({ self: this }, function* () {
-      if (this.current === undefined && !this.definition.isNeeded(settings)) return
-      this.current ??= yield* Scope.provide(this.definition.prepare, this.scope)
-      yield* this.current.apply(settings)
+      if (this.current !== undefined || !this.definition.isNeeded(settings)) return
+      this.current = yield* Scope.provide(this.definition.prepare, this.scope)
     })
+  }
+
+  private take(settings: Settings): Effect.Effect<void, ExtensionFailed | StoreFailure> {
+    return Effect.flatMap(this.prepare(settings), () => this.current?.apply(settings) ?? Effect.void)
   }
 }
