@@ -2,7 +2,7 @@
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Effect } from "effect"
 import { startNode } from "../../src/app/startNode.ts"
-import { chooseExitCode } from "../../src/cli/chooseExitCode.ts"
+import { chooseExitCode } from "../../src/cli/Exit.ts"
 import { start, type StartBroker } from "../../src/cli/start.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 
