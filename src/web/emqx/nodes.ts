@@ -13,7 +13,7 @@ import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
   const nameOf = nodeNames(node)
   const all = ({ caller }: EmqxRequest) =>
-    Effect.map(ask<typeof JointStatus.Type>(caller, "GET", "/status"), ({ body }) => {
+    Effect.map(ask<JointStatus>(caller, "GET", "/status"), ({ body }) => {
       const running = nodesOf(body.nodes ?? [body], nameOf)
       const names = new Set(running.map((one) => one.node))
       const missing = new Set(
