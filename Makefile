@@ -23,7 +23,7 @@ WHAT ?= brokers
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-long test-deno test-deno-all test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench profile interop fmt clean
+.PHONY: help run run-deno test test-long test-deno test-deno-all test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench profile interop settings fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
@@ -57,8 +57,8 @@ test-deno: $(READY) ## run the tests on Deno that depend on the runtime; ARGS=te
 test-deno-all: $(READY) ## run all tests on Deno
 	@$(TEST_ON_DENO) $(ARGS)
 
-test-crash: $(READY) ## run 30 rounds of kill -9 under load, also beside a bridge; CRASH_SEED=7 runs one again
-	@CRASH_ROUNDS=$${CRASH_ROUNDS:-30} $(MAKE) --no-print-directory test ARGS="test/crash test/bridge/outages.test.ts"
+test-crash: $(READY) ## run 30 rounds of kills and power cuts, under load and during upkeep; CRASH_SEED=7 runs one again
+	@CRASH_ROUNDS=$${CRASH_ROUNDS:-30} $(MAKE) --no-print-directory test ARGS="test/crash test/store/model.test.ts test/bridge/outages.test.ts"
 
 test-cluster: $(READY) ## kill, restart and split real clusters under load; CLUSTER_SEED=7 CLUSTER_ROUNDS=3
 	@CLUSTER_ROUNDS=$${CLUSTER_ROUNDS:-3} $(MAKE) --no-print-directory test ARGS="test/cluster $(ARGS)"
@@ -115,7 +115,7 @@ bench: bench-$(WHAT) ## measure speed or memory: WHAT=brokers is the default, an
 bench-list:
 	@echo 'usage: make bench WHAT=NAME'
 	@echo
-	@awk -F ':.*#: ' '/^bench-[a-z]+:.*#: / { printf "  %-12s %s\n", substr($$1, 7), $$2 }' $(firstword $(MAKEFILE_LIST))
+	@awk -F ':.*#: ' '/^bench-[a-z-]+:.*#: / { printf "  %-12s %s\n", substr($$1, 7), $$2 }' $(firstword $(MAKEFILE_LIST))
 
 bench-%:
 	@echo 'bench: there is no benchmark "$*". `make bench WHAT=list` shows all' >&2; exit 2
@@ -165,8 +165,11 @@ bench-pauses: build #: measure how long a client waits while another one causes 
 bench-bridge: $(READY) #: measure bridges of Mosquitto and this broker, into docs/benchmarks.md (RUNS=3 SECS=3 MOSQUITTO=/path)
 	@$(BUN) scripts/bench/bridge.ts
 
-bench-store: build #: measure the store: speed, bytes written, size on disk and time to start
+bench-store: build #: measure the store beside other brokers (RUNS=3 ONLY=offline MOSQUITTO=/path FLASHMQ=/path)
 	@$(BUN) scripts/bench/store.ts $(ARGS)
+
+bench-store-size: build #: measure a store with millions of messages, and a sleeping client (STORED=1000000 MINUTES=60)
+	@$(BUN) scripts/bench/storeSize.ts
 
 bench-overload: $(READY) #: measure the latency of connected clients under attack, into docs/overload.md (SECONDS=30)
 	@$(BUN) scripts/overload/overload.ts
@@ -178,6 +181,9 @@ interop: $(READY) ## run the Eclipse Paho suite: make interop SUITE=<clone of ec
 	@test -n "$(SUITE)" || { \
 	  echo 'interop: say where the suite is: make interop SUITE=<folder>, a clone of eclipse/paho.mqtt.testing' >&2; exit 2; }
 	@$(BUN) scripts/interop/interop.ts "$(SUITE)"
+
+settings: $(READY) ## write etc/emqttd.toml and docs/defaults.md from src/config/sections
+	@$(BUN) scripts/defaults.ts
 
 fmt: $(READY) ## format the sources
 	@$(DENO) fmt --quiet

@@ -38,7 +38,8 @@ const groups = {
     "plugin/failures",
     "e2e/{guessing,watchdog}",
     "messageRules/outage",
-    "store/faults/*"
+    "store/faults/*",
+    "store/model"
   ]
 }
 
