@@ -1,9 +1,14 @@
 // Real nodes with their stores in one PostgreSQL: a lost machine loses no session and no acknowledged message.
+// FORMER names the executable of a release that adopts and writes store version 2, for the tests of a rolling upgrade.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
+import { readMemberStores } from "../../src/app/cluster/adoption/MemberStores.ts"
+import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { noChanges } from "../../src/store/Engine.ts"
+import { exportStore } from "../../src/store/transfer/exportStore.ts"
+import { importStore } from "../../src/store/transfer/importStore.ts"
 import { Publisher, Subscriber } from "../crash/clients.ts"
+import { PostgresPlace } from "../store/places.ts"
 import { eventually } from "../support/eventually.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
@@ -12,6 +17,7 @@ import { enough } from "./ClusterRun.ts"
 
 let server: PostgresServer
 const farms: Array<NodeFarm> = []
+const former = process.env["FORMER"]
 
 const publish = async (publisher: Publisher, count: number) => {
   for (let sent = 1; sent <= count; sent++) {
@@ -21,12 +27,18 @@ const publish = async (publisher: Publisher, count: number) => {
   await publisher.idle()
 }
 
-/** Nodes that know each other's stores. The last one has the session of the absent subscriber. */
+/**
+ * Nodes that know each other's stores. The last one has the session of the absent subscriber. A name such as "old b"
+ * starts the node b with the former release.
+ */
 const cluster = async (test: string, names: ReadonlyArray<string>, adoptAfter = "1s", database = server) => {
   const farm = new NodeFarm()
   farms.push(farm)
-  const start = (name: string, ...more: ReadonlyArray<string>) => {
+  const start = (title: string, ...more: ReadonlyArray<string>) => {
+    const name = title.replace("old ", "")
+    farm.executable = name === title ? undefined : former
     const settings = [
+      "http.enabled=false",
       "store.engine=postgres",
       `store.url=${database.url(`${test}_${name}`)}`,
       `cluster.adopt_after=${adoptAfter}`
@@ -35,8 +47,11 @@ const cluster = async (test: string, names: ReadonlyArray<string>, adoptAfter = 
   }
   const nodes: Array<ClusterNode> = []
   for (const name of names) nodes.push(await start(name, ...nodes.flatMap(({ address }) => ["--cluster", address])))
-  const known = `SELECT count(*) FROM ${test}_a.record WHERE kind = 'cluster_member_store'`
-  await eventually("the stores are known", () => Number(server.query(known)) === names.length)
+  for (const { name } of nodes) {
+    const reader = openPostgresReader(server.url(`${test}_${name.replace("@test", "")}`))
+    const known = Effect.scoped(Effect.flatMap(reader, readMemberStores))
+    await eventually("the stores are known", async () => (await Effect.runPromise(known)).size === names.length)
+  }
   const subscriber = new Subscriber("meter")
   await subscriber.connect(nodes.at(-1).door)
   await subscriber.subscribe("load/#", 2)
@@ -44,7 +59,7 @@ const cluster = async (test: string, names: ReadonlyArray<string>, adoptAfter = 
   for (const node of nodes) {
     await eventually("the subscription is known", async () => {
       const { members } = JSON.parse((await node.ctl("cluster", "status", "--json")).stdout)
-      return members.at(-1).routes > 0
+      return members.find(({ name }) => name === nodes.at(-1).name).routes > 0
     })
   }
   return { nodes, start, subscriber }
@@ -55,6 +70,40 @@ const getsAll = async (subscriber: Subscriber, node: ClusterNode, publisher: Pub
   assert.isFalse(subscriber.sessionLost)
   await subscriber.seen([...publisher.acknowledged], 30_000)
   assert.deepStrictEqual(subscriber.order, [...publisher.acknowledged])
+}
+
+const sessionsIn = async ({ read }: PostgresPlace): Promise<number> =>
+  (await Effect.runPromise(Effect.scoped(Effect.flatMap(read, ({ stats }) => stats)))).sessions
+
+/** Gives the store of a dead node the format that the former release would have left. */
+const rewriteInFormat2 = Effect.fnUntraced(function* (place: PostgresPlace) {
+  const lines: Array<string> = []
+  yield* Effect.scoped(
+    Effect.flatMap(
+      place.read,
+      (reader) =>
+        exportStore(reader, (some) => Effect.sync(() => lines.push(...some.map((line) => JSON.stringify(line)))))
+    )
+  )
+  server.query(`DROP SCHEMA ${place.schema} CASCADE`)
+  yield* importStore(yield* place.emptyFormat2(), lines, Date.now())
+}, Effect.scoped)
+
+const adoptsAtOnce = ["--set", "cluster.adopt_after=0s"]
+
+/** Starts the adopting node, and kills it when the session is on its way. Its own store refuses the session till then. */
+const interruptAdoption = async (own: PostgresPlace, start: () => Promise<ClusterNode>) => {
+  const table = own.version === 2 ? "subscription" : "log"
+  own.sql(
+    "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$; " +
+      `CREATE TRIGGER refuse BEFORE INSERT ON ${table} FOR EACH ROW ` +
+      "WHEN (position('load/#' IN new.body) > 0) EXECUTE FUNCTION refuse()"
+  )
+  const node = await start()
+  await node.logged("cluster: leaving", "stand_in_for=b@test")
+  await node.process.told(/store: takes no changes/)
+  await node.kill()
+  own.sql(`DROP TRIGGER refuse ON ${table}`)
 }
 
 describe.skipIf(missingPostgres !== undefined).concurrent(
@@ -80,7 +129,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await publisher.idle()
       await publish(publisher, 100)
       await getsAll(subscriber, a, publisher)
-      assert.strictEqual(server.query("SELECT count(*) FROM killed_b.session"), "0")
+      assert.strictEqual(await sessionsIn(new PostgresPlace(server, "killed_b")), 0)
 
       const back = await start("b", "--cluster", a.address)
       await back.linkedTo("a@test")
@@ -119,6 +168,69 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       const alone = await start("a", "--set", "cluster.adopt_after=0s")
       for (const name of ["b", "c"]) await alone.logged("cluster: member adopted", `node=${name}@test`)
       await getsAll(subscriber, alone, publisher)
+    })
+
+    /** The node a is killed while it adopts b, whose store has format 2. `finisher` runs in its place afterwards. */
+    const finishesAdoption = async (test: string, names: { first: string; dead: string; finisher: string }) => {
+      const { nodes: [a, b], start, subscriber } = await cluster(test, [names.first, names.dead], "never")
+      const publisher = new Publisher("sensor", 2)
+      await publisher.connect(a.door)
+      await publish(publisher, 100)
+      await b.kill()
+      await publish(publisher, 100)
+      const place = new PostgresPlace(server, `${test}_b`)
+      if (place.version > 2) await Effect.runPromise(rewriteInFormat2(place))
+      await a.kill()
+      const own = new PostgresPlace(server, `${test}_a`)
+      await interruptAdoption(own, () => start(names.first, ...adoptsAtOnce))
+      assert.isAbove(place.count("delivery"), 0)
+      if (names.finisher === "old a") await Effect.runPromise(rewriteInFormat2(own))
+
+      const finisher = await start(names.finisher, ...adoptsAtOnce)
+      await finisher.logged("cluster: member adopted", "node=b@test")
+      await getsAll(subscriber, finisher, publisher)
+      assert.deepStrictEqual([place.version, place.sql("SELECT to_regclass('log')")], [2, ""])
+      assert.deepStrictEqual([place.count("session"), place.count("delivery")], [0, 0])
+
+      const back = await start(names.dead, "--cluster", finisher.address)
+      await back.linkedTo("a@test")
+      await publisher.connect(finisher.door)
+      await publish(publisher, 10)
+      await getsAll(subscriber, back, publisher)
+    }
+
+    it("a store of format 2 is adopted in spite of a kill, and keeps its format", () =>
+      finishesAdoption("format2", { first: "a", dead: "b", finisher: "a" }))
+
+    it.runIf(former !== undefined)(
+      "a new node adopts an old one, which then starts again",
+      () => finishesAdoption("new_old", { first: "a", dead: "old b", finisher: "a" })
+    )
+
+    it.runIf(former !== undefined)(
+      "a new node finishes the adoption that an old one has begun",
+      () => finishesAdoption("old_new", { first: "old a", dead: "old b", finisher: "a" })
+    )
+
+    it.runIf(former !== undefined)(
+      "an old node finishes the adoption that a new one has begun",
+      () => finishesAdoption("by_old", { first: "a", dead: "old b", finisher: "old a" })
+    )
+
+    it.runIf(former !== undefined)("an old node leaves a store of format 3 to a new one, and says why", async () => {
+      const { nodes: [a, b], start, subscriber } = await cluster("refused", ["old a", "b"], "never")
+      const publisher = new Publisher("sensor", 2)
+      await publisher.connect(a.door)
+      await publish(publisher, 100)
+      await Promise.all([a.kill(), b.kill()])
+      const before = server.dump("refused_b")
+      const old = await start("old a", ...adoptsAtOnce)
+      await old.logged("cluster: member not adopted", "written by a newer emqttd")
+      assert.strictEqual(server.dump("refused_b"), before)
+      await old.kill()
+      const upgraded = await start("a", ...adoptsAtOnce)
+      await upgraded.logged("cluster: member adopted", "node=b@test")
+      await getsAll(subscriber, upgraded, publisher)
     })
 
     it("a node that still reaches the database keeps its store", () =>
