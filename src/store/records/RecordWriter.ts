@@ -88,10 +88,6 @@ export class RecordWriter {
     this.length += value.length
   }
 
-  overwriteUint8(offset: number, value: number): void {
-    this.bytes[offset] = value
-  }
-
   overwriteUint16(offset: number, value: number): void {
     this.view.setUint16(offset, value, true)
   }
