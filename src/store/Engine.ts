@@ -256,8 +256,8 @@ export interface Engine {
     limit: number
   ): Effect.Effect<DeliveryPage, StoreFailure>
   /**
-   * The sequence of the next delivery after `after`, or 0. Reads only the key, so it can skip a delivery that is
-   * unreadable.
+   * The sequence of the next delivery after `after`, or 0. It also finds a delivery that is unreadable, so the caller can
+   * skip it.
    */
   nextDelivery(session: number, after: number): Effect.Effect<number, StoreFailure>
   /** Retained messages with a topic above `after`, ascending. Start with "". */
@@ -272,7 +272,7 @@ export interface Engine {
   readRecords(kind: string, after: string, limit: number): Effect.Effect<ReadonlyArray<RecordRow>, StoreFailure>
   /** The kinds that have records, ascending. */
   readonly recordKinds: Effect.Effect<ReadonlyArray<string>, StoreFailure>
-  /** One small step of maintenance: frees space and removes unused rows. Returns true if there is more to do. */
+  /** One small step of maintenance: folds the log, or frees space. Returns true if there is more to do. */
   readonly tidy: Effect.Effect<boolean, StoreFailure>
   readonly stats: Effect.Effect<StoreStats, StoreFailure>
 }
