@@ -2,8 +2,9 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { isOfTheChange } from "../../src/store/Engine.ts"
-import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
+import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { storeContent } from "../support/storeContent.ts"
 import { engineContract } from "./Engine.contract.ts"
 import { PostgresPlace } from "./places.ts"
 import { recordsContract } from "./records.contract.ts"
@@ -151,6 +152,24 @@ describe("postgres", () => {
         const engine = yield* open
         assert.deepStrictEqual((yield* engine.readRetained("", 10)).map(({ topic }) => topic), ["größe"])
         assert.deepStrictEqual((yield* engine.readSessions(0, 10)).map(({ row }) => row.clientId), ["温度"])
+      }).pipe(Effect.scoped)
+  )
+
+  test(
+    "lists all retained messages in a database whose encoding has another order than UTF-8",
+    (url, server) =>
+      Effect.gen(function* () {
+        server.query("CREATE DATABASE windows TEMPLATE template0 ENCODING 'WIN1252' LOCALE 'C'")
+        const own = url.replace("/postgres?", "/windows?")
+        // Each start moves the earlier topics from the log into the table. WIN1252 has the euro sign before ü.
+        for (const topic of ["€", "ü", "a"]) {
+          const batch = changes({ retained: [{ topic, message: message(1) }] })
+          yield* Effect.scoped(
+            Effect.flatMap(openPostgres({ url: own, durability: "process" }), (one) => one.commit(batch, 1))
+          )
+        }
+        const { retained } = yield* storeContent(yield* openPostgresReader(own))
+        assert.deepStrictEqual(retained.map(({ topic }) => topic), ["a", "ü", "€"])
       }).pipe(Effect.scoped)
   )
 

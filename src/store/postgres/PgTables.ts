@@ -33,13 +33,16 @@ export class PgTables implements Tables<PgStep<unknown>> {
   private readonly statements: PgStatements
   private readonly schema: string
   private readonly version: number
+  private readonly encoding: string
 
-  constructor(statements: PgStatements, schema: string, version: number) {
+  /** `encoding` is that of the database. It matters only for lists of retained messages and records. */
+  constructor(statements: PgStatements, schema: string, version: number, encoding = "UTF8") {
+    this.encoding = encoding
     this.statements = statements
     this.schema = schema
     this.version = version
     const queues = (version < storeVersion ? oldQueueTables : queueTables)(statements.query, schema)
-    this.queues = aroundUnreadable(queues, statements)
+    this.queues = aroundUnreadable(queues, statements.query, statements.isInTransaction)
   }
 
   readLog(after: number, limit: number) {
@@ -107,8 +110,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
 
   readRetained(after: string, limit: number) {
     return this.list(
-      `SELECT body FROM ${this.schema}.retained WHERE left(topic, 600) >= left($1 COLLATE "C", 600) AND topic > $1 ` +
-        `ORDER BY left(topic, 600), topic LIMIT ${bigint(2)}`,
+      `SELECT body FROM ${this.schema}.retained WHERE ${this.ascending("topic")} LIMIT ${bigint(2)}`,
       [PgTypes.text(after), number(limit)],
       named(0)
     )
@@ -117,9 +119,8 @@ export class PgTables implements Tables<PgStep<unknown>> {
   readRecords(kind: string, after: string, limit: number) {
     if (this.version < 2) return Effect.succeed([])
     return this.list(
-      `SELECT body FROM ${this.schema}.record WHERE kind = $1 AND left(key, 600) >= left($2 COLLATE "C", 600) AND key > $2 ` +
-        `ORDER BY left(key, 600), key LIMIT ${bigint(3)}`,
-      [PgTypes.text(kind), PgTypes.text(recordKeyText(after)), number(limit)],
+      `SELECT body FROM ${this.schema}.record WHERE kind = $3 AND ${this.ascending("key")} LIMIT ${bigint(2)}`,
+      [PgTypes.text(recordKeyText(after)), number(limit), PgTypes.text(kind)],
       named(1)
     )
   }
@@ -140,6 +141,16 @@ export class PgTables implements Tables<PgStep<unknown>> {
       ),
       ([row]) => Number(row?.["bytes"])
     )
+  }
+
+  /**
+   * Selects the rows above the first parameter, in the order of their UTF-8 bytes. The tail has that order, so rows would
+   * get lost between the pages of any other one. The index has it only in some encodings.
+   */
+  private ascending(column: string): string {
+    return ["UTF8", "SQL_ASCII", "LATIN1"].includes(this.encoding)
+      ? `left(${column}, 600) >= left($1 COLLATE "C", 600) AND ${column} > $1 ORDER BY left(${column}, 600), ${column}`
+      : `convert_to(${column}, 'UTF8') > convert_to($1, 'UTF8') ORDER BY convert_to(${column}, 'UTF8')`
   }
 
   private list<A>(select: string, parameters: ReadonlyArray<PgTypes.Parameter>, itemOf: (row: Row) => A) {

@@ -144,6 +144,9 @@ class PostgresEngine extends PageReader implements Engine {
   }
 }
 
+const encodingOf = (query: Query): PgStep<string> =>
+  Effect.map(query("SELECT current_setting('server_encoding') AS encoding"), ([row]) => String(row?.["encoding"]))
+
 export const openPostgres = (options: PostgresOptions): OpenEngine =>
   Effect.gen(function* () {
     const { adopts = false, ca = "", durability, limits, log = () => {}, url } = options
@@ -167,12 +170,12 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const hasLog = found === storeVersion || !adopts
     const { commit, isInTransaction, query } = access
     const append = (row: number, batch: Uint8Array) => access.append(schema, row, batch)
+    const encoding = yield* runSteps(name, () => encodingOf(query))
     const tables = hasLog
-      ? new PgTables({ query, isInTransaction, commit, append }, schema, storeVersion)
-      : new PgTables({ query, isInTransaction }, schema, found)
+      ? new PgTables({ query, isInTransaction, commit, append }, schema, storeVersion, encoding)
+      : new PgTables({ query, isInTransaction }, schema, found, encoding)
     const store = yield* runSteps(name, () => LogStore.open(tables, onDamage, limits))
-    const [row] = yield* runSteps(name, () => query("SELECT current_setting('server_encoding') AS encoding"))
-    const takesAllTexts = row?.["encoding"] === "UTF8" || row?.["encoding"] === "SQL_ASCII"
+    const takesAllTexts = encoding === "UTF8" || encoding === "SQL_ASCII"
     const engine = new PostgresEngine({ name, access, lease, tables, store, onDamage, hasLog, takesAllTexts })
     // The sessions are read next, which is quicker without a tail. If a fold fails, maintenance reports it.
     if (!store.isEmpty) yield* Effect.ignore(Effect.repeat(engine.foldStep, { until: (isFinished) => isFinished }))
@@ -222,7 +225,8 @@ export const openPostgresReader = (url: string, ca = ""): OpenReader =>
     // A statement that fails keeps the connection, because a new one would see a later state of the store.
     const query: Query = (...statement) =>
       Effect.flatten(reader.use((connection) => Effect.exit(queryOn(connection)(...statement))))
-    const tables = new PgTables({ query, isInTransaction: () => true }, schema, version)
+    const encoding = yield* runSteps(name, () => encodingOf(query))
+    const tables = new PgTables({ query, isInTransaction: () => true }, schema, version, encoding)
     const store = yield* runSteps(name, () => LogStore.open(tables, onDamage))
     return Object.assign(new PageReader((request) => runSteps(name, () => store.read(request))), {
       description: `postgres ${name}`,

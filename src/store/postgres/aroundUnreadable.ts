@@ -2,14 +2,14 @@
 // bytes instead, which the LogStore reports and removes. Otherwise each fold would fail, and the log would fill up.
 import { Effect } from "effect"
 import { kindOf } from "./failures.ts"
-import type { PgStatements } from "./PgTables.ts"
-import type { PgQueueTables } from "./queueTables.ts"
-import type { PgStep } from "./sql.ts"
+import { type PgQueueTables, unreadable } from "./queueTables.ts"
+import type { PgStep, Query } from "./sql.ts"
 
-/** These bytes are no record. */
-export const unreadable = Uint8Array.of(0)
-
-export const aroundUnreadable = (tables: PgQueueTables, { isInTransaction, query }: PgStatements): PgQueueTables => {
+export const aroundUnreadable = (
+  tables: PgQueueTables,
+  query: Query,
+  isInTransaction: () => boolean
+): PgQueueTables => {
   /** Returns undefined if the server finds damage. The savepoint lets a transaction go on then. */
   const attempt = Effect.fnUntraced(function* <A>(read: PgStep<A>) {
     const savepoint = (verb: string) => isInTransaction() ? query(`${verb} SAVEPOINT reading`) : Effect.void

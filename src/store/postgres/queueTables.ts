@@ -4,7 +4,6 @@ import { chunkOf, messageRecordOf, oldDeliveryOf, oldMessageOf } from "../log/fo
 import { recordsIn } from "../log/LogRecord.ts"
 import { type ChunkHead, headIn, type QueueRange, type QueueTables, sumsIn, type Writes } from "../log/Tables.ts"
 import { fixedDeliveryBytes } from "../records/rows.ts"
-import { unreadable } from "./aroundUnreadable.ts"
 import { bigint, bigints, bodies, bytesIn, number, numbers, type PgStep, type Query, type Row } from "./sql.ts"
 
 export interface PgQueueTables extends QueueTables<PgStep<unknown>> {
@@ -13,6 +12,9 @@ export interface PgQueueTables extends QueueTables<PgStep<unknown>> {
   /** Writes the chunks and the messages. */
   write(writes: Writes): PgStep
 }
+
+/** These bytes are no record, so the LogStore reports them as damaged. */
+export const unreadable = Uint8Array.of(0)
 
 const column = <Item>(items: ReadonlyArray<Item>, valueOf: (item: Item) => number | null) => numbers(items.map(valueOf))
 
