@@ -61,12 +61,19 @@ const withMessage = "delivery d LEFT JOIN message m ON m.message = d.message"
 const messageSize = `ifnull(length(m.body) - ${checksumSize}, 0)`
 
 export const oldQueueTables = (statements: Statements, onDamage: OnDamage): QueueTables<never> => {
-  const readChunk = ({ first: sequence, session }: ChunkHead): Uint8Array => {
-    const [row = {}] = statements.all(
-      `SELECT d.exchange, d.body, d.message, ${messageSize} AS size FROM ${withMessage} WHERE session = ? AND sequence = ?`,
+  /** These heads follow each other in one session. One statement for all of them halves the time of a migration. */
+  const readChunks = ([session, heads]: readonly [number, ReadonlyArray<ChunkHead>]) => {
+    const rows = statements.all(
+      `SELECT sequence, d.exchange, d.body, d.message, ${messageSize} AS size FROM ${withMessage} ` +
+        "WHERE session = ? AND sequence BETWEEN ? AND ?",
       session,
-      sequence
+      heads[0]?.first ?? 0,
+      heads.at(-1)?.first ?? 0
     )
+    const bySequence = new Map(rows.map((row) => [row["sequence"], row]))
+    return heads.map(({ first }) => chunkIn(session, first, bySequence.get(first)))
+  }
+  const chunkIn = (session: number, sequence: number, row: Row = {}): Uint8Array => {
     const body = contentOf(session, sequence, row["body"])
     const exchange = openExchange(session, sequence, row["exchange"])
     const message = typeof row["message"] === "number" ? row["message"] : null
@@ -94,7 +101,7 @@ export const oldQueueTables = (statements: Statements, onDamage: OnDamage): Queu
       "session, sequence AS first, sequence AS last, 1 AS deliveries, message IS NULL AS inline, 0 AS owed_bytes, " +
         "length(body) AS size"
     ),
-    readChunks: (heads) => ready(heads.map(readChunk)),
+    readChunks: (heads) => ready([...Map.groupBy(heads, ({ session }) => session)].flatMap(readChunks)),
     readMessages: byMessage(statements, "SELECT body FROM message WHERE message = ?", ({ body }, message) => {
       const content = contentOf(message, 0, body)
       if (content !== undefined) return messageRecordOf(message, content)
