@@ -82,6 +82,16 @@ describe("damage", () => {
     if (place.engine === "sqlite") assert.strictEqual(place.count("damaged WHERE from_table = 'log'"), 1)
   })
 
+  inBoth("in the first record of a batch does not free the numbers of its sessions and messages", function* (place) {
+    // The first record has the time of the commit, whose bytes are this text.
+    const now = Buffer.from("the-time").readDoubleLE()
+    yield* place.crashAfter((engine) =>
+      engine.commit({ ...queued([7], () => [1, 2]), sessions: sessions(2).sessions }, now)
+    )
+    place.spoil("log", "the-time")
+    assert.deepStrictEqual((yield* place.open()).highest, { session: 2, message: 7, committedAt: 0 })
+  })
+
   inPostgres("in a chunk or a shared message costs only these messages", function* (place) {
     yield* fill(place, sessions(2), queued(numbers(5), (number) => number === 4 ? [1, 2] : [1]))
     place.spoil("queue", "packet-2-")

@@ -24,6 +24,7 @@ export class PendingSession {
 }
 
 export class Tail {
+  /** Sessions and shared messages raise it too, because the first record of their batch may be damaged. */
   highest: StoredHighest
   readonly sessions = new Map<number, PendingSession>()
   readonly queues = new Map<number, PendingQueue>()
@@ -45,8 +46,10 @@ export class Tail {
       if (operation === Operation.PutDelivery) this.queueOf(a).add(record, undefined)
       else if (operation === Operation.PutSharedDelivery) {
         this.queueOf(a).add(record, messages.get(messageNumberOf(record)))
-      } else if (operation === Operation.PutMessage) messages.set(a, record)
-      else if (operation === Operation.EndDeliveries) {
+      } else if (operation === Operation.PutMessage) {
+        messages.set(a, record)
+        if (a > this.highest.message) this.highest = { ...this.highest, message: a }
+      } else if (operation === Operation.EndDeliveries) {
         if (this.queueOf(a).finish(b, b + record.read().varint() - 1)) this.frees = true
       } else if (operation === Operation.SetExchanges) this.setExchanges(record)
       else this.applyToRow(record)
@@ -83,6 +86,7 @@ export class Tail {
         return
       case Operation.PutSession:
         this.sessionOf(a).row = record
+        if (a > this.highest.session) this.highest = { ...this.highest, session: a }
         return
       case Operation.PutSubscription:
       case Operation.EndSubscription:
