@@ -20,7 +20,7 @@ const groups = {
     "bridge/{cloud,loopsMosquitto,peers}",
     "messageRules/sinks/{sinks,roundTrips,*Sink,manual}",
     "platform/dialBrokers",
-    "store/Postgres*",
+    "store/{Postgres*,log,migration,upkeep}",
     "web/metrics/observability"
   ],
   "clusters, workers and networks of bridges": [
