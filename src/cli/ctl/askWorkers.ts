@@ -117,8 +117,9 @@ const askTogether = Effect.fnUntraced(function* (
   // A cluster counts a node that refuses as missing. For ctl its refusal is the answer.
   const response = responseOf(joint.missing.flatMap(({ node }) => answers.get(node) ?? [])[0] ?? joint.answer)
   const missing = joint.missing.flatMap(({ node }) => unreached.get(node) ?? [])
-  const isHalfDone = combining._tag === "Merged" && request.method !== "GET" && response.ok && missing.length > 0
-  if (response.status === 503 || isHalfDone) return yield* new WorkersMissing({ missing })
+  // A change has to reach all workers. For most changes the combined answer says so itself, with the status 503.
+  const needsAll = response.status === 503 || (combining._tag === "Merged" && request.method !== "GET" && response.ok)
+  if (needsAll && missing.length > 0) return yield* new WorkersMissing({ missing })
   // After a refusal the missing workers matter only if one of them may have the client or the user.
   return { response, missing: response.ok || combining._tag === "Holder" || combining._tag === "Anyone" ? missing : [] }
 })
