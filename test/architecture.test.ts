@@ -181,17 +181,6 @@ describe("the building", () => {
     assert.deepStrictEqual([...new Set(crossing)], ["mqtt/ReasonCode.ts"])
   })
 
-  it("the command line loads neither the client nor the handlers of the management API before a verb runs", () => {
-    const loaded = new Set(["cli/Emqttd.ts"])
-    for (const file of loaded) {
-      const atOnce = textOf(file).replace(/^import type [^"]+"[^"]+"|\bimport\("[^"]+"\)/gm, "")
-      for (const to of importsOf(file, atOnce)) if (files.includes(to)) loaded.add(to)
-    }
-    assert.isTrue(loaded.has("manage/plugins/ctl.ts"))
-    const heavy = /^(?:cli\/ctl\/(?:NodeClient|askWorkers|remoteNode)|manage\/(?:Api|\w+\/handlers))\.ts$/
-    assert.deepStrictEqual([...loaded].filter((file) => heavy.test(file)), [])
-  })
-
   it("no name that explains nothing", () => {
     const nameless = /^(?:utils?|helpers?|commons?|managers?|misc)$/i
     const named = files.filter((file) =>
@@ -235,6 +224,13 @@ describe("management", () => {
     const api = /^effect\/http|^manage\/Api\.ts$|^manage\/\w+\/(?:api|handlers)\.ts$/
     assert.deepStrictEqual(loaded("app/startNode.ts", api), [])
     assert.isNotEmpty(loaded("web/site.ts", api))
+  })
+
+  it("the command line loads the verbs of ctl, but neither the API nor its client", () => {
+    const api =
+      /^effect\/http|^manage\/(?:Api|\w+\/api|\w+\/handlers)\.ts$|^cli\/ctl\/(?:NodeClient|askWorkers|remoteNode)/
+    assert.deepStrictEqual(loaded("cli/Emqttd.ts", api), [])
+    assert.isNotEmpty(loaded("cli/Emqttd.ts", /^manage\/plugins\/ctl\.ts$/))
   })
 
   it("ctl loads neither the handlers nor the broker", () => {

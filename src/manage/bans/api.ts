@@ -17,8 +17,7 @@ export const Ban = Schema.Struct({
   until: Schema.NullOr(Schema.Finite)
 })
 
-export const banSorts = ["since", "value"] as const
-const BansQuery = Schema.Struct({ ...pageQuery, sort: Schema.optional(Schema.Literals(banSorts)) })
+const BansQuery = Schema.Struct({ ...pageQuery, sort: Schema.optional(Schema.Literals(["since", "value"])) })
 
 export const BansPage = Schema.Struct({ ...pageFields, bans: Schema.Array(Ban) })
 

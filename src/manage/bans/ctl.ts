@@ -4,7 +4,7 @@ import { Argument, Command, Flag } from "effect/cli"
 import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../cli/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
 import { ask, print, printPage } from "../../cli/ctl/verb.ts"
-import { type Ban, banSorts } from "./api.ts"
+import type { Ban } from "./api.ts"
 
 /** The command line has shorter words for the kinds of bans than the API. */
 const kindOf = { client: "client_id", user: "user_name", address: "address" } as const
@@ -17,15 +17,19 @@ const value = namedArgument("value", "The client id, the user name, the IP addre
 
 const untilText = ({ until }: Ban): string => until === null ? "for ever" : `until ${new Date(until).toISOString()}`
 
-const list = Command.make("list", { ...listFlags, sort: sortFlag(banSorts) }, (query) =>
-  Effect.gen(function* () {
-    const page = yield* ask((api) => api.bans.list({ query }))
-    yield* printPage({ ...page, rows: page.bans }, {
-      field: "bans",
-      headings: ["KIND", "VALUE", "ENDS", "BY", "REASON"],
-      cells: (ban) => [wordOf[ban.kind], plain(ban.value), untilText(ban), ban.by, plain(ban.reason)]
+const list = Command.make(
+  "list",
+  { ...listFlags, sort: sortFlag(["since", "value"]) },
+  (query) =>
+    Effect.gen(function* () {
+      const page = yield* ask((api) => api.bans.list({ query }))
+      yield* printPage({ ...page, rows: page.bans }, {
+        field: "bans",
+        headings: ["KIND", "VALUE", "ENDS", "BY", "REASON"],
+        cells: (ban) => [wordOf[ban.kind], plain(ban.value), untilText(ban), ban.by, plain(ban.reason)]
+      })
     })
-  })).pipe(Command.withDescription("List the bans with their end, origin and reason"))
+).pipe(Command.withDescription("List the bans with their end, origin and reason"))
 
 const durations = '"30m", "12h" or "7d"'
 

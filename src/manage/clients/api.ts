@@ -34,11 +34,9 @@ export const Client = Schema.Struct({
 
 export const ClientsPage = Schema.Struct({ ...pageFields, clients: Schema.Array(Client) })
 
-export const clientsSorts = ["client_id", "owed", "connected_at"] as const
-
 export const ClientsQuery = Schema.Struct({
   ...pageQuery,
-  sort: Schema.optional(Schema.Literals([...clientsSorts, "rate"])),
+  sort: Schema.optional(Schema.Literals(["client_id", "owed", "connected_at", "rate"])),
   rates: Schema.optional(Schema.Literals(["true", "false"])),
   /** The start of a client id, a user name or an address. */
   find: Schema.optional(Schema.String),

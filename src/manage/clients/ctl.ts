@@ -6,7 +6,7 @@ import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, print, printPage } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { askEvents, eventLines } from "../events/ctl.ts"
-import { type ClientDetails, clientsSorts } from "./api.ts"
+import type { ClientDetails } from "./api.ts"
 
 export const clientId = namedArgument("client-id", "The id of the client")
 export const userFlag = textFlag("user", "NAME", "Show only clients with this user name")
@@ -17,7 +17,7 @@ const protocolName = (level: number): string => protocols.get(level) ?? String(l
 
 const list = Command.make("list", {
   ...listFlags,
-  sort: sortFlag(clientsSorts),
+  sort: sortFlag(["client_id", "owed", "connected_at"]),
   user_name: userFlag,
   address: textFlag("address", "NETWORK", "Show only clients from this address or network, as in 10.0.0.0/8"),
   listener: textFlag("listener", "NAME", "Show only clients of this listener"),

@@ -19,8 +19,6 @@ export const ListedRetained = Schema.Struct({
 
 export const RetainedPage = Schema.Struct({ ...pageFields, retained: Schema.Array(ListedRetained) })
 
-export const retainedSorts = ["topic", "payload_bytes", "received_at"] as const
-
 const filters = {
   /** A topic filter. "#" by default, which matches no topics that begin with "$". */
   filter: Schema.optional(Schema.String),
@@ -34,7 +32,7 @@ const filters = {
 export const RetainedQuery = Schema.Struct({
   ...pageQuery,
   ...filters,
-  sort: Schema.optional(Schema.Literals(retainedSorts))
+  sort: Schema.optional(Schema.Literals(["topic", "payload_bytes", "received_at"]))
 })
 
 export const RetainedFilter = Schema.Struct(filters)

@@ -5,7 +5,7 @@ import { listFlags, namedArgument, numberFlag, optionalArgument, sortFlag, textF
 import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print, printPage } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { type RetainedMessage, retainedSorts } from "./api.ts"
+import type { RetainedMessage } from "./api.ts"
 
 const conditions = {
   qos: numberFlag("qos", "QOS", "Only messages with this QoS"),
@@ -18,7 +18,7 @@ const conditions = {
 const list = Command.make("list", {
   filter: optionalArgument("topic-filter", 'Only topics that match (default "#": all that do not begin with "$")'),
   ...listFlags,
-  sort: sortFlag(retainedSorts),
+  sort: sortFlag(["topic", "payload_bytes", "received_at"]),
   ...conditions
 }, (query) =>
   Effect.gen(function* () {

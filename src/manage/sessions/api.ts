@@ -25,11 +25,9 @@ export const ListedSession = Schema.Struct({
 
 export const SessionsPage = Schema.Struct({ ...pageFields, sessions: Schema.Array(ListedSession) })
 
-export const sessionsSorts = ["client_id", "owed", "expires_at"] as const
-
 export const SessionsQuery = Schema.Struct({
   ...pageQuery,
-  sort: Schema.optional(Schema.Literals(sessionsSorts)),
+  sort: Schema.optional(Schema.Literals(["client_id", "owed", "expires_at"])),
   user_name: Schema.optional(Schema.String),
   /** "false" for the sessions of clients that are away. */
   connected: Schema.optional(Schema.Literals(["true", "false"]))

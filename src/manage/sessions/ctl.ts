@@ -5,11 +5,10 @@ import { choiceFlag, listFlags, sortFlag } from "../../cli/flags.ts"
 import { plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, print, printPage } from "../../cli/ctl/verb.ts"
 import { clientId, showClient, userFlag } from "../clients/ctl.ts"
-import { sessionsSorts } from "./api.ts"
 
 const list = Command.make("list", {
   ...listFlags,
-  sort: sortFlag(sessionsSorts),
+  sort: sortFlag(["client_id", "owed", "expires_at"]),
   user_name: userFlag,
   connected: choiceFlag(
     "connected",

@@ -15,11 +15,9 @@ export const ListedSubscription = Schema.Struct({
 
 export const SubscriptionsPage = Schema.Struct({ ...pageFields, subscriptions: Schema.Array(ListedSubscription) })
 
-export const subscriptionsSorts = ["client_id", "topic_filter"] as const
-
 export const SubscriptionsQuery = Schema.Struct({
   ...pageQuery,
-  sort: Schema.optional(Schema.Literals(subscriptionsSorts)),
+  sort: Schema.optional(Schema.Literals(["client_id", "topic_filter"])),
   client_id: Schema.optional(Schema.String),
   /** The whole filter. `prefix` and `search` find parts of it. */
   topic_filter: Schema.optional(Schema.String),

@@ -5,11 +5,10 @@ import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../
 import { plain } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print, printPage } from "../../cli/ctl/verb.ts"
 import { clientId } from "../clients/ctl.ts"
-import { subscriptionsSorts } from "./api.ts"
 
 const list = Command.make("list", {
   ...listFlags,
-  sort: sortFlag(subscriptionsSorts),
+  sort: sortFlag(["client_id", "topic_filter"]),
   client_id: textFlag("client", "ID", "Show only subscriptions of this client"),
   topic_filter: textFlag("topic", "FILTER", "Show only subscriptions with exactly this filter"),
   qos: numberFlag("qos", "QOS", "Show only subscriptions with this QoS"),
