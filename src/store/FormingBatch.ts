@@ -154,6 +154,11 @@ export class FormingBatch {
       if (content === undefined) recorded.users = 0
       else messages.push(messageRowOf(recorded, content))
     }
+    const retained: Array<Changes["retained"][number]> = []
+    this.retained.forEach((message, topic) => {
+      const content = message === null ? null : contents.of(message)
+      if (content !== undefined) retained.push({ topic, message: content })
+    })
     const changes: Changes = {
       sessionsEnded: [...ended],
       sessions: [...this.sessions.values()].filter(lives),
@@ -165,10 +170,7 @@ export class FormingBatch {
       deliveryStates: this.states.filter((one) => !one.done && lives(one)).map(stateOf),
       deliveriesDone: this.done.filter(lives).map(({ sequence, session }) => ({ session, sequence })),
       awaitingPubrel: [...this.pubrels.values()].filter(lives),
-      retained: [...this.retained].flatMap(([topic, message]) => {
-        const content = message === null ? null : contents.of(message)
-        return content === undefined ? [] : [{ topic, message: content }]
-      }),
+      retained,
       records: [...this.records.values()]
     }
     for (const rows of Object.values(changes)) if (rows.length > 0) return changes

@@ -1,6 +1,6 @@
 // Collects the changes of durable sessions and the retainer until the store has committed them. It is plain code on the
 // packet path. Each change joins the current batch. When the writer is idle, the batch goes to it at the end of the
-// scheduler's turn. So batches grow under load, and nobody waits for a timer.
+// scheduler's turn. So batches grow under load, and a single message does not wait for a timer.
 // Invariants: batches are committed in the order of their numbers, each as a whole. A batch has only the last change of
 // each row. A delivery that finishes before its batch is written is never written.
 import type { Counters } from "../metrics/Counters.ts"
@@ -52,6 +52,14 @@ export interface JournalOptions {
  */
 const lazyAtMost = 16_384
 
+/**
+ * Publishers that get their acknowledgements send their next messages at once. If a commit began without them, they
+ * would split into groups, each of which waits for the commit of the other. So after a commit the next batch waits
+ * until it has as many changes as were under way, for this long at most. It does not wait for a few changes.
+ */
+const lingerMillis = 1
+const lingerFrom = 32
+
 /** Limit of ended sessions in one batch, so that a mass expiry does not make one long commit. */
 const endingsAtOnce = 256
 
@@ -88,7 +96,12 @@ export class Journal implements Task {
   /** When the oldest gathered message came, in ms. */
   private gatheredAt = 0
   private forming = new FormingBatch()
-  private urgent = false
+  /** The number of changes in this batch that somebody waits for, and in the writer's batch. */
+  private urgent = 0
+  private urgentBefore = 0
+  /** The batch lingers until it has this many of them, or until the timer fires. */
+  private awaited = 0
+  private lingering: ReturnType<typeof setTimeout> | undefined
   private lazy = 0
   private flushing = false
   /** When the last batch went to the writer, in ms. 0 if there was none. */
@@ -340,7 +353,7 @@ export class Journal implements Task {
   /** Calls back when all changes so far are committed. */
   whenIdle(callback: () => void): void {
     if (!this.gathered.isEmpty) this.barrier()
-    if (this.handed === null && !this.urgent && this.lazy === 0) return callback()
+    if (this.handed === null && this.urgent === 0 && this.lazy === 0) return callback()
     this.onIdle.push(callback)
     this.flushSoon()
   }
@@ -353,7 +366,7 @@ export class Journal implements Task {
   park(take: (changes: Changes) => void): void {
     if (this.handed !== null) return take(this.underWay)
     this.takeBatch = take
-    if (this.urgent) this.flushSoon()
+    if (this.urgent > 0 && this.urgent >= this.awaited) this.flushSoon()
   }
 
   /** The changes for the next attempt: the writer's batch without messages that were withdrawn in the meantime. */
@@ -390,6 +403,7 @@ export class Journal implements Task {
     }
     this.withdrawn.clear()
     this.handed = null
+    this.linger(this.urgentBefore + this.urgent)
     this.advance(handed.batch)
     if (this.failing === null) return
     this.failing = null
@@ -408,13 +422,15 @@ export class Journal implements Task {
   run(): void {
     this.flushing = false
     const take = this.takeBatch
-    if (take === null || (!this.urgent && this.lazy === 0 && !this.beating)) return
+    if (take === null || (this.urgent === 0 && this.lazy === 0 && !this.beating)) return
     invariant(this.handed === null, "the writer gets a batch only when it has committed the one before")
     const batch = this.batch++
     const changes = this.forming.take(this.onUnstorable) ?? (this.beating ? noChanges : undefined)
     this.beating = false
     this.forming = new FormingBatch()
-    this.urgent = false
+    this.urgentBefore = this.urgent
+    this.urgent = this.awaited = 0
+    clearTimeout(this.lingering)
     this.lazy = this.ending.length
     for (const session of this.ending.splice(0, endingsAtOnce)) this.forming.end(session)
     // All changes of this batch were cancelled, so there is nothing to write.
@@ -425,13 +441,24 @@ export class Journal implements Task {
     take(changes)
   }
 
+  private linger(changes: number): void {
+    if (changes < lingerFrom) return
+    this.awaited = changes
+    this.lingering = setTimeout(this.endLingering, lingerMillis)
+  }
+
+  private readonly endLingering = (): void => {
+    this.awaited = 0
+    if (this.urgent > 0) this.flushSoon()
+  }
+
   private advance(batch: number): void {
     invariant(batch === this.committed + 1, "batches are committed in the order of their numbers")
     this.counters.store_groups_total++
     this.committed = batch
     this.wakeAll()
     if (this.onIdle.length === 0) return
-    if (this.urgent || this.lazy > 0) return this.flushSoon()
+    if (this.urgent > 0 || this.lazy > 0) return this.flushSoon()
     const callbacks = this.onIdle
     this.onIdle = []
     for (const callback of callbacks) callback()
@@ -446,8 +473,7 @@ export class Journal implements Task {
 
   private changed(): number {
     this.changes++
-    this.urgent = true
-    if (this.takeBatch !== null) this.flushSoon()
+    if (++this.urgent >= this.awaited && this.takeBatch !== null) this.flushSoon()
     return this.batch
   }
 

@@ -1,4 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
+import { onTestFinished, vi } from "vitest"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
@@ -347,6 +348,38 @@ describe("Journal", () => {
     assert.strictEqual(journal.deleteRecord("user", "a"), 0)
     assert.strictEqual(journal.changes, 0)
   })
+})
+
+it("after a busy commit, the next batch waits for as many changes, but not for ever", async () => {
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] })
+  onTestFinished(() => void vi.useRealTimers())
+  const scheduler = new Scheduler({ clock: () => 1 })
+  const journal = new Journal({ scheduler, counters: new Counters(), enabled: true })
+  const sizes: Array<number> = []
+  let session = 0
+  const change = async (count: number) => {
+    for (let made = 0; made < count; made++) journal.session(rowOf(++session))
+    await settle(scheduler)
+  }
+  const commit = () => {
+    journal.batchCommitted()
+    journal.park((changes) => sizes.push(changes.sessions.length))
+  }
+  commit()
+  await change(64)
+  await change(36)
+  commit()
+  await change(63)
+  assert.deepStrictEqual(sizes, [64])
+  await change(1)
+  assert.deepStrictEqual(sizes, [64, 100])
+  commit()
+  await change(1)
+  vi.advanceTimersByTime(1)
+  await change(0)
+  commit()
+  await change(1)
+  assert.deepStrictEqual(sizes, [64, 100, 1, 1])
 })
 
 it("the stamp of a gathered retained message is in the batch of that message", async () => {

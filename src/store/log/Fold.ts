@@ -4,6 +4,7 @@
 // second time, because it counts the users of messages by what it really adds and removes.
 import { invariant } from "../../otp/invariant.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
+import { seal } from "./checksums.ts"
 import { isShared, messageNumberOf, owedBytesOf, withExchange } from "./deliveryRecords.ts"
 import type { LogLimits } from "./limits.ts"
 import type { LogRecord } from "./LogRecord.ts"
@@ -241,7 +242,7 @@ const chunksOf = (session: number, deliveries: ReadonlyArray<Delivery>, chunkByt
     invariant(record.b > head.last, "the deliveries of a session are in the order of their sequences")
     if (head.deliveries === 0) head.first = record.b
     addTo(head, record)
-    to.raw(exchange < 0 ? record.bytes : withExchange(record, exchange))
+    to.raw(exchange < 0 ? record.bytes : seal(withExchange(record, exchange)))
     if (to.length - start < chunkBytes && index < deliveries.length - 1) continue
     chunks.push({ ...head, size: to.length - start, body: to.written().subarray(start) })
     start = to.length

@@ -1,8 +1,7 @@
 // The record, in which the store keeps each change. A row of the log and a chunk of a queue are records one after the
 // other. A record has its size, an operation, two numbers, a body and a CRC-32 of all that.
 // Invariant: a record keeps its bytes and its checksum when it moves from the log into a chunk.
-import { crc32 } from "node:zlib"
-import { RecordReader } from "../records/RecordReader.ts"
+import type { RecordReader } from "../records/RecordReader.ts"
 import type { RecordWriter } from "../records/RecordWriter.ts"
 
 /** The comments name the two numbers. Rows of the tables are written in the order of these values. */
@@ -61,29 +60,13 @@ export const endRecord = (to: RecordWriter, begun: number): void => {
 const shortestRecord = 5 + checksumSize
 
 /** Returns where the record at `start` ends, or 0 if its size is impossible. */
-const endOf = (from: RecordReader, start: number): number => {
+export const endOf = (from: RecordReader, start: number): number => {
   const { bytes } = from
   if (start + shortestRecord > bytes.length) return 0
   from.offset = start
   const size = ((bytes[start] ?? 0) & 1) === 0 ? from.uint16() >>> 1 : from.uint32() >>> 1
   return size < shortestRecord || start + size > bytes.length ? 0 : start + size
 }
-
-export const writeChecksum = (bytes: Uint8Array, at: number, checksum: number): void => {
-  for (let index = 0; index < checksumSize; index++) bytes[at + index] = checksum >>> (8 * index)
-}
-
-/** Gives each of these new records its checksum. */
-export const seal = (bytes: Uint8Array): Uint8Array => {
-  const from = new RecordReader(bytes)
-  for (let start = 0, end = endOf(from, 0); end > 0; start = end, end = endOf(from, end)) {
-    writeChecksum(bytes, end - checksumSize, crc32(bytes.subarray(start, end - checksumSize)))
-  }
-  return bytes
-}
-
-/** The CRC-32 of any bytes that are followed by their own CRC-32. */
-export const intactChecksum = 0x2144_df1c
 
 /** A record within the bytes of its batch or chunk, which it keeps in memory. */
 export class LogRecord {
@@ -136,26 +119,4 @@ export const nextRecord = (from: RecordReader): LogRecord => {
   const end = endOf(from, start)
   if (end === 0) throw new RangeError("a record ends too early")
   return new LogRecord(from, start, end)
-}
-
-/**
- * Returns the records in these bytes. With `onDamage` it checks them, and reports each damaged place with the number of
- * intact records before it. If a size is damaged, that place reaches to the end: searching for the next record could
- * find one that a client has put into a payload.
- */
-export const recordsIn = (
-  bytes: Uint8Array,
-  onDamage?: (damaged: Uint8Array, recordsBefore: number) => void
-): Array<LogRecord> => {
-  const from = new RecordReader(bytes)
-  const records: Array<LogRecord> = []
-  let intactUntil = 0
-  for (let start = 0, end = endOf(from, 0); end > 0; start = end, end = endOf(from, end)) {
-    if (onDamage !== undefined && crc32(bytes.subarray(start, end)) !== intactChecksum) continue
-    if (intactUntil < start) onDamage?.(bytes.subarray(intactUntil, start), records.length)
-    records.push(new LogRecord(from, start, end))
-    intactUntil = end
-  }
-  if (intactUntil < bytes.length) onDamage?.(bytes.subarray(intactUntil), records.length)
-  return records
 }

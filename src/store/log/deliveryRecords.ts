@@ -5,7 +5,7 @@ import type { DeliveryRow, MessageRow, StoredDelivery } from "../Engine.ts"
 import type { RecordReader } from "../records/RecordReader.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { exchangeOf, stateIn } from "../records/rows.ts"
-import { beginRecord, checksumSize, endRecord, type LogRecord, Operation, seal } from "./LogRecord.ts"
+import { beginRecord, checksumSize, endRecord, type LogRecord, Operation } from "./LogRecord.ts"
 
 const Flag = { QoS2: 1, Retain: 2, Identifiers: 4 } as const
 const noIdentifiers: ReadonlyArray<number> = []
@@ -125,7 +125,7 @@ export const deliveryIn = (
   }
 }
 
-/** Returns the bytes of this delivery with another exchange. */
+/** Returns the bytes of this delivery with another exchange, and without a checksum yet. */
 export const withExchange = (record: LogRecord, exchange: number): Uint8Array => {
   const to = new RecordWriter(record.size + 8)
   const operation = isShared(record) ? Operation.PutSharedDelivery : Operation.PutDelivery
@@ -135,5 +135,5 @@ export const withExchange = (record: LogRecord, exchange: number): Uint8Array =>
   to.varint(exchange)
   to.raw(from.take(record.end - checksumSize - from.offset))
   endRecord(to, begun)
-  return seal(to.written())
+  return to.written()
 }

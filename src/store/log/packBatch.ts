@@ -16,7 +16,9 @@ const roomFor = ({ deliveries, deliveriesDone, deliveryStates, messages, retaine
   let room = 256 + deliveries.length * 24 + Math.min(4096, (deliveriesDone.length + deliveryStates.length) * 20)
   for (const { topicFilter } of deliveries) room += topicFilter.length
   for (const { packet, publisher } of messages) room += 24 + publisher.length + packet.length
-  for (const { message, topic } of retained) room += 96 + topic.length + (message?.packet.length ?? 0)
+  for (const { message, topic } of retained) {
+    room += 48 + topic.length + (message === null ? 0 : message.publisher.length + message.packet.length)
+  }
   return room
 }
 

@@ -1,7 +1,7 @@
 // Reads and writes chunks and shared messages in PostgreSQL: in the tables of today, or in those of the formats 1 and 2.
 import { Effect } from "effect"
 import { chunkOf, messageRecordOf, oldDeliveryOf, oldMessageOf } from "../log/format2.ts"
-import { recordsIn } from "../log/LogRecord.ts"
+import { recordsIn } from "../log/checksums.ts"
 import { type ChunkHead, headIn, type QueueRange, type QueueTables, sumsIn, type Writes } from "../log/Tables.ts"
 import { fixedDeliveryBytes } from "../records/rows.ts"
 import { bigint, bigints, bodies, bytesIn, number, numbers, type PgStep, type Query, type Row } from "./sql.ts"

@@ -1,5 +1,6 @@
 // Reads the format of RecordWriter. Reading beyond the end throws a RangeError, so check bytes that may be damaged
 // before you read them.
+import { Buffer } from "node:buffer"
 
 // Keeps a byte order mark, because it is an ordinary character of a topic.
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true })
@@ -11,6 +12,7 @@ export class RecordReader {
   offset = 0
   readonly bytes: Uint8Array
   private readonly view: DataView
+  private buffer: Buffer | undefined
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes
@@ -79,9 +81,8 @@ export class RecordReader {
     }
     const recent = recentTexts[hash] ?? ""
     if (recent.length === size && this.hasAt(start, recent)) return recent
-    let text = ""
-    for (let index = start; index < start + size; index++) text += String.fromCharCode(this.view.getUint8(index))
-    return recentTexts[hash] = text
+    this.buffer ??= Buffer.from(this.bytes.buffer, this.bytes.byteOffset, this.bytes.length)
+    return recentTexts[hash] = this.buffer.toString("latin1", start, start + size)
   }
 
   private hasAt(start: number, text: string): boolean {

@@ -7,8 +7,11 @@ export class RecordWriter {
   length = 0
   private bytes: Uint8Array<ArrayBuffer>
   private view: DataView
+  /** The length of `bytes`, which is slow to ask for until the code is compiled. */
+  private capacity: number
 
   constructor(capacity = 1024) {
+    this.capacity = capacity
     this.bytes = new Uint8Array(capacity)
     this.view = new DataView(this.bytes.buffer)
   }
@@ -83,9 +86,10 @@ export class RecordWriter {
   }
 
   raw(value: Uint8Array): void {
-    this.room(value.length)
+    const size = value.length
+    this.room(size)
     this.bytes.set(value, this.length)
-    this.length += value.length
+    this.length += size
   }
 
   overwriteUint16(offset: number, value: number): void {
@@ -107,9 +111,12 @@ export class RecordWriter {
   }
 
   private room(size: number): void {
-    const needed = this.length + size
-    if (needed <= this.bytes.length) return
-    const larger = new Uint8Array(Math.max(needed, this.bytes.length * 2))
+    if (this.length + size > this.capacity) this.grow(this.length + size)
+  }
+
+  private grow(needed: number): void {
+    this.capacity = Math.max(needed, this.capacity * 2)
+    const larger = new Uint8Array(this.capacity)
     larger.set(this.bytes.subarray(0, this.length))
     this.bytes = larger
     this.view = new DataView(larger.buffer)

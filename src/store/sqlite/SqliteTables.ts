@@ -2,7 +2,8 @@
 // own, which is checked here. The LogStore checks the records in the log, in chunks and in shared messages.
 // Invariant: a damaged row is never returned. `onDamage` is called for it, and the list continues without it.
 import type { SQLInputValue } from "node:sqlite"
-import { checksumSize, type LogRecord, Operation, writeChecksum } from "../log/LogRecord.ts"
+import { writeChecksum } from "../log/checksums.ts"
+import { checksumSize, type LogRecord, Operation } from "../log/LogRecord.ts"
 import { recordKeyOf, topicOf } from "../log/packBatch.ts"
 import { type KeyedRow, type OnDamage, type QueueTables, ready, type Tables, type Writes } from "../log/Tables.ts"
 import { RecordReader } from "../records/RecordReader.ts"

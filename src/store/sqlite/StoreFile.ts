@@ -17,8 +17,8 @@ import { SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
 import { takeLock } from "./takeLock.ts"
 
-/** A checkpoint is due when SQLite's write-ahead log has this many pages, which is 16 MiB. */
-const checkpointPages = 4096
+/** A checkpoint is due when SQLite's write-ahead log has this many pages, which is 4 MiB. It is then overwritten, and that syncs faster than a file that grows. */
+const checkpointPages = 1024
 /** Number of free pages that one maintenance step returns to the file system. */
 const vacuumPages = 256
 /** From this part of `store.max_size` on, each commit is folded at once. So the size has no finished messages in it. */
@@ -38,6 +38,8 @@ export class StoreFile {
   /** Undefined until the file has been read, and again after it was replaced because of damage. */
   private opened: Opened | undefined
   private readonly damaged: Array<Damaged> = []
+  /** The size after the last commit or step of maintenance. */
+  private usedBytes = 0
   /** Only the first failure of maintenance is logged, until it succeeds again. */
   private isMaintenanceFailing = false
 
@@ -55,6 +57,7 @@ export class StoreFile {
     }
     // The sessions are read next, which is quicker without a tail.
     this.maintain(({ store }) => runNow(store.foldAll()))
+    this.usedBytes = this.guarded(({ statements }) => statements.usedBytes)
   }
 
   highest(): StoredHighest {
@@ -63,11 +66,12 @@ export class StoreFile {
 
   /** Returns the size of the used pages in bytes. Call `afterCommit` when the answer has been sent. */
   commit(batch: Uint8Array): number {
-    const used = this.guarded(({ statements, store }) => {
+    this.guarded(({ store }) => {
       while (store.isFull) runNow(store.foldStep())
       runNow(store.append(batch))
-      return statements.usedBytes
     })
+    // Far from the limit an estimate is enough, and the acknowledgements need not wait for the exact size.
+    const used = this.usedBytes + batch.length
     if (used < this.options.maxBytes * nearlyFull) return used
     this.maintain(({ store }) => runNow(store.foldAll()))
     return this.guarded(({ statements }) => statements.usedBytes)
@@ -75,8 +79,9 @@ export class StoreFile {
 
   /** Does the work that no acknowledgement has to wait for. */
   afterCommit(): void {
-    this.maintain(({ store, tables }) => {
+    this.maintain(({ statements, store, tables }) => {
       store.catchUp()
+      this.usedBytes = statements.usedBytes
       if (tables.pagesWritten >= checkpointPages) this.checkpointNow(tables)
       else if (store.isFoldDue) runNow(store.foldStep())
     })
@@ -94,6 +99,7 @@ export class StoreFile {
       if (isFolding) runNow(store.foldStep())
       else this.vacuum(opened, Math.min(vacuumPages, this.surplusPages(statements)))
       this.checkpointNow(tables)
+      this.usedBytes = statements.usedBytes
       return isFolding || this.surplusPages(statements) > 0
     })
   }

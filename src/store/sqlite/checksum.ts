@@ -1,7 +1,8 @@
 // The checksum of a stored row: CRC-32 of its keys and its body, in the last four bytes of the body. It reveals changed
 // bytes, and a row under a wrong key.
 import { crc32 } from "node:zlib"
-import { checksumSize, intactChecksum } from "../log/LogRecord.ts"
+import { intactChecksum } from "../log/checksums.ts"
+import { checksumSize } from "../log/LogRecord.ts"
 
 /** Two keys, and room for the three bytes of an exchange. */
 const keys = new DataView(new ArrayBuffer(20))

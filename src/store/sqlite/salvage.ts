@@ -6,7 +6,7 @@
 import { DatabaseSync, type SQLInputValue } from "node:sqlite"
 import * as fs from "node:fs"
 import { createFreshDataFile } from "../../platform/dataFiles.ts"
-import { recordsIn } from "../log/LogRecord.ts"
+import { recordsIn } from "../log/checksums.ts"
 import { countUser } from "../log/Queues.ts"
 import { contentOf, openExchange } from "./checksum.ts"
 import { StoreTrouble } from "./failures.ts"

@@ -1,0 +1,43 @@
+// Gives records their checksums, and checks them. With SQLite only its thread loads this, because `node:zlib` would slow
+// down the start of the broker.
+import { crc32 } from "node:zlib"
+import { RecordReader } from "../records/RecordReader.ts"
+import { checksumSize, endOf, LogRecord } from "./LogRecord.ts"
+
+export const writeChecksum = (bytes: Uint8Array, at: number, checksum: number): void => {
+  for (let index = 0; index < checksumSize; index++) bytes[at + index] = checksum >>> (8 * index)
+}
+
+/** Gives each of these new records its checksum. */
+export const seal = (bytes: Uint8Array): Uint8Array => {
+  const from = new RecordReader(bytes)
+  for (let start = 0, end = endOf(from, 0); end > 0; start = end, end = endOf(from, end)) {
+    writeChecksum(bytes, end - checksumSize, crc32(bytes.subarray(start, end - checksumSize)))
+  }
+  return bytes
+}
+
+/** The CRC-32 of any bytes that are followed by their own CRC-32. */
+export const intactChecksum = 0x2144_df1c
+
+/**
+ * Returns the records in these bytes. With `onDamage` it checks them, and reports each damaged place with the number of
+ * intact records before it. If a size is damaged, that place reaches to the end: searching for the next record could
+ * find one that a client has put into a payload.
+ */
+export const recordsIn = (
+  bytes: Uint8Array,
+  onDamage?: (damaged: Uint8Array, recordsBefore: number) => void
+): Array<LogRecord> => {
+  const from = new RecordReader(bytes)
+  const records: Array<LogRecord> = []
+  let intactUntil = 0
+  for (let start = 0, end = endOf(from, 0); end > 0; start = end, end = endOf(from, end)) {
+    if (onDamage !== undefined && crc32(bytes.subarray(start, end)) !== intactChecksum) continue
+    if (intactUntil < start) onDamage?.(bytes.subarray(intactUntil, start), records.length)
+    records.push(new LogRecord(from, start, end))
+    intactUntil = end
+  }
+  if (intactUntil < bytes.length) onDamage?.(bytes.subarray(intactUntil), records.length)
+  return records
+}
