@@ -21,6 +21,28 @@ afterEach(async () => {
 const away = { clientId: "away", clean: false }
 const payloadOf = (index: number) => String(index).padStart(10 * KIB, "-")
 
+it("the memory does not grow with the messages of absent clients, and a full queue keeps its newest", async () => {
+  const broker = durable = await new DurableBroker(withQueue({ capacity: 600 })).start()
+  const large = (index: number) => String(index).padStart(200 * KIB, "-")
+  const client = await broker.durable(5, "away")
+  await client.subscribe("q", 1)
+  await client.disconnect()
+  const publisher = await broker.connect(5, { clientId: "p" })
+  let most = 0
+  for (let index = 0; index < 650; index++) {
+    await publisher.publish("q", large(index), { qos: 1 })
+    most = Math.max(most, broker.broker.services.memory.used)
+  }
+  expect(most).toBeLessThan(66 * KIB * KIB)
+  const again = await broker.durable(5, "away")
+  for (let index = 50; index < 650; index++) {
+    const publish = await again.receive("publish")
+    expect(publish.payload.toString() === large(index), `message ${index}`).toBe(true)
+    await again.acknowledge(publish)
+  }
+  await again.expectNothing()
+}, 120_000)
+
 describe("queue.max_memory", () => {
   it("leaves the messages of durable sessions on disk, and loses none of them", async () => {
     const broker = durable = await new DurableBroker(withQueue({ maxMemoryBytes: 100 * KIB })).start()

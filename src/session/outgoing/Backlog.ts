@@ -23,6 +23,8 @@ export interface RecordedDelivery extends Delivery {
 }
 
 const smallPage = 256
+/** The full queue of an absent client is read only to drop its oldest messages. This many more stay in memory. */
+const absentPage = 16
 /** Reads alternate with commits. So a long backlog needs large pages to shrink while new messages come. */
 const largePage = 2_048
 /** A long backlog keeps this many messages in the queue, so that the client does not wait during a commit. */
@@ -138,6 +140,11 @@ export class Backlog {
   /** Their size in bytes. After a restart it includes the topic filter and the publisher of each. */
   get bytes(): number {
     return this.unreadBytes + this.freshBytes
+  }
+
+  /** How many of them are in memory. */
+  get held(): number {
+    return this.fresh.length
   }
 
   /** Size of those that are in memory. */
@@ -277,7 +284,8 @@ export class Backlog {
   readOn(queued: number, present: boolean, queuedBytes = 0): void {
     if (this.reading || this.arrived !== null || this.unread === 0) return
     const isLong = this.unread > longBacklog
-    this.pageSize = isLong ? largePage : smallPage
+    const usual = isLong ? largePage : smallPage
+    this.pageSize = present ? usual : Math.min(usual, this.excess + absentPage)
     const isWanted = present && queued < (isLong ? readAhead : smallPage / 2) && queuedBytes < freshBytesAtMost
     if (!isWanted && this.excess === 0 && !this.isTooLarge) return
     const { committed } = this.journal

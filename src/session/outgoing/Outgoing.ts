@@ -3,6 +3,7 @@
 // handles the acknowledgements of QoS 1 and 2.
 // Invariants: messages with QoS 1 and 2 leave in the order in which they came [MQTT-4.6.0-5] [MQTT-4.6.0-6]
 // [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. Each message that is dropped is counted.
+import { isOfClient } from "../../config/sessionIds.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import type { Route } from "../../router/Route.ts"
@@ -24,6 +25,8 @@ import { PacketWriter } from "./PacketWriter.ts"
 import { type MemoryHolder, type QueuedMemory, sizeOf } from "./QueuedMemory.ts"
 import { RetainedDeliveries } from "./RetainedDeliveries.ts"
 
+const fewMessages = 32
+const fewBytes = 32 * 1024
 const longQueue = 50_000
 const longQueueBytes = 64 * 1024 * 1024
 
@@ -47,7 +50,8 @@ export class Outgoing implements MemoryHolder {
   private readonly memory: QueuedMemory
   /** True once `memory` knows this session, and may ask it to give memory back. */
   private isListed = false
-  private mustGiveBack = false
+  /** What `memory` has asked for: to give memory back, or to leave the messages on disk if the client is away. */
+  private request: "give back" | "rest" | null = null
 
   /** `stored` is the number of deliveries that are in the store and not in memory. */
   constructor(
@@ -278,7 +282,7 @@ export class Outgoing implements MemoryHolder {
 
   /** At the start of a turn: takes what was read from the store, and asks for more. */
   readBack(): void {
-    if (this.mustGiveBack) this.relieveMemory()
+    if (this.request !== null) this.relieveMemory()
     const { backlog } = this
     if (backlog === null) return
     for (const row of backlog.take() ?? []) {
@@ -321,7 +325,7 @@ export class Outgoing implements MemoryHolder {
       this.isListed = true
       this.memory.add(this)
     }
-    if (this.memory.isFull) this.memory.relieve()
+    this.memory.watch()
   }
 
   get heldBytes(): number {
@@ -333,13 +337,32 @@ export class Outgoing implements MemoryHolder {
   }
 
   giveBack(): void {
-    this.mustGiveBack = true
+    this.request = "give back"
     this.session.wake()
   }
 
-  /** The node's memory for queued messages was full, and this session holds much of it. */
+  rest(): void {
+    if (this.request !== null || !this.mayRest) return
+    this.request = "rest"
+    this.session.wake()
+  }
+
+  /** A few messages are not worth a read from the store. Bridges and message rules have `leaveLongQueueOnDisk`. */
+  private get mayRest(): boolean {
+    const { backlog, connection, durable, queue, session } = this
+    if (connection !== null || durable === null || !isOfClient(session.clientId)) return false
+    const stored = queue.size - queue.qos0Size + (backlog?.held ?? 0)
+    return stored > fewMessages || (stored > 0 && this.heldBytes > fewBytes)
+  }
+
   private relieveMemory(): void {
-    this.mustGiveBack = false
+    const { request } = this
+    this.request = null
+    if (request === "rest") {
+      if (this.durable !== null && this.mayRest) this.leaveOnDisk(this.durable, 0)
+      return
+    }
+    // The node's memory for queued messages was full, and this session holds much of it.
     if (this.memory.isFull && this.durable !== null) {
       this.leaveOnDisk(this.durable, 0)
       this.drops.leftOnDisk(this.backlog?.size ?? 0)

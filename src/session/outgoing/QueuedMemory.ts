@@ -1,7 +1,9 @@
 // Counts the memory of messages that wait in sessions, in queues and inflight windows. The node has one such object.
 // Above its limit it asks sessions to give memory back. Durable sessions leave their messages on disk, others drop some
-// by the policy of their queue. Invariant: a message counts once, however many sessions hold it. Each session that
-// holds it adds the cost of one delivery.
+// by the policy of their queue. Long before that, the sessions of absent clients leave their messages on disk. So the
+// memory does not grow with the store.
+// Invariant: a message counts once, however many sessions hold it. Each session that holds it adds the cost of one
+// delivery.
 import type { Message } from "../../mqtt/Message.ts"
 import type { Waiter } from "../../store/Journal.ts"
 
@@ -20,6 +22,8 @@ export interface MemoryHolder {
   readonly isStored: boolean
   /** Asks the session to give memory back in its next turn. */
   giveBack(): void
+  /** Asks the session to leave its messages on disk, if they are many and its client is away. */
+  rest(): void
 }
 
 export const sizeOf = (message: Message): number => message.end - message.start
@@ -33,9 +37,14 @@ const largeMessage = 64 * 1024
 /** After the memory was full, sessions give back this share of the limit. */
 const freedShare = 0.25
 
+/** Whenever the memory has grown by this many bytes, the sessions of absent clients leave their messages on disk. */
+const restingGrowth = 64 * 1024 * 1024
+
 export class QueuedMemory {
   readonly limit: number
   private bytes = 0
+  /** The lowest value of `bytes` that `watch` has seen since the sessions last rested. */
+  private lowest = 0
   private readonly holders = new Set<MemoryHolder>()
   /** Sessions that were asked and have not had their turn. */
   private readonly asked = new Set<MemoryHolder>()
@@ -115,6 +124,15 @@ export class QueuedMemory {
     if (this.unsent <= this.limit / 2 || (message !== null && sizeOf(message) < largeMessage)) return false
     this.postponed.add(session)
     return true
+  }
+
+  /** A session calls this when it holds more than before. */
+  watch(): void {
+    if (this.isFull) return this.relieve()
+    if (this.bytes < this.lowest) this.lowest = this.bytes
+    if (this.bytes - this.lowest < restingGrowth) return
+    this.lowest = this.bytes
+    for (const holder of this.holders) holder.rest()
   }
 
   /**
