@@ -74,7 +74,7 @@ export class Plugins implements Extension {
     })
   }
 
-  /** Loads all plugins of the directory again. */
+  /** Loads all plugins of the directory again. If the directory cannot be read, the running plugins stay. */
   apply(settings: Settings): Effect.Effect<void, ExtensionFailed> {
     return Effect.gen({ self: this }, function* () {
       this.settings = settings
@@ -88,8 +88,12 @@ export class Plugins implements Extension {
       const [, ofFiles] = yield* Effect.partition(files, ([name, file]) => this.renew(name, file), {
         concurrency: "unbounded"
       })
-      yield* failIfAny([...faults, ...ofFiles].map(({ message }) => message))
-    }).pipe(this.inTurn)
+      return [...faults, ...ofFiles]
+    }).pipe(
+      Effect.catch((unreadable) => Effect.succeed([unreadable])),
+      Effect.flatMap((faults) => failIfAny(faults.map(({ message }) => message))),
+      this.inTurn
+    )
   }
 
   /** Loads a plugin, or reloads it if it is running. Returns false if there is no such file. */

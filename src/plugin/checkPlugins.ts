@@ -31,4 +31,4 @@ export const checkPlugins = Effect.fn("checkPlugins")(function* (settings: Setti
     { concurrency: "unbounded" }
   )
   return [...faults.map(({ message }) => message), ...warnings.flat()]
-})
+}, Effect.catch(({ message }) => Effect.succeed([message])))

@@ -37,8 +37,9 @@ const pluginsAmong = (directory: string, entries: ReadonlyArray<string>): Plugin
   return { files, faults }
 }
 
-export const findPlugins = (directory: string): Effect.Effect<PluginFiles> =>
-  Effect.match(directory === "" ? Effect.succeed([]) : readDirectory(resolve(directory)), {
-    onSuccess: (entries) => pluginsAmong(resolve(directory), entries),
-    onFailure: (fault) => ({ files: new Map(), faults: [fault] })
-  })
+/** Fails if the directory cannot be read. That is not the same as a directory without plugins. */
+export const findPlugins = (directory: string): Effect.Effect<PluginFiles, PluginFault> =>
+  Effect.map(
+    directory === "" ? Effect.succeed([]) : readDirectory(resolve(directory)),
+    (entries) => pluginsAmong(resolve(directory), entries)
+  )

@@ -2,7 +2,7 @@
 // and how a new version takes the place of the old one.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { readdirSync } from "node:fs"
+import { readdirSync, rmSync } from "node:fs"
 import { adminCall } from "../support/adminCall.ts"
 import { eventually } from "../support/eventually.ts"
 import { inProcess, withPlugins } from "./support.ts"
@@ -194,6 +194,22 @@ describe("the directory of plugins", () => {
       assert.match(at.status("a").reason, /^the new version has a fault/)
       client.send({ cmd: "publish", topic: "t/1", payload: "", qos: 0, dup: false, retain: false })
       await client.receive("publish", { payload: "seen" })
+    }))
+
+  it("a directory that cannot be read is a fault, and its plugins stay", () =>
+    withPlugins({ files: { "a.js": dangerous }, plugins: { onFailure: "refuse" } }, async (at) => {
+      const client = await at.connect(5)
+      await client.subscribe("t/1")
+      rmSync(at.directory, { recursive: true })
+      const fault = `plugins.directory: cannot read ${at.directory}: it does not exist`
+      const { faults } = await Effect.runPromise(at.broker.reload(at.broker.currentSettings))
+      assert.deepStrictEqual(faults, [fault])
+      assert.deepInclude(at.status("a"), { state: "running" })
+      client.send({ cmd: "publish", topic: "t/1", payload: "", qos: 0, dup: false, retain: false })
+      await client.receive("publish", { payload: "seen" })
+
+      const plugins = at.broker.plugins.current ?? assert.fail("no plugins")
+      assert.strictEqual((await Effect.runPromise(Effect.flip(plugins.load("a")))).message, fault)
     }))
 
   it("no message goes past the plugin while a new version takes over", () =>
