@@ -49,7 +49,7 @@ const warmUpMillis = 500
 const run = ({ args: first, command }: Program, args: ReadonlyArray<string>): ChildProcess =>
   spawn(command, [...first, ...args], { stdio: ["ignore", "pipe", "pipe"] })
 
-const portTold = (broker: ChildProcess, type: string): Promise<number> =>
+const loggedPort = (broker: ChildProcess, type: string): Promise<number> =>
   new Promise((resolve, reject) => {
     let told = ""
     broker.stderr?.on("data", (chunk: Buffer) => {
@@ -90,8 +90,8 @@ export const underAttack = async ({ attack, connections, file, seconds, settings
   let attacker: ChildProcess | undefined
   try {
     const [port, attacked] = await Promise.all([
-      portTold(broker, "tcp"),
-      portTold(broker, attack === "half-open-tls" ? "tls" : "tcp")
+      loggedPort(broker, "tcp"),
+      loggedPort(broker, attack === "half-open-tls" ? "tls" : "tcp")
     ])
     const service = await Service.start(port, pairs)
     const work = async (): Promise<readonly [AttackReport | undefined, Status]> => {

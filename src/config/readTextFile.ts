@@ -1,4 +1,4 @@
-// Reads a text file that a person wrote: settings, rules, lists of users and clients.
+// Reads a text file that a person wrote: settings, access rules, lists of users and clients.
 // Invariant: an error is one line with the file, the line number if there is one, and the cause.
 import { Data, Effect, FileSystem, type PlatformError, Result } from "effect"
 import { decodeText, type EncodingFault } from "./decodeText.ts"

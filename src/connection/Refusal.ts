@@ -2,7 +2,7 @@
 
 export interface Refusal {
   readonly reasonCode: number
-  /** For the log. MQTT 5 clients get the same text, unless `told` is set. */
+  /** For the log. MQTT 5 clients get the same text, unless `reasonForClient` is set. */
   readonly reason: string
-  readonly told?: string
+  readonly reasonForClient?: string
 }

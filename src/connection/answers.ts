@@ -54,7 +54,7 @@ export const acceptance = (
 
 export const refusalConnack = (
   version: ProtocolVersion,
-  { reason, reasonCode, told }: Refusal,
+  { reason, reasonCode, reasonForClient }: Refusal,
   /** With these reason codes, the broker may redirect the client to another server. */
   settings?: Settings
 ): Connack => ({
@@ -62,7 +62,7 @@ export const refusalConnack = (
   sessionPresent: false, // [MQTT-3.2.2-4] [MQTT5-3.2.2-6]
   // [MQTT5-3.2.2-8] one of section 3.2.2.2
   reasonCode,
-  reasonString: told ?? reason,
+  reasonString: reasonForClient ?? reason,
   serverReference: settings === undefined ? undefined : serverReferenceOf(settings, reasonCode)
 })
 

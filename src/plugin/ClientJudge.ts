@@ -54,7 +54,7 @@ export const useForClients = (
 const refusalOf = ({ reason, reasonCode = ReasonCode.NotAuthorized }: Refused, plugin: string): Refusal => ({
   reasonCode,
   reason: `refused by the plugin ${plugin}: ${reason}`,
-  told: reason
+  reasonForClient: reason
 })
 
 /** Asks about all filters of a packet at once. It does not wait for one answer before it asks the next question. */

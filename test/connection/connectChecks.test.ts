@@ -271,7 +271,7 @@ describe("the checks of CONNECT", () => {
 
   it("tell the client less than the log where authentication refuses", () => {
     const scene = answering({ _tag: "Deny", reasonCode: 0x86, reason: "no user ann in the file etc/passwd" })(good)
-    assert.strictEqual(refusalIn(scene).told, "Bad User Name Or Password")
+    assert.strictEqual(refusalIn(scene).reasonForClient, "Bad User Name Or Password")
   })
 
   it("[MQTT5-4.12.0-1] refuse an authentication method that is not offered", () => {

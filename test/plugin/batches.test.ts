@@ -13,7 +13,7 @@ import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { eventually } from "../support/eventually.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
 import type { PacketOf, TestClient } from "../support/TestClient.ts"
-import { type Given, type PluginBroker, withPlugins } from "./support.ts"
+import { type PluginBroker, type PluginSetup, withPlugins } from "./support.ts"
 
 /** Adds the number of the call and of its batch to each payload. A microtask runs only after a whole batch. */
 const numbering = (...topics: ReadonlyArray<string>): string => `
@@ -44,8 +44,8 @@ interface Clients {
   readonly delivered: (...payloads: ReadonlyArray<string>) => Promise<void>
 }
 
-const withClients = (given: Given, run: (clients: Clients) => Promise<void>): Promise<void> =>
-  withPlugins(given, async (at) => {
+const withClients = (setup: PluginSetup, run: (clients: Clients) => Promise<void>): Promise<void> =>
+  withPlugins(setup, async (at) => {
     const subscriber = await at.connect(5)
     await subscriber.subscribe("#")
     const delivered = async (...payloads: ReadonlyArray<string>): Promise<void> => {

@@ -12,7 +12,7 @@ export interface PluginBroker extends InnerBroker {
   readonly status: (name: string) => PluginStatus
 }
 
-export interface Given {
+export interface PluginSetup {
   /** The text of each file by its name. */
   readonly files: Readonly<Record<string, string>>
   readonly plugins?: Partial<PluginsSettings>
@@ -24,7 +24,7 @@ export interface Given {
 const patientMillis = 30_000
 
 export const withPlugins = async (
-  { change = (same) => same, files, own = [], plugins }: Given,
+  { change = (same) => same, files, own = [], plugins }: PluginSetup,
   run: (at: PluginBroker) => Promise<void>
 ): Promise<void> => {
   const directory = mkdtempSync(join(tmpdir(), "emqttd-plugins-"))

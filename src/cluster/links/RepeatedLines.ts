@@ -15,7 +15,7 @@ export interface RefusalFields {
 export class RepeatedLines {
   private readonly log: EventLog
   private readonly clock: () => number
-  private readonly toldAt = new Map<string, number>()
+  private readonly loggedAt = new Map<string, number>()
 
   constructor(log: EventLog, clock: () => number) {
     this.log = log
@@ -26,10 +26,10 @@ export class RepeatedLines {
     const now = this.clock()
     // The key omits the port, which differs for each connection.
     const key = `${line} ${fields.node ?? fields.address.replace(/:\d+$/, "")} ${fields.reason}`
-    const before = this.toldAt.get(key)
+    const before = this.loggedAt.get(key)
     if (before !== undefined && now - before < againMillis) return this.log.debug(line, { ...fields })
-    if (this.toldAt.size >= mostKept) this.toldAt.clear()
-    this.toldAt.set(key, now)
+    if (this.loggedAt.size >= mostKept) this.loggedAt.clear()
+    this.loggedAt.set(key, now)
     this.log.warning(line, { ...fields })
   }
 }

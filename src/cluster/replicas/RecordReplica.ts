@@ -1,5 +1,5 @@
-// Keeps records equal on all nodes: users, rules and bans. It is a Replica with the kind and key of a record as its
-// key. The values stay in memory, because the parts that own the records do not keep the bytes.
+// Keeps records equal on all nodes: users, access rules and bans. It is a Replica with the kind and key of a record as
+// its key. The values stay in memory, because the parts that own the records do not keep the bytes.
 // Invariant: a change from another node does not count as a change of this one.
 import { FrameKind } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"

@@ -91,7 +91,7 @@ export const readHoldings = (bytes: Buffer): ReadonlyArray<Holding> => {
   return holdings
 }
 
-/** The body of Told: the members that the sender sees. */
+/** AllAnnounced has the members that the sender sees. Offer and OfferRefused have client ids. */
 export const writeNames = (names: ReadonlyArray<string>) => body.reset().texts(names).written()
 
 export const readNames = (bytes: Buffer) => new BodyReader(bytes).texts()

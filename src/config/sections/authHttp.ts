@@ -1,5 +1,5 @@
 // `[auth_http]`: an HTTP service that decides who may connect, who is a superuser, and what clients may do. The
-// requests are the original's auth_req, super_req and acl_req. Used by the authenticator "http" and the rule source
+// requests are the original's auth_req, super_req and acl_req. Used by the authenticator and the source of access rules
 // "http".
 import {
   addressText,

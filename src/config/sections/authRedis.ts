@@ -1,5 +1,5 @@
-// `[auth_redis]`: users and rules in Redis, with the original's three commands. Used by the authenticator "redis" and
-// the rule source "redis".
+// `[auth_redis]`: users and access rules in Redis, with the original's three commands. Used by the authenticator and
+// the source of access rules "redis".
 import { section, setting } from "../table.ts"
 import { address, backendFields, clientRulesFields, passwordForm, template } from "./backend.ts"
 

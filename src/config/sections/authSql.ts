@@ -1,5 +1,5 @@
-// `[auth_postgres]` and `[auth_mysql]`: users and rules in a database, with the original's three queries. Used by the
-// authenticators and the rule sources "postgres" and "mysql".
+// `[auth_postgres]` and `[auth_mysql]`: users and access rules in a database, with the original's three queries. Used
+// by the authenticators and the sources of access rules "postgres" and "mysql".
 import { section, setting } from "../table.ts"
 import { address, backendFields, clientRulesFields, passwordForm, template } from "./backend.ts"
 

@@ -66,15 +66,15 @@ export class EnhancedAuth {
   begin(): EnhancedStep {
     const paused = this.chain.pauseOf(this.claims.credentials)
     if (paused !== undefined) {
-      return { _tag: "Refused", reasonCode: paused.reasonCode, reason: paused.reason, told: "Server Busy" }
+      return { _tag: "Refused", reasonCode: paused.reasonCode, reason: paused.reason, reasonForClient: "Server Busy" }
     }
     this.exchange = this.newExchange()
     if (this.exchange !== undefined) return this.take(this.claims.connect.authenticationData)
     const reason =
       `authentication method ${this.method} is not offered (auth_scram.mechanisms, listeners.*.authentication)`
     // [MQTT5-4.12.0-1]
-    const told = "Bad authentication method"
-    return { _tag: "Refused", reasonCode: ReasonCode.BadAuthenticationMethod, reason, told }
+    const reasonForClient = "Bad authentication method"
+    return { _tag: "Refused", reasonCode: ReasonCode.BadAuthenticationMethod, reason, reasonForClient }
   }
 
   onAuth({ authenticationData, authenticationMethod, reasonCode }: Auth): EnhancedStep {

@@ -138,7 +138,7 @@ function checkBans({ clientId, connection: { services, socket }, userName }: Con
 /** [MQTT-3.1.4-2] [MQTT5-3.1.4-2] The client gets only the reason code and its name. The log has the details. */
 function authenticate(attempt: ConnectAttempt): CheckResult {
   const answer = attempt.authenticate()
-  if (answer._tag === "Deny") return { ...answer, told: reasonName(answer.reasonCode) }
+  if (answer._tag === "Deny") return { ...answer, reasonForClient: reasonName(answer.reasonCode) }
   if (answer._tag !== "Allow") return answer
   attempt.allowed = answer
   attempt.userName = checkedUserName(

@@ -1,6 +1,6 @@
-// Makes the permissions of a connection, and asks them about the filters of a SUBSCRIBE. Plain functions. The rules see
-// topics as the client writes them, without the mount point, as in the original. Invariant: a denied filter is marked
-// and answered with 0x87 (3.1.1: 0x80). The other filters are not changed.
+// Makes the permissions of a connection, and asks them about the filters of a SUBSCRIBE. Plain functions. The access
+// rules see topics as the client writes them, without the mount point, as in the original. Invariant: a denied filter
+// is marked and answered with 0x87 (3.1.1: 0x80). The other filters are not changed.
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"

@@ -1,6 +1,6 @@
 // Opens the event streams of the HTTP API. A stream has a subscription with QoS 0 in the router, with the rights of its
 // caller and the limits of the caller's zone. Access rules and plugins judge its filters like those of a SUBSCRIBE.
-// Invariant: after each change of the rules, the stream checks them again before it sends another message.
+// Invariant: after each change of the access rules, the stream checks them again before it sends another message.
 import { setImmediate } from "node:timers"
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"

@@ -1,8 +1,8 @@
 // Decides for each message whether the client of a session may read it. Outgoing asks it in two cases. First, another
-// client has resumed the session or the rules have changed: then the judge checks until no older message is left.
-// Second, a subscription is wider than a file of Mosquitto lets the client read: then the judge checks as long as the
-// connection lasts. Other sessions have no judge. Invariant: a message is delivered if the client may subscribe to
-// exactly its topic, or if the rules allow the whole filter of a matching subscription.
+// client has resumed the session or the access rules have changed: then the judge checks until no older message is
+// left. Second, a subscription is wider than a file of Mosquitto lets the client read: then the judge checks as long as
+// the connection lasts. Other sessions have no judge. Invariant: a message is delivered if the client may subscribe to
+// exactly its topic, or if the access rules allow the whole filter of a matching subscription.
 import type { Authorization } from "../../access/rules/Authorization.ts"
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import { isOfClient } from "../../config/sessionIds.ts"

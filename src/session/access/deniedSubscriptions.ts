@@ -1,6 +1,6 @@
 // Finds the subscriptions of a session that the access rules deny to its client now. The session calls this in its turn
-// when a client resumes it, and when the rules have changed while a client is connected. It then removes the
-// subscriptions. Invariant: if the rules give no answer about a subscription, a resuming client loses it.
+// when a client resumes it, and when the access rules have changed while a client is connected. It then removes the
+// subscriptions. Invariant: if the access rules give no answer about a subscription, a resuming client loses it.
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
