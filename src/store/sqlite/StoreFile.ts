@@ -2,6 +2,7 @@
 // when folds, checkpoints and the return of free pages take place.
 // Invariant: while it is open, no other process can open the same file for writing. The lock file beside it ensures
 // that.
+import * as fs from "node:fs"
 import { DatabaseSync } from "node:sqlite"
 import type { StoredHighest } from "../Engine.ts"
 import { LogStore, type Read, type ReadAnswer } from "../log/LogStore.ts"
@@ -66,7 +67,7 @@ export class StoreFile {
 
   /** Returns the size of the used pages in bytes. Call `afterCommit` when the answer has been sent. */
   commit(batch: Uint8Array): number {
-    this.guarded(({ store }) => {
+    this.withRoom(({ store }) => {
       while (store.isFull) runNow(store.foldStep())
       runNow(store.append(batch))
     })
@@ -79,10 +80,11 @@ export class StoreFile {
 
   /** Does the work that no acknowledgement has to wait for. */
   afterCommit(): void {
-    this.maintain(({ statements, store, tables }) => {
+    this.maintain((opened) => {
+      const { statements, store, tables } = opened
       store.catchUp()
       this.usedBytes = statements.usedBytes
-      if (tables.pagesWritten >= checkpointPages) this.checkpointNow(tables)
+      if (tables.pagesWritten >= checkpointPages) this.checkpointNow(opened)
       else if (store.isFoldDue) runNow(store.foldStep())
     })
   }
@@ -93,19 +95,19 @@ export class StoreFile {
 
   /** Does a step of a fold, or returns free pages to the file system. Returns true if there is more to do. */
   tidy(): boolean {
-    return this.guarded((opened) => {
-      const { statements, store, tables } = opened
+    return this.withRoom((opened) => {
+      const { statements, store } = opened
       const isFolding = store.isWorthFolding
       if (isFolding) runNow(store.foldStep())
       else this.vacuum(opened, Math.min(vacuumPages, this.surplusPages(statements)))
-      this.checkpointNow(tables)
+      this.checkpointNow(opened)
       this.usedBytes = statements.usedBytes
       return isFolding || this.surplusPages(statements) > 0
     })
   }
 
   checkpoint(): void {
-    this.maintain(({ tables }) => this.checkpointNow(tables))
+    this.maintain((opened) => this.checkpointNow(opened))
   }
 
   /** Leaves an empty log, so the next start has nothing to replay. */
@@ -137,10 +139,35 @@ export class StoreFile {
   }
 
   /** Moves SQLite's write-ahead log into the database. */
-  private checkpointNow(tables: SqliteTables): void {
+  private checkpointNow(opened: Opened): void {
+    const { statements, store, tables } = opened
     if (tables.pagesWritten === 0) return
-    this.database.prepare("PRAGMA wal_checkpoint(PASSIVE)").get()
+    const checkpoint = () => this.database.prepare("PRAGMA wal_checkpoint(PASSIVE)").get()
+    this.ifDiskIsFull(checkpoint, () => {
+      // The file cannot grow. It need not, if the log has acknowledgements that free enough pages.
+      runNow(store.foldAll())
+      this.vacuum(
+        opened,
+        statements.pragma("page_count") - Math.floor(fs.statSync(this.options.file).size / statements.pageBytes)
+      )
+    })
     tables.pagesWritten = 0
+  }
+
+  /** On a full disk the write-ahead log cannot grow. After a checkpoint, SQLite overwrites it from its start. */
+  private withRoom<A>(work: (opened: Opened) => A): A {
+    return this.guarded((opened) => this.ifDiskIsFull(() => work(opened), () => this.checkpointNow(opened)))
+  }
+
+  /** If `work` finds the disk full, it runs once more after `makeRoom`. */
+  private ifDiskIsFull<A>(work: () => A, makeRoom: () => void): A {
+    try {
+      return work()
+    } catch (error) {
+      if (troubleOf("", error).kind !== "full") throw error
+    }
+    makeRoom()
+    return work()
   }
 
   /** Runs work that can wait if it fails: the log keeps all changes, and the next commit tries again. */

@@ -1,4 +1,5 @@
 // A process with a store of its own: opens the file that it is given, and for each number that it reads commits a batch of that number.
+// A negative number acknowledges the messages of that batch, and 0 does all maintenance.
 // Answers one line of JSON each: what came of it.
 import { Effect } from "effect"
 import * as readline from "node:readline"
@@ -34,13 +35,19 @@ await Effect.runPromise(
     yield* answer({ opened: true })
     while (true) {
       const number = Number(yield* next)
-      const numbers = Array.from({ length: deliveriesOfBatch }, (_, index) => number * deliveriesOfBatch + index)
-      const batch = changes({
-        sessions: [session(1)],
-        messages: numbers.map((one) => message(one)),
-        deliveries: numbers.map((one) => delivery(1, one, one))
-      })
-      yield* Effect.matchEffect(engine.commit(batch, number), {
+      const numbers = Array.from(
+        { length: deliveriesOfBatch },
+        (_, index) => Math.abs(number) * deliveriesOfBatch + index
+      )
+      const batch = number < 0
+        ? changes({ deliveriesDone: numbers.map((sequence) => ({ session: 1, sequence })) })
+        : changes({
+          sessions: [session(1)],
+          messages: numbers.map((one) => message(one)),
+          deliveries: numbers.map((one) => delivery(1, one, one))
+        })
+      const work = number === 0 ? Effect.repeat(engine.tidy, { while: (more) => more }) : engine.commit(batch, number)
+      yield* Effect.matchEffect(Effect.asVoid(work), {
         onSuccess: () => answer({ committed: number }),
         onFailure: ({ kind, message: text }) => answer({ failed: number, kind, text })
       })

@@ -6,6 +6,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { sourceProgram } from "../../support/brokerCommand.ts"
+import { numbers } from "../rows.ts"
 import { sqliteFolder } from "../sqliteFolder.ts"
 
 const missing = process.platform !== "linux"
@@ -142,6 +143,27 @@ describe("the disk", () => {
       })
     )
   }
+
+  test(
+    "filled by another program: messages can be acknowledged, and their space comes back",
+    Effect.gen(function* () {
+      const folder = yield* sqliteFolder
+      const commitAll = Effect.fnUntraced(function* (process: Committer, all: ReadonlyArray<number>) {
+        for (const number of all) assert.deepStrictEqual(yield* process.commit(number), { committed: number })
+      })
+      yield* Effect.scoped(Effect.gen(function* () {
+        const process = yield* committer(folder.file)
+        yield* process.next
+        yield* commitAll(process, [...numbers(100), 0])
+        const size = fs.statSync(folder.file).size
+        process.fault("filled")
+        // Acknowledgements are written too, and they must not use up the room.
+        yield* commitAll(process, [...numbers(99).flatMap((number) => [-number, -number, -number]), 0])
+        assert.isBelow(fs.statSync(folder.file).size, size / 2)
+      }))
+      assert.deepStrictEqual(yield* groupsIn(folder.open()), [100])
+    })
+  )
 
   test(
     "torn: a write that stopped in its middle takes its batch away and nothing else",

@@ -1,5 +1,5 @@
 // Preloaded into a process that has a store: makes writes to its files fail as a disk does. What fails is read from the file that
-// EMQTTD_FAULTS names, anew at each call: "full", "quota", "io", "sync", "readonly" or "torn", or nothing.
+// EMQTTD_FAULTS names, anew at each call: "full", "filled", "quota", "io", "sync", "readonly" or "torn", or nothing.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/types.h>
 #include <unistd.h>
 
@@ -39,6 +40,9 @@ static ssize_t faulty_pwrite(const char *name, int fd, const void *data, size_t 
   pwrite_call real = (pwrite_call)dlsym(RTLD_NEXT, name);
   if (is_store(fd)) {
     if (is_mode("full")) { errno = ENOSPC; return -1; }
+    // Another program has filled the disk. A file can be overwritten, but it cannot grow.
+    struct stat now;
+    if (is_mode("filled") && fstat(fd, &now) == 0 && at + (off64_t)size > now.st_size) { errno = ENOSPC; return -1; }
     if (is_mode("quota")) { errno = EDQUOT; return -1; }
     if (is_mode("io")) { errno = EIO; return -1; }
     // Half of a page, and then the power is gone.
