@@ -52,6 +52,28 @@ inBoth("a message for many sessions is stored once, and ends with its last deliv
   }
 })
 
+inBoth("a large message for many sessions does not cost a step of the fold for each of them", function* (place) {
+  const engine = yield* place.open({ tailBytes: 200_000, stepBytes: 50_000 })
+  yield* engine.commit({ ...queued([1], () => numbers(200), 60_000), sessions: sessions(200).sessions }, 1)
+  yield* engine.commit(sessions(1), 1)
+  let steps = 0
+  while (yield* engine.tidy) steps++
+  assert.strictEqual(place.count("queue"), 200)
+  assert.isBelow(steps, 20)
+})
+
+inPostgres(
+  "the fold of a message for very many sessions has short steps, as it runs on the event loop",
+  function* (place) {
+    const engine = yield* place.open()
+    yield* engine.commit(queued([1], () => numbers(20_000)), 1)
+    yield* engine.tidy
+    assert.isBelow(place.count("queue"), 5_000)
+    while (yield* engine.tidy) continue
+    assert.strictEqual(place.count("queue"), 20_000)
+  }
+)
+
 inBoth("a start and a session with 10 messages read no chunk of other sessions", function* (place) {
   yield* fill(place, sessions(3), queued(numbers(5_000), (number) => [number % 500 === 0 ? 2 : 1 + number % 2 * 2]))
   // The log would name any of these chunks that is read.

@@ -83,6 +83,8 @@ export class Fold<Wait> {
   private readonly rows: ReadonlyArray<RowsToFold<number> | RowsToFold<string>>
   /** Descending by session, because a step takes them from the end. */
   private readonly waiting: Array<QueueToFold>
+  /** The shared messages that this fold has written. Their size is no work for further deliveries. */
+  private readonly writtenMessages = new Set<number>()
 
   /**
    * `through` is the last row of the log that the tail has. `queues` gives the shared messages that neither the tail
@@ -113,12 +115,14 @@ export class Fold<Wait> {
     const left = rows.reduce((rest, table) => table.take(records, rest), work)
     const passes = left > 0 ? yield* this.choosePasses(left) : []
     const isLast = left > 0 && passes.length === 0
+    const queues = yield* this.rewrite(passes)
     yield* this.tables.write({
       rows: [...Map.groupBy(records, ({ operation }) => operation)].sort(([one], [other]) => one - other),
-      ...yield* this.rewrite(passes),
+      ...queues,
       folded: isLast ? { through: this.through, highest: this.tail.highest } : undefined
     })
     for (const table of rows) table.written()
+    for (const { message } of [...queues.addedMessages, ...queues.changedMessages]) this.writtenMessages.add(message)
     for (const { from, queue, session, to } of passes) {
       queue.pending.forget(from, to)
       queue.from = to + 1
@@ -168,8 +172,9 @@ export class Fold<Wait> {
       const last = queue.pending.eachAdded(changes.from, ({ record }) => {
         if (record.b > to) return false
         left -= record.size
-        if (isShared(record) && messages.size < messages.add(messageNumberOf(record)).size) {
-          left -= rowWork + owedBytesOf(record)
+        const message = isShared(record) ? messageNumberOf(record) : undefined
+        if (message !== undefined && messages.size < messages.add(message).size) {
+          left -= rowWork + (this.writtenMessages.has(message) ? 0 : owedBytesOf(record))
         }
         return left > 0
       })

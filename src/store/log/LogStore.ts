@@ -106,15 +106,19 @@ export class LogStore<Wait> {
     return this.catchUp().frees || this.isFoldDue || this.logBytes >= this.limits.tailBytes / 16
   }
 
+  /** The work of a fold for each commit. It is more than the commit adds, so the fold ends before the log is full. */
+  get workDue(): number {
+    return this.limits.stepBytes + 4 * this.lastBatchBytes
+  }
+
   /** Does one step, and begins a fold if none is running. Returns true when the fold is finished. */
-  *foldStep(): Step<Wait, boolean> {
+  *foldStep(mostWork = Infinity): Step<Wait, boolean> {
     const tail = this.catchUp()
     const { fold, logBytes } = this.running ??= {
       fold: new Fold(this.tables, this.queues, tail, this.limits, this.lastRow),
       logBytes: this.logBytes
     }
-    // A step does more than a commit adds, so the fold ends before the log is full.
-    if (!(yield* fold.step(this.limits.stepBytes + 4 * this.lastBatchBytes))) return false
+    if (!(yield* fold.step(Math.min(this.workDue, mostWork)))) return false
     this.running = undefined
     this.logBytes -= logBytes
     invariant(this.logBytes >= 0, "a fold deletes only rows that the log has")

@@ -48,6 +48,9 @@ export interface PostgresOptions {
   readonly limits?: LogLimits
 }
 
+/** A step of a fold holds the event loop, so a large batch is followed by several short steps. */
+const mostStepWork = 2 * 1024 * 1024
+
 interface Parts {
   readonly name: string
   readonly access: PgAccess
@@ -83,8 +86,10 @@ class PostgresEngine extends PageReader implements Engine {
     return Effect.gen({ self: this }, function* () {
       if (!hasLog) return yield* this.commitWithoutLog(packBatch(changes, now))
       yield* this.requireStorableTexts(changes)
-      // The log keeps the changes if this step fails, and `tidy` reports the failure.
-      if (store.isFoldDue) yield* Effect.catchIf(this.foldStep, ({ kind }) => kind !== "unreachable", () => Effect.void)
+      // The log keeps the changes if these steps fail, and `tidy` reports the failure.
+      if (store.isFoldDue) {
+        yield* Effect.catchIf(this.dueSteps(), ({ kind }) => kind !== "unreachable", () => Effect.void)
+      }
       while (store.isFull) yield* this.foldStep
       yield* runSteps(name, () => store.append(packBatch(changes, now)))
       store.catchUp()
@@ -116,10 +121,18 @@ class PostgresEngine extends PageReader implements Engine {
   /** The step reads within its transaction. So it sees the result of an earlier step whose answer was lost. */
   get foldStep(): Effect.Effect<boolean, StoreFailure> {
     const { access, name, store } = this.parts
-    return access.transaction(Effect.andThen(access.requireLease, runSteps(name, () => store.foldStep()))).pipe(
-      // The batch that waits for this step is not the cause, so it must not be set aside.
-      Effect.mapError((failure) => isOfTheChange(failure) ? storeFailure("failing", failure.message) : failure)
-    )
+    return access.transaction(Effect.andThen(access.requireLease, runSteps(name, () => store.foldStep(mostStepWork))))
+      .pipe(
+        // The batch that waits for this step is not the cause, so it must not be set aside.
+        Effect.mapError((failure) => isOfTheChange(failure) ? storeFailure("failing", failure.message) : failure)
+      )
+  }
+
+  private dueSteps(): Effect.Effect<void, StoreFailure> {
+    const { store } = this.parts
+    return Effect.gen({ self: this }, function* () {
+      for (let left = store.workDue; left > 0 && store.isFoldDue; left -= mostStepWork) yield* this.foldStep
+    })
   }
 
   private commitWithoutLog(batch: Uint8Array): Effect.Effect<void, StoreFailure> {
