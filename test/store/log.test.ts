@@ -6,7 +6,7 @@ import type { Engine } from "../../src/store/Engine.ts"
 import { run } from "../cli/EmqttdProcess.ts"
 import { deliveriesOf } from "../support/storeContent.ts"
 import { type Place, withPostgres } from "./places.ts"
-import { changes, numbers, packetOf, queued, session } from "./rows.ts"
+import { changes, numbers, packetOf, queued, session, subscription } from "./rows.ts"
 
 const { inBoth, inPostgres } = withPostgres()
 
@@ -102,6 +102,25 @@ describe("damage", () => {
     assert.deepStrictEqual(yield* sequencesOf(engine, 1), [1, 3, 4])
     assert.deepStrictEqual(place.damaged, ["log 2"])
     if (place.engine === "sqlite") assert.strictEqual(place.count("damaged WHERE from_table = 'log'"), 1)
+  })
+
+  inBoth("in the record of a new session leaves none of its rows behind", function* (place) {
+    yield* fill(place, sessions(1))
+    yield* place.crashAfter((engine) =>
+      engine.commit({
+        ...queued([1], () => [1, 2, 3]),
+        sessions: [session(2), session(3)],
+        subscriptions: numbers(3).map((number) => subscription(number, "a/#"))
+      }, 1)
+    )
+    place.spoil("log", "client-2")
+    const engine = yield* place.open()
+    assert.deepStrictEqual((yield* engine.readSessions(0, 10)).map(({ owed, row }) => [row.session, owed]), [[1, 1], [
+      3,
+      1
+    ]])
+    assert.deepStrictEqual(["subscription", "queue"].map((table) => place.count(table)), [2, 2])
+    assert.lengthOf(place.damaged, 1)
   })
 
   inBoth("in the first record of a batch does not free the numbers of its sessions and messages", function* (place) {

@@ -57,14 +57,20 @@ export class LogStore<Wait> {
   /** Replays the log. It writes nothing. */
   static *open<Wait>(tables: Tables<Wait>, onDamage: OnDamage, limits?: LogLimits): Step<Wait, LogStore<Wait>> {
     const store = new LogStore(tables, yield* tables.readHighest(), onDamage, limits)
+    let isDamaged = false
     while (true) {
       const rows = yield* tables.readLog(store.lastRow, logRowsAtOnce)
-      if (rows.length === 0) return store
+      if (rows.length === 0) break
       for (const { body, key } of rows) {
         store.lastRow = key
-        store.apply(body, (bytes) => onDamage({ table: "log", key: [key], bytes }))
+        store.apply(body, (bytes) => {
+          isDamaged = true
+          onDamage({ table: "log", key: [key], bytes })
+        })
       }
     }
+    if (isDamaged) yield* store.dropOrphans()
+    return store
   }
 
   get highest(): StoredHighest {
@@ -169,6 +175,19 @@ export class LogStore<Wait> {
     const bytes = Math.min(batch.buffer.byteLength, 2 * batch.length)
     this.lastBatchBytes = rowMemory + bytes + records.length * recordMemory
     this.logBytes += this.lastBatchBytes
+  }
+
+  /** If the only record of a session was damaged, nobody could ever read or delete its other changes. */
+  private *dropOrphans(): Step<Wait> {
+    const { queues, sessions } = this.tail
+    for (const session of new Set([...sessions.keys(), ...queues.keys()])) {
+      const pending = sessions.get(session)
+      if ((pending?.row ?? pending?.end) !== undefined) continue
+      const [stored] = yield* this.tables.readSessions(session - 1, 1)
+      if (stored?.key === session) continue
+      sessions.delete(session)
+      this.dropQueue(session)
+    }
   }
 
   private readSessions(after: number, limit: number) {
