@@ -426,7 +426,7 @@ describe("stopping", () => {
     Effect.gen(function* () {
       const journal = new Journal()
       const scope = yield* Scope.make()
-      const supervisor = yield* Scope.provide(journal.supervisor({ strategy: "one-for-all" }), scope)
+      const supervisor = yield* Scope.provide(journal.supervisor(), scope)
       supervisor.startChild(journal.child("a"))
       supervisor.startChild({
         ...journal.child("b"),

@@ -86,10 +86,10 @@ export const prepareLeaving = (
   const handOverAll = (notTo: ReadonlyArray<string>) =>
     Effect.gen(function* () {
       for (let round = 0; round < mostHandOvers; round++) {
-        const arrived = counters.sessions_moved_in_total
+        const { arrived } = takeover
         yield* handOverSessions(notTo)
         yield* drained()
-        if (counters.sessions_moved_in_total === arrived || sessions.size === 0) return
+        if (takeover.arrived === arrived || sessions.size === 0) return
       }
     })
   handOver.push(consulted, handBridgesOver, () => Effect.asVoid(disconnectClients), handOverAll)

@@ -62,6 +62,8 @@ export interface ArrivalsOptions extends MovesOptions {
 export class Arrivals {
   /** The number of moves that took too long. The client got a new session, and the old one is merged into it later. */
   late = 0
+  /** The number of sessions that have arrived, also those that were merged into a present one. */
+  arrived = 0
   private readonly options: ArrivalsOptions
   private readonly moves: Moves<Arrival>
   /** The tokens of moves that have continued while a claim for their client id was open. */
@@ -294,6 +296,7 @@ export class Arrivals {
       install: (move) => {
         const { answer, clientId, deliveries, head, peer, session, subscriptions, token } = move
         invariant(head !== null && move.isComplete, "only a complete session is installed")
+        this.arrived++
         move.answer = null
         move.deliveries = []
         move.merges ??= sessions.get(sessionIdIn(move)) !== undefined

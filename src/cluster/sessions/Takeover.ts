@@ -186,6 +186,11 @@ export class Takeover implements BusPart, RemoteSessions {
     return this.arrivals.size + this.departures.size
   }
 
+  /** The number of sessions that have arrived on this node. */
+  get arrived(): number {
+    return this.arrivals.arrived
+  }
+
   /** The number of moves that took too long. The client got a new session, and the old one is merged into it later. */
   get late(): number {
     return this.arrivals.late

@@ -34,19 +34,26 @@ describe("a rule with a web service", () => {
     )
   })
 
-  it("sets the results of an unknown device aside once the service has taken another", () =>
-    withService(
-      ({ body }, response) => response.writeHead(body === "known" ? 204 : 404).end(),
+  it("sets the results of an unknown device aside once the service has taken another", () => {
+    const asked = new Set<string>()
+    return withService(
+      ({ body }, response) => {
+        asked.add(body)
+        response.writeHead(body === "known" ? 204 : 404).end()
+      },
       (url) =>
         withRulesFor({ type: "http", url: `${url}/\${v}`, batchMillis: 0 }, [rule], async (at, statuses) => {
           const stranger = await at.connect(5)
-          for (let n = 0; n < 5; n++) await stranger.publish("t", "unknown", { qos: 1 })
+          for (let n = 0; n < 5; n++) await stranger.publish("t", `unknown${n}`, { qos: 1 })
+          // A result whose first refusal comes after the other one was taken waits for the next such proof.
+          await eventually("each was tried", () => asked.size === 5)
           await eventually("the rule is in trouble", () => statuses()[0]?.state === "troubled")
           await (await at.connect(5)).publish("t", "known", { qos: 1 })
           await eventually("they are set aside", () => statuses()[0]?.setAside === 5)
           assert.deepInclude(statuses()[0], { state: "running", written: 1 })
         })
-    ))
+    )
+  })
 
   it("shows trouble after a long run of refusals, without their words", () =>
     withService(
