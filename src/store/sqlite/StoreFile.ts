@@ -18,7 +18,10 @@ import { SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
 import { takeLock } from "./takeLock.ts"
 
-/** A checkpoint is due when SQLite's write-ahead log has this many pages, which is 4 MiB. It is then overwritten, and that syncs faster than a file that grows. */
+/**
+ * A checkpoint is due when SQLite's write-ahead log has this many pages, which is 4 MiB. It is then overwritten, and that
+ * syncs faster than a file that grows.
+ */
 const checkpointPages = 1024
 /** Number of free pages that one maintenance step returns to the file system. */
 const vacuumPages = 256
