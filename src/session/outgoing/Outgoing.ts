@@ -50,7 +50,7 @@ export class Outgoing implements MemoryHolder {
   private readonly memory: QueuedMemory
   /** True once `memory` knows this session, and may ask it to give memory back. */
   private isListed = false
-  /** What `memory` has asked for: to give memory back, or to leave the messages on disk if the client is away. */
+  /** The open request of `memory`. The session handles it at the start of its next turn. */
   private request: "give back" | "rest" | null = null
 
   /** `stored` is the number of deliveries that are in the store and not in memory. */
