@@ -73,6 +73,9 @@ export const cluster = section({
       "refuse" (it accepts no new clients).`,
     forgetAfterMillis: setting("forget_after", duration("1m", "3650d"), "1d", "uniform")`
       How long a dead member is remembered, with the messages that wait for it. {range}.`,
+    ownership: setting("ownership", choice(["gossip", "database"]), "gossip", "uniform")`
+      Who decides which node has a session. "gossip": the nodes agree among themselves. "database": PostgreSQL decides,
+      so a client keeps its session when its node is lost. All nodes then use the same store.url (docs/failures.md).`,
     adoptAfterMillis: setting("adopt_after", duration("0s", "3650d", "never"), "1m", "uniform")`
       With store.engine = "postgres": when a member has been dead for this time, another member takes over its sessions
       and messages. The stores must be schemas of one database (docs/failures.md). {range}, or "never". Keep it below

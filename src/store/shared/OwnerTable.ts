@@ -1,0 +1,85 @@
+// The table that says which node owns a session, if `cluster.ownership` is "database". All nodes share it.
+// cluster/sessions/database/ uses it, and `changedRow` defines what each change does.
+// Invariants: only a node that has the lease of its store changes a row. No token is given twice, and later ones are
+// greater, also after a row was deleted.
+import type { Effect } from "effect"
+import type { StoreFailure } from "../Engine.ts"
+
+export interface OwnerRow {
+  /** The node whose store has the session that the client may resume. Copies on other nodes are outdated. */
+  readonly node: string
+  /** The token of the latest claim. Only that claim can take the session. */
+  readonly token: number
+  /** Sessions of this client id with a smaller token have ended. */
+  readonly began: number
+}
+
+export type OwnerChange =
+  /** Changes nothing. */
+  | { readonly _tag: "Read"; readonly clientId: string }
+  /** Gives the row a new token. Without a row, this node becomes the owner. */
+  | { readonly _tag: "Claim"; readonly clientId: string }
+  /** Ends all sessions of the client id. This node becomes the owner, with a new token. */
+  | { readonly _tag: "Begin"; readonly clientId: string }
+  /** This node becomes the owner, unless another claim has followed. With `begins`, all former sessions end. */
+  | { readonly _tag: "Take"; readonly clientId: string; readonly token: number; readonly begins: boolean }
+  /** Enters a session that got its token without the table. The greater token wins. */
+  | { readonly _tag: "Enter"; readonly clientId: string; readonly token: number; readonly begins: boolean }
+  /** Deletes the row of this node, unless a claim has followed. */
+  | { readonly _tag: "Release"; readonly clientId: string; readonly token: number }
+
+export interface OwnerAnswer {
+  /** The row after the change. */
+  readonly row: OwnerRow | undefined
+  /** The owner before the change. "" if there was no row. */
+  readonly former: string
+}
+
+/** The steps in which a member goes over from gossip to the table (cluster/sessions/database/Changeover.ts). */
+export const Stage = { Registered: 0, Paused: 1, Entered: 2 } as const
+export type Stage = (typeof Stage)[keyof typeof Stage]
+
+/** The table as one node sees it. A failed call may have taken effect. Only one call runs at a time. */
+export interface OwnerTable {
+  /**
+   * Applies all changes in one transaction, and returns an answer for each. A client id occurs once at most. The new
+   * token is the same for all changes. It is at least `leastToken`, and greater than all tokens of earlier calls.
+   */
+  change(
+    changes: ReadonlyArray<OwnerChange>,
+    leastToken: number
+  ): Effect.Effect<ReadonlyArray<OwnerAnswer>, StoreFailure>
+  /** The rows of this node with a client id above `after`, ascending by UTF-8 bytes. Start with "". */
+  readOwn(
+    after: string,
+    limit: number
+  ): Effect.Effect<ReadonlyArray<{ readonly clientId: string; readonly token: number }>, StoreFailure>
+  /** Raises the stage of this node to `stage` at least. Returns the stages of all members by their names. */
+  reach(stage: Stage): Effect.Effect<ReadonlyMap<string, Stage>, StoreFailure>
+}
+
+/** Returns the row after a change by the node `self`. `fresh` is the new token of the transaction. */
+export const changedRow = (
+  row: OwnerRow | undefined,
+  change: OwnerChange,
+  self: string,
+  fresh: number
+): OwnerRow | undefined => {
+  switch (change._tag) {
+    case "Read":
+      return row
+    case "Claim":
+      return row === undefined ? { node: self, token: fresh, began: fresh } : { ...row, token: fresh }
+    case "Begin":
+      return { node: self, token: fresh, began: fresh }
+    case "Take":
+      return row?.token === change.token ? { ...row, node: self, began: change.begins ? row.token : row.began } : row
+    case "Enter":
+      if (row !== undefined && row.token >= change.token) return row
+      return { node: self, token: change.token, began: change.begins ? change.token : row?.began ?? 0 }
+    case "Release":
+      return row?.node === self && row.token === change.token ? undefined : row
+    default:
+      return change satisfies never
+  }
+}
