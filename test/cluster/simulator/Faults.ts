@@ -9,6 +9,9 @@ export const passingFaults = [
   "power failure",
   "crash during moves",
   "stop",
+  "rolling restart",
+  "two stop",
+  "all stop",
   "freeze",
   "split",
   "one-way cut",
@@ -20,6 +23,9 @@ export const passingFaults = [
 export const finalFaults = ["lost machine", "leave", "two leave", "return and leave"] as const
 
 export type Fault = (typeof passingFaults)[number] | (typeof finalFaults)[number]
+
+/** A fault lasts this long at most. */
+const longestMillis = 30_000
 
 export class Faults {
   /** The number of faults that have not ended. */
@@ -39,8 +45,7 @@ export class Faults {
   begin(fault: Fault, machine: Machine): void {
     const { world } = this.network
     this.active++
-    const attempt = () => {
-      if (this.halted.has(machine)) return void world.after(world.spread(50, 1_000), attempt)
+    this.whenRunning(machine, () => {
       world.trace?.(`FAULT ${fault} of ${machine.name}`)
       this.history.count("fault", fault)
       this.history.faults.push(world.now)
@@ -48,15 +53,20 @@ export class Faults {
         world.trace?.(`FAULT ${fault} of ${machine.name} is over`)
         this.active--
       })
-    }
-    attempt()
+    })
+  }
+
+  private whenRunning(machine: Machine, run: () => void): void {
+    const { world } = this.network
+    if (this.halted.has(machine)) world.after(world.spread(50, 1_000), () => this.whenRunning(machine, run))
+    else run()
   }
 
   private cause(fault: Fault, machine: Machine, done: () => void): void {
     const { history, network: { world } } = this
     const { name } = machine
     const others = this.machines.map((other) => other.name).filter((other) => other !== name)
-    const later = (run: () => void) => void world.after(world.spread(200, 30_000), run)
+    const later = (run: () => void) => void world.after(world.spread(200, longestMillis), run)
     const restart = (then: () => void) => {
       machine.kill()
       later(() => machine.start(then))
@@ -80,8 +90,13 @@ export class Faults {
         return void world.after(world.spread(200, 3_000), () => machine.start(back))
       }
       case "stop":
-        this.halted.add(machine)
-        return machine.run(machine.broker.shutdown, () => restart(this.halt(machine, done)))
+        return this.stop(machine, done)
+      case "rolling restart":
+        return this.roll(this.startingWith(machine), done)
+      case "two stop":
+        return this.stopTogether(this.startingWith(machine).slice(0, 2), done)
+      case "all stop":
+        return this.stopTogether(this.machines, done)
       case "freeze": {
         const back = this.halt(machine, done, "freeze")
         machine.process.frozen = []
@@ -115,9 +130,41 @@ export class Faults {
       case "leave":
         return this.leave([machine], done)
       case "two leave":
-        return this.leave([machine, this.machines.find((other) => other !== machine)], done)
+        return this.leave(this.startingWith(machine).slice(0, 2), done)
       case "return and leave":
         return restart(this.halt(machine, () => this.leave([machine], done)))
+    }
+  }
+
+  private startingWith(machine: Machine): ReadonlyArray<Machine> {
+    return [machine, ...this.machines.filter((other) => other !== machine)]
+  }
+
+  /** Stops the machine as SIGTERM does, and starts it again. */
+  private stop(machine: Machine, done: () => void): void {
+    const { world } = this.network
+    this.whenRunning(machine, () => {
+      world.trace?.(`FAULT ${machine.name} stops`)
+      this.halted.add(machine)
+      machine.stop(() => {
+        const back = this.halt(machine, done)
+        world.after(world.spread(200, longestMillis), () => machine.start(back))
+      })
+    })
+  }
+
+  /** Some operators stop the next machine as soon as the former one listens. */
+  private roll([machine, ...rest]: ReadonlyArray<Machine>, done: () => void): void {
+    const { world } = this.network
+    if (machine === undefined) return done()
+    this.stop(machine, () => world.after(world.spread(10, 5_000), () => this.roll(rest, done)))
+  }
+
+  private stopTogether(machines: ReadonlyArray<Machine>, done: () => void): void {
+    const { world } = this.network
+    let back = 0
+    for (const machine of machines) {
+      world.after(world.spread(0.1, 3_000), () => this.stop(machine, () => ++back === machines.length && done()))
     }
   }
 

@@ -75,6 +75,14 @@ export class Machine {
     )
   }
 
+  /** Like SIGTERM. */
+  stop(stopped: () => void): void {
+    this.run(this.broker.shutdown, () => {
+      this.kill()
+      stopped()
+    })
+  }
+
   /** Like kill -9: the kernel closes the sockets. */
   kill(): void {
     this.end()

@@ -4,6 +4,7 @@ import { Client } from "./Client.ts"
 import { type Fault, Faults, finalFaults, passingFaults } from "./Faults.ts"
 import { checkCluster, checkNode } from "./invariants.ts"
 import { Machine } from "./Machine.ts"
+import type { Mode } from "./modes.ts"
 import { Network } from "./Network.ts"
 import { simulated } from "./platform.ts"
 import { RunHistory } from "./RunHistory.ts"
@@ -14,6 +15,7 @@ const leastMessages = 500
 const patienceMillis = 90_000
 
 export class Run {
+  readonly mode: Mode
   readonly world: World
   readonly history: RunHistory
   readonly machines: ReadonlyArray<Machine>
@@ -32,7 +34,8 @@ export class Run {
   private readonly faults: Faults
   private published = 0
 
-  constructor(seed: number, print?: (line: string) => void) {
+  constructor(mode: Mode, seed: number, print?: (line: string) => void) {
+    this.mode = mode
     const world = this.world = new World(seed, print)
     const network = this.network = simulated.network = new Network(world)
     simulated.epochs.clear()
@@ -64,9 +67,8 @@ export class Run {
     return this.machines.filter(({ broker }) => broker !== undefined)
   }
 
-  /** `kinds` limits the faults. */
-  async play(kinds: ReadonlyArray<Fault>): Promise<void> {
-    const { world } = this
+  async play(): Promise<void> {
+    const { mode: { faults: kinds }, world } = this
     for (const machine of this.machines) world.after(world.between(0, 100), () => machine.start())
     await world.advance(1_000)
     for (const client of this.clients) client.connect()
@@ -115,6 +117,7 @@ export class Run {
   private async strike(fault: Fault): Promise<void> {
     const { world } = this
     const span = world.spread(4, 200)
+    for (const client of [...this.subscribers, ...this.publishers]) if (world.chance(0.15)) this.sleep(client)
     this.stir(span, 5, 50)
     await world.advance(world.between(0, span))
     if (fault === "crash during moves") {
@@ -124,6 +127,12 @@ export class Run {
     const machine = world.pick(this.machines)
     if (fault === "lost machine") this.loseDeviceWith(machine)
     this.faults.begin(fault, machine)
+  }
+
+  /** The client misses the begin of a fault, and often wakes while its node is down. */
+  private sleep(client: Client): void {
+    client.leave("disconnect")
+    client.connectAfter(this.world.spread(500, 15_000))
   }
 
   /** One device of this machine never connects again, so another node has to publish its will. */

@@ -1,19 +1,8 @@
 // Compares what the clients of a run have seen with what docs/cluster.md promises.
 // Invariant: a finding is excused only by a row of the table "What is not promised", and the report counts each excuse.
 import type { Client, Receipt, Sent, Visit } from "./Client.ts"
+import type { Limit } from "./modes.ts"
 import type { Run } from "./Run.ts"
-
-/** The first column of that table. */
-export const limits = [
-  "new session",
-  "older session",
-  "interrupted move",
-  "silent node",
-  "moving publisher",
-  "lost disk",
-  "clock set"
-] as const
-type Limit = (typeof limits)[number]
 
 export interface Finding {
   readonly kind: "lost" | "duplicate" | "order" | "session" | "revived" | "status" | "stuck" | "error"
@@ -26,7 +15,10 @@ const catchUpMillis = 500
 /** The longest delay of a link, in ms. */
 const latencyMillis = 50
 
-export const check = (run: Run): ReadonlyArray<Finding> => [
+export const check = (run: Run): ReadonlyArray<Finding> =>
+  findAll(run).map((finding) => run.mode.limits.includes(finding.excuse) ? finding : { ...finding, excuse: undefined })
+
+const findAll = (run: Run): ReadonlyArray<Finding> => [
   ...run.history.errors.map((text) => ({ kind: "error", text }) as const),
   ...run.unrest === undefined ? [] : [{ kind: "stuck", text: run.unrest } as const],
   ...[...run.publishers, ...run.subscribers].flatMap((client) => checkSession(run, client)),
@@ -76,7 +68,7 @@ const breaksOf = (run: Run, client: Client) => {
     else if (from < Infinity) breaks.push({ visit, from, limit: "older session" })
     from = Infinity
   }
-  return breaks
+  return breaks.filter(({ limit }) => run.mode.limits.includes(limit))
 }
 
 /** True if the client took the message for a repetition, because another session had used its packet identifier. */

@@ -1,6 +1,6 @@
 // `make simulate`: plays runs of a simulated cluster, checks them and prints a report. docs/testing.md has the variables.
 // Exits with 1 if a promise was broken, and with 2 for a bad variable.
-import { finalFaults, passingFaults } from "./Faults.ts"
+import { modes } from "./modes.ts"
 import { realMillis, replacePlatform } from "./platform.ts"
 import { sabotages } from "./sabotages.ts"
 import { transitions } from "../../../src/cluster/sessions/step.ts"
@@ -18,7 +18,9 @@ const numberIn = (name: string, usual: number): number => {
 const { FAULTS, SABOTAGE, SEED, TRACE } = process.env
 const first = numberIn("SEED", 1)
 const seeds = numberIn("SEEDS", SEED ? 1 : 300)
-const allFaults = [...passingFaults, ...finalFaults]
+const modeName = process.env.MODE || "gossip"
+if (!Object.hasOwn(modes, modeName)) refuse(`MODE must be one of: ${Object.keys(modes).join(", ")}`)
+const allFaults = modes[modeName].faults
 const faults = FAULTS ? FAULTS.split(",") : allFaults
 if (faults.some((fault) => !allFaults.includes(fault))) refuse(`FAULTS must be some of: ${allFaults.join(",")}`)
 if (SABOTAGE && !Object.hasOwn(sabotages, SABOTAGE)) {
@@ -39,9 +41,9 @@ let failed = 0
 // One violation is enough to show a deliberate fault.
 while (played < seeds && !(SABOTAGE && failed > 0)) {
   const seed = first + played++
-  const run = new Run(seed, TRACE ? console.log : undefined)
+  const run = new Run({ ...modes[modeName], faults }, seed, TRACE ? console.log : undefined)
   const { history, publishers, subscribers, world } = run
-  await run.play(faults).catch((defect) => history.errors.push(String(defect.stack)))
+  await run.play().catch((defect) => history.errors.push(String(defect.stack)))
   const findings = check(run)
   const violations = findings.filter(({ excuse }) => excuse === undefined)
   for (const { excuse, kind, text } of findings) {
