@@ -19,36 +19,36 @@ export type OwnerChange =
   | { readonly _tag: "Read"; readonly clientId: string }
   /** Gives the row a new token. Without a row, this node becomes the owner. */
   | { readonly _tag: "Claim"; readonly clientId: string }
-  /** Ends all sessions of the client id. This node becomes the owner, with a new token. */
-  | { readonly _tag: "Begin"; readonly clientId: string }
-  /** This node becomes the owner, unless another claim has followed. With `begins`, all former sessions end. */
-  | { readonly _tag: "Take"; readonly clientId: string; readonly token: number; readonly begins: boolean }
+  /**
+   * This node becomes the owner, if the row still has this token and names `from`. With `begins`, all former sessions
+   * end.
+   */
+  | {
+    readonly _tag: "Take"
+    readonly clientId: string
+    readonly token: number
+    readonly from: string
+    readonly begins: boolean
+  }
   /** Enters a session that got its token without the table. The greater token wins. */
   | { readonly _tag: "Enter"; readonly clientId: string; readonly token: number; readonly begins: boolean }
   /** Deletes the row of this node, unless a claim has followed. */
   | { readonly _tag: "Release"; readonly clientId: string; readonly token: number }
 
-export interface OwnerAnswer {
-  /** The row after the change. */
-  readonly row: OwnerRow | undefined
-  /** The owner before the change. "" if there was no row. */
-  readonly former: string
-}
-
 /** The steps in which a member goes over from gossip to the table (cluster/sessions/database/Changeover.ts). */
 export const Stage = { Registered: 0, Paused: 1, Entered: 2 } as const
 export type Stage = (typeof Stage)[keyof typeof Stage]
 
-/** The table as one node sees it. A failed call may have taken effect. Only one call runs at a time. */
+/** The table as one node sees it. A failed call may have taken effect, or may still do so. Only one call runs at a time. */
 export interface OwnerTable {
   /**
-   * Applies all changes in one transaction, and returns an answer for each. A client id occurs once at most. The new
+   * Applies all changes in one transaction, and returns each row after its change. A client id occurs once at most. The new
    * token is the same for all changes. It is at least `leastToken`, and greater than all tokens of earlier calls.
    */
   change(
     changes: ReadonlyArray<OwnerChange>,
     leastToken: number
-  ): Effect.Effect<ReadonlyArray<OwnerAnswer>, StoreFailure>
+  ): Effect.Effect<ReadonlyArray<OwnerRow | undefined>, StoreFailure>
   /** The rows of this node with a client id above `after`, ascending by UTF-8 bytes. Start with "". */
   readOwn(
     after: string,
@@ -70,10 +70,9 @@ export const changedRow = (
       return row
     case "Claim":
       return row === undefined ? { node: self, token: fresh, began: fresh } : { ...row, token: fresh }
-    case "Begin":
-      return { node: self, token: fresh, began: fresh }
     case "Take":
-      return row?.token === change.token ? { ...row, node: self, began: change.begins ? row.token : row.began } : row
+      if (row?.token !== change.token || row.node !== change.from) return row
+      return { ...row, node: self, began: change.begins ? row.token : row.began }
     case "Enter":
       if (row !== undefined && row.token >= change.token) return row
       return { node: self, token: change.token, began: change.begins ? change.token : row?.began ?? 0 }
