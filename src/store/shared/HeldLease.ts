@@ -1,0 +1,77 @@
+// The lease that a broker holds in the shared database. It renews the lease, and each renewal shows the leases of the
+// other members. The broker finds it at `Engine.lease`.
+// Invariant: the watch gets a roster only with a renewal. So a node without its own lease sees no other lease as lost.
+import { Deferred, Effect } from "effect"
+import type { LogSink } from "../../metrics/EventLog.ts"
+import { type StoreFailure, storeFailure } from "../Engine.ts"
+import { leaseMillis, LeaseWatch, renewMillis } from "./LeaseWatch.ts"
+import type { LeaseRequest, SharedDatabase, Tenure } from "./SharedDatabase.ts"
+
+export interface DatabaseAccess {
+  readonly database: SharedDatabase
+  /** A monotonic clock in ms. */
+  readonly now: () => number
+  readonly log: LogSink
+}
+
+export class HeldLease {
+  readonly access: DatabaseAccess
+  readonly tenure: Tenure
+  readonly name: string
+  /** The broker takes part in the cluster under this epoch. It exceeds those of all former holders. */
+  readonly epoch: number
+  readonly watch = new LeaseWatch()
+  /** Runs after each roster that the watch has got. */
+  onRoster: () => void = () => {}
+  private renewedAt: number
+  private hasReportedLapse = false
+  private readonly loss = Deferred.makeUnsafe<never, StoreFailure>()
+  /** Fails when this broker learns that another one has the lease. */
+  readonly whenLost = Deferred.await(this.loss)
+
+  constructor(access: DatabaseAccess, tenure: Tenure, { epoch, name }: LeaseRequest) {
+    this.access = access
+    this.tenure = tenure
+    this.name = name
+    this.epoch = epoch
+    this.renewedAt = access.now()
+  }
+
+  /** The time since the last renewal began, in ms. */
+  get age(): number {
+    return this.access.now() - this.renewedAt
+  }
+
+  /** True if another member may have taken the store by now. */
+  get hasRunOut(): boolean {
+    return this.age >= leaseMillis
+  }
+
+  lose(): void {
+    const failure = storeFailure("locked", `store of ${this.name}: another emqttd has taken over this store`)
+    Deferred.doneUnsafe(this.loss, Effect.fail(failure))
+  }
+
+  readonly renew: Effect.Effect<void, StoreFailure> = Effect.gen({ self: this }, function* () {
+    const { log, now } = this.access
+    const began = now()
+    const roster = yield* this.tenure.renew
+    if (roster === undefined) return this.lose()
+    if (this.hasReportedLapse) log("info", "cluster: this node has its lease again", {})
+    this.hasReportedLapse = false
+    this.renewedAt = began
+    this.watch.see(roster, now())
+    this.onRoster()
+  })
+
+  readonly keep: Effect.Effect<never> = Effect.sleep(renewMillis).pipe(
+    Effect.andThen(Effect.catch(this.renew, (failure) => Effect.sync(() => this.reportLapse(failure)))),
+    Effect.forever
+  )
+
+  private reportLapse({ message }: StoreFailure): void {
+    if (!this.hasRunOut || this.hasReportedLapse) return
+    this.hasReportedLapse = true
+    this.access.log("error", "cluster: the lease of this node has run out", { reason: message })
+  }
+}

@@ -1,0 +1,71 @@
+// Judges the leases of the members from one roster after the other. Pure. It compares no clocks of different machines.
+// Invariant: silence counts only while this node itself has an unbroken contact with the database. So after a restart
+// or a failover of the database, every holder gets the whole time to renew its lease.
+import type { MemberRow, Roster } from "./SharedDatabase.ts"
+
+/** The pause between two renewals of a lease. */
+export const renewMillis = 500
+/** A lease is lost after this time without a renewal. */
+export const leaseMillis = 10_000
+/** If the connection of a holder has closed, its process has probably ended. It gets this time to connect again. */
+const reconnectMillis = 1_500
+/** A longer pause between two rosters breaks the contact. A member that has not called for so long has given up. */
+const longestPauseMillis = 3_000
+
+interface Watched {
+  readonly row: MemberRow
+  readonly silentSince: number
+  readonly calledAt: number
+  /** True if the watch has seen the holder at work. */
+  readonly wasHeld: boolean
+}
+
+export class LeaseWatch {
+  private watched = new Map<string, Watched>()
+  private contact = ""
+  private seenAt = -Infinity
+
+  /** `now` is a monotonic time in ms. */
+  see({ contact, members }: Roster, now: number): void {
+    const isUnbroken = contact === this.contact && now - this.seenAt <= longestPauseMillis
+    const next = (row: MemberRow) => follow(isUnbroken ? this.watched.get(row.name) : undefined, row, now)
+    this.watched = new Map(members.map((row) => [row.name, next(row)]))
+    this.contact = contact
+    this.seenAt = now
+  }
+
+  get members(): ReadonlyArray<MemberRow> {
+    return Array.from(this.watched.values(), ({ row }) => row)
+  }
+
+  row(name: string): MemberRow | undefined {
+    return this.watched.get(name)?.row
+  }
+
+  /** A member that was gone before the watch began gets the whole time, because all nodes may be starting. */
+  isLost(name: string): boolean {
+    const watched = this.watched.get(name)
+    if (watched === undefined) return false
+    const { row: { holder }, silentSince, wasHeld } = watched
+    const silence = this.seenAt - silentSince
+    if (wasHeld && holder === "released") return true
+    return silence >= (wasHeld && holder === "disconnected" ? reconnectMillis : leaseMillis)
+  }
+
+  /** True if the member is starting and waits for its store. */
+  isCalledFor(name: string): boolean {
+    return this.seenAt - (this.watched.get(name)?.calledAt ?? -Infinity) <= longestPauseMillis
+  }
+}
+
+const follow = (before: Watched | undefined, row: MemberRow, now: number): Watched => {
+  const isHeld = row.holder === "connected" || row.holder === "unknown"
+  if (before === undefined) return { row, silentSince: now, calledAt: -Infinity, wasHeld: isHeld }
+  const isRenewed = row.token !== before.row.token || row.beats !== before.row.beats
+  return {
+    row,
+    silentSince: isRenewed ? now : before.silentSince,
+    calledAt: row.calls === before.row.calls ? before.calledAt : now,
+    wasHeld: before.wasHeld || isHeld || isRenewed
+  }
+}

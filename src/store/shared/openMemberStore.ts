@@ -1,0 +1,56 @@
+// Opens the store of a member in the shared database: the own store at the start, or that of a lost member.
+// Invariant: nobody takes a lease that its holder still renews.
+import { Effect, type Scope } from "effect"
+import { type Engine, type StoreFailure, storeFailure } from "../Engine.ts"
+import { type DatabaseAccess, HeldLease } from "./HeldLease.ts"
+import { LeaseWatch } from "./LeaseWatch.ts"
+import type { MemberRow } from "./SharedDatabase.ts"
+
+export type MemberEngine = Engine & { readonly lease: HeldLease }
+
+const callMillis = 200
+
+/** Returns undefined if the lease was renewed or taken since `seen` was read. `host` is "" for the own store. */
+export const openMemberStore = Effect.fnUntraced(function* (
+  access: DatabaseAccess,
+  { host, name, seen }: { readonly name: string; readonly host: string; readonly seen: MemberRow | undefined }
+): Effect.fn.Return<MemberEngine | undefined, StoreFailure, Scope.Scope> {
+  // The clock of the former holder may have been ahead of this one.
+  const request = { name, host, seen, epoch: Math.max(Date.now(), (seen?.epoch ?? 0) + 1) }
+  const tenure = yield* access.database.take(request)
+  if (tenure === undefined) return undefined
+  const lease = new HeldLease(access, tenure, request)
+  yield* lease.renew
+  yield* Effect.forkScoped(lease.keep)
+  const engine = yield* tenure.openStore
+  const whenLost = Effect.raceFirst(lease.whenLost, engine.whenLost ?? Effect.never)
+  return Object.assign(engine, { lease, owners: tenure.owners, whenLost })
+})
+
+/** Waits while a stand-in has the store, or while a former process of this node may still run. */
+export const openOwnStore = Effect.fnUntraced(function* (
+  access: DatabaseAccess,
+  name: string
+): Effect.fn.Return<MemberEngine, StoreFailure, Scope.Scope> {
+  const { database, log, now } = access
+  const watch = new LeaseWatch()
+  let awaited: MemberRow | undefined
+  while (true) {
+    watch.see(yield* database.call(name), now())
+    const seen = watch.row(name)
+    if (seen === undefined || seen.holder === "released" || seen.holder === "disconnected" || watch.isLost(name)) {
+      const engine = yield* openMemberStore(access, { name, host: "", seen })
+      if (engine !== undefined) return engine
+    } else if (seen.token !== awaited?.token) {
+      awaited = seen
+      log("info", "store: waiting for the lease", { held_by: seen.host === "" ? "a former process" : seen.host })
+    } else if (seen.host === "" && seen.beats !== awaited.beats) {
+      return yield* Effect.fail(storeFailure(
+        "locked",
+        `store of ${name}: another running emqttd has the same name; give each node its own node.name, ` +
+          "and each cluster in this database its own cluster.name"
+      ))
+    }
+    yield* Effect.sleep(callMillis)
+  }
+})
