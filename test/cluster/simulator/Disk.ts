@@ -39,7 +39,7 @@ export class Disk {
 
   private readonly wait = Effect.callback<void>((resume) => {
     const { world } = this
-    const millis = world.starting === null ? (this.usualMillis + this.slowness) * world.between(0.2, 0.8) : 0
+    const millis = (this.usualMillis + this.slowness) * world.between(0.2, 0.8)
     world.after(millis, () => resume(Effect.void), world.current)
   })
 }

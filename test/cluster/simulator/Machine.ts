@@ -53,11 +53,10 @@ export class Machine {
 
   start(started: () => void = () => {}): void {
     const { history, name, network, network: { world } } = this
-    if (world.starting !== null) return void world.after(1, () => this.start(started))
     network.silent.delete(name)
     // The other ends of its former connections get a reset when they send the next time.
     for (const socket of network.socketsOf(this.process)) world.after(world.spread(10, 2_000), () => socket.destroy())
-    world.starting = this.process = Object.assign(new Process(name), { clockError: this.process.clockError })
+    this.process = Object.assign(new Process(name), { clockError: this.process.clockError })
     const logger = Logger.make(({ fiber, logLevel, message }) => {
       const line = `${name}: ${[message].flat()[0]} ${JSON.stringify(fiber.getRef(References.CurrentLogAnnotations))}`
       world.trace?.(line)
@@ -68,8 +67,7 @@ export class Machine {
         Effect.provideService(Scope.Scope, Scope.makeUnsafe()),
         Effect.provideService(Logger.CurrentLoggers, new Set([logger])),
         Effect.withTracerEnabled(false),
-        Effect.map((broker) => this.observe(this.broker = broker)),
-        Effect.ensuring(Effect.sync(() => (world.starting = null)))
+        Effect.map((broker) => this.observe(this.broker = broker))
       ),
       started
     )

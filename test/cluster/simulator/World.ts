@@ -46,13 +46,12 @@ export class World {
   readonly outside = new Process("outside")
   /** The process whose code is running. */
   current = this.outside
-  /** Set while a node starts, because a start needs promises of the real runtime. Time stands still meanwhile. */
-  starting: Process | null = null
   readonly microtasks: Array<() => void> = []
   /** Gets a line for each step. Null: nobody wants to read them. */
   readonly trace: ((line: string) => void) | null
   events = 0
   private readonly heap: Array<WorldEvent> = []
+  private readonly promises: Array<() => Promise<unknown>> = []
   private order = 0
   private state: number
 
@@ -104,21 +103,26 @@ export class World {
     }
   }
 
+  /** Time stands still until this promise of the real runtime is settled. Its result is then an event of the process. */
+  whenSettled<A>(promise: Promise<A>, resolved: (value: A) => void, rejected: (error: unknown) => void): void {
+    const { current } = this
+    const event = <B>(run: (result: B) => void) => (result: B) => this.after(0, () => run(result), current)
+    this.promises.push(() => promise.then(event(resolved), event(rejected)))
+  }
+
   async advance(millis: number): Promise<void> {
     const end = this.now + millis
-    for (;;) {
+    do {
+      while (this.promises.length > 0) await this.promises.shift()()
       this.runUntil(end)
-      if (this.starting === null) break
-      this.current = this.starting
-      await new Promise((resolve) => realImmediate(resolve))
-    }
+    } while (this.promises.length > 0)
     this.now = end
     this.current = this.outside
   }
 
   private runUntil(end: number): void {
     let atOnce = 0
-    while (this.heap.length > 0 && this.heap[0].at <= (this.starting === null ? end : this.now)) {
+    while (this.promises.length === 0 && this.heap.length > 0 && this.heap[0].at <= end) {
       const event = this.pop()
       const { process, run } = event
       if (run === null || process.isDead) continue
@@ -163,5 +167,3 @@ export class World {
     return first
   }
 }
-
-const realImmediate = setImmediate

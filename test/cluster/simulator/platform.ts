@@ -36,6 +36,10 @@ const replacements: Record<string, (source: string) => string> = {
       Effect.sync(() => simulated.epochs.set(folder, Math.max(now, (simulated.epochs.get(folder) ?? 0) + 1)).get(folder))`
 }
 
+/** Effect waits for promises in two places. */
+const withSimulatedPromises = (source: string): string =>
+  source.replace(/(evaluate|f)\(signal\)\.then\(/g, "whenSettled($1(signal), ")
+
 /** Call this before the broker is imported. */
 export const replacePlatform = (sabotage: Sabotage | undefined): void => {
   const changes = { ...replacements }
@@ -48,6 +52,10 @@ export const replacePlatform = (sabotage: Sabotage | undefined): void => {
   plugin({
     name: "simulated platform",
     setup: (loader) => {
+      loader.onLoad(
+        { filter: /\/effect\/dist\/internal\/effect\.js$/ },
+        ({ path }) => ({ loader: "js", contents: withSimulatedPromises(readFileSync(path, "utf8")) })
+      )
       for (const [file, change] of Object.entries(changes)) {
         loader.onLoad(
           { filter: new RegExp(`/src/${file}$`) },
@@ -67,6 +75,7 @@ export const replacePlatform = (sabotage: Sabotage | undefined): void => {
     setTimeout: (run: () => void, millis = 0) => world().after(Math.max(1, millis), run, world().current),
     setImmediate: (run: () => void) => world().after(0, run, world().current),
     queueMicrotask: (run: () => void) => world().microtasks.push(run),
+    whenSettled: (promise, resolved, rejected) => world().whenSettled(promise, resolved, rejected),
     clearTimeout: cancel,
     clearImmediate: cancel
   })
