@@ -174,6 +174,8 @@ export class Counters {
   sessions_resumed_total = 0
   sessions_taken_over_total = 0
   sessions_claimed_total = 0
+  /** CONNECTs that got "server unavailable", because their session was out of reach. */
+  sessions_unavailable_total = 0
   sessions_moved_in_total = 0
   sessions_moved_out_total = 0
   sessions_ended_total = 0

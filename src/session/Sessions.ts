@@ -13,6 +13,7 @@ import type { Subscriber, Subscription } from "../router/Subscriber.ts"
 import type { StoredSession } from "../store/Engine.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import type { ClientConnection, ConnectionEvent, SessionCommand } from "./ClientConnection.ts"
+import type { ClientFact } from "./move/Reconciler.ts"
 import {
   type Claimed,
   type Readout,
@@ -57,8 +58,8 @@ export type SessionsMessage =
   /** A session comes from another node, although no client waits for it here. */
   | { readonly _tag: "Adopt"; readonly state: SessionState; readonly done: (batch: number) => void }
   | { readonly _tag: "Early"; readonly state: SessionState }
-  /** The cluster has a new fact about this client id. */
-  | { readonly _tag: "Reconcile"; readonly clientId: string }
+  /** The cluster has a new fact about this client id. Without `fact`, the reconciler has it. */
+  | { readonly _tag: "Reconcile"; readonly clientId: string; readonly fact: ClientFact | undefined }
   | { readonly _tag: "Stays"; readonly session: Session; readonly done: () => void }
   | { readonly _tag: "Ended"; readonly session: Session }
   /** The reports about the end of the client's last connection have arrived. */
@@ -266,8 +267,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return this.cast({ _tag: "Early", state })
   }
 
-  reconcile(clientId: string): void {
-    if (this.byClientId.has(clientId)) this.cast({ _tag: "Reconcile", clientId })
+  reconcile(clientId: string, fact?: ClientFact): void {
+    if (this.byClientId.has(clientId)) this.cast({ _tag: "Reconcile", clientId, fact })
   }
 
   protected handle(message: SessionsMessage): void {
@@ -294,7 +295,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       case "Early":
         return this.passEarly(message.state)
       case "Reconcile":
-        return this.applyFact(this.byClientId.get(message.clientId))
+        return this.applyFact(this.byClientId.get(message.clientId), message.fact)
       case "Stays":
         return this.stayed(message.session, message.done)
       case "Ended":
@@ -350,6 +351,11 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     counters.sessions_refused_total++
     counters.takeovers_refused_total++
     connection.post(anotherUsers)
+  }
+
+  private refuseForNow(connection: ClientConnection, reason: string): void {
+    this.services.counters.sessions_unavailable_total++
+    connection.post({ _tag: "Refused", reasonCode: ReasonCode.ServerUnavailable, reason })
   }
 
   /** `token` is that of the claim. 0: there was none. */
@@ -410,11 +416,11 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   }
 
   /** Applies the cluster's fact about a client to its session here: the session or its will may be outdated. */
-  private applyFact(session: Session | undefined): void {
+  private applyFact(session: Session | undefined, given?: ClientFact): void {
     const { cluster: { reconciler }, settings } = this.services
     if (reconciler === null || session === undefined || session.isFinished || !session.isOfClient) return
     const { clientId, token } = session
-    const fact = reconciler.factOf(clientId)
+    const fact = given ?? reconciler.factOf(clientId)
     const dismiss = (reasonCode: number, reason: string) =>
       session.command({ _tag: "Step", run: () => session.dismiss(reasonCode, reason) })
     if (token < fact.endedBefore) {
@@ -459,7 +465,14 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const byUser = isByUser(message.connection)
     const mark = byUser ? userDigest(userOf(message.connection)) : null
     remote.claim(
-      { clientId, resume: !message.connect.cleanStart || byUser, mark, askedAt },
+      {
+        clientId,
+        resume: !message.connect.cleanStart || byUser,
+        mark,
+        askedAt,
+        isDurable: message.expiryMillis > 0,
+        isAbandoned: () => this.claiming.get(clientId)?.last.connection.hasClosed === true
+      },
       (claimed) => this.cast({ _tag: "Claimed", clientId, claimed })
     )
   }
@@ -473,6 +486,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     }
     if (claimed._tag !== "Granted") {
       if (message === undefined) return
+      if (claimed._tag === "Unavailable") return this.refuseForNow(message.connection, claimed.reason)
       return claimed._tag === "Refused" ? this.refuseOtherUser(message.connection) : message.connection.post(superseded)
     }
     const { state } = claimed
@@ -480,7 +494,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       this.install(
         state,
         message?.connection.services ?? this.services,
-        (batch) => this.remote?.installed(state, claimed.token, batch)
+        (batch) => claimed.installed?.(batch)
       )
     }
     if (message === undefined) return
@@ -495,7 +509,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const isAbandoned = message.connection.hasClosed === true && reconciler?.isSuperseded(clientId, askedAt) === true
     const isOvertaken = state === null && reconciler?.isSuperseded(clientId, token) === true &&
       !this.hasEndedOther(clientId, claimed.from)
-    if (isAbandoned || isOvertaken) message.connection.post(superseded)
+    if (claimed.isFinal === true) this.open(message, claimed.token)
+    else if (isAbandoned || isOvertaken) message.connection.post(superseded)
     else this.open(message, token)
     this.opening = null
   }
@@ -514,6 +529,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   private needsOwnClaim({ first, firstAskedAt, last }: Claiming, claimed: Claimed): boolean {
     if (first === last) return false
     if (claimed._tag !== "Granted") return true
+    if (claimed.isFinal === true) {
+      return first.connect.cleanStart !== last.connect.cleanStart || first.expiryMillis !== last.expiryMillis
+    }
     // The client may have taken its session to another node between the two CONNECTs.
     return claimed.state === null && !this.hasEndedOther(last.clientId, claimed.from) &&
       this.services.cluster.reconciler?.isSuperseded(last.clientId, firstAskedAt) === true

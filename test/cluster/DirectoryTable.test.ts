@@ -1,6 +1,7 @@
 // The table of the directory: claims, moves and announcements. Directory.test.ts has the tests with several nodes.
 import { assert, describe, it } from "@effect/vitest"
-import { DirectoryTable, Wanted } from "../../src/cluster/sessions/DirectoryTable.ts"
+import { DirectoryTable } from "../../src/cluster/sessions/gossip/DirectoryTable.ts"
+import { Wanted } from "../../src/cluster/sessions/orderFrames.ts"
 import { HybridClock, millisOfStamp } from "../../src/cluster/HybridClock.ts"
 import { rendezvous } from "../../src/cluster/sessions/rendezvous.ts"
 

@@ -1,7 +1,7 @@
 // A node keeps the answers and orders that a full link refuses.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
-import { FrameQueue } from "../../src/cluster/sessions/FrameQueue.ts"
+import { FrameQueue } from "../../src/cluster/sessions/gossip/FrameQueue.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 describe("FrameQueue", () => {

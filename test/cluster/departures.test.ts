@@ -1,7 +1,8 @@
 // The steps before a leaving session ends on its node, also when the whole node leaves. The network is in memory.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
-import { readWantedQuestion } from "../../src/cluster/sessions/Confirmations.ts"
+import { readWantedQuestion } from "../../src/cluster/sessions/gossip/Confirmations.ts"
+import { Orders } from "../../src/cluster/sessions/gossip/Orders.ts"
 import { Departures } from "../../src/cluster/sessions/Departures.ts"
 import { HandOver } from "../../src/cluster/sessions/HandOver.ts"
 import { readSessionPart } from "../../src/cluster/sessions/sessionFrames.ts"
@@ -57,14 +58,13 @@ const departing = (...others: ReadonlyArray<string>) => {
     now: () => network.now,
     moveMillis: 2_000,
     post: (task) => task(),
-    directory: { announce: () => {}, carriedOut: () => {}, gaveUp: () => {}, tokenOf: () => 4 },
+    ownership: () => ownership,
     absent: () => new Set(),
     isBlocked: () => false,
     onStep: () => {},
-    local: {
-      connectionAtRisk: () => 0,
-      detach: (_, __, reply) => reply(readout),
-      hold: (clientId) => said.push(`${clientId} stays`)
+    sessions: {
+      yieldTo: (_, __, reply) => reply(readout),
+      services: { pendingEnds: { after: (_, run) => run() } }
     },
     signals: {
       askFence: (peer, _, { version }) => said.push(`asks ${peer} for ${version}`),
@@ -72,12 +72,25 @@ const departing = (...others: ReadonlyArray<string>) => {
     }
   }
   const departures = new Departures(options)
+  const client = { connected: false, isOfClient: true, token: 5 }
+  const orders = new Orders({
+    bus: a,
+    sessions: { get: () => client, isClaiming: () => false },
+    directory: { gaveUp: () => {}, tokenOf: () => 4 },
+    takeover: { departures },
+    reconciler: { absences: { isUnsettled: true } }
+  })
+  const ownership = {
+    decideOrder: (one) => orders.decide(one),
+    orderDone: () => {},
+    keeps: (clientId) => said.push(`${clientId} stays`)
+  }
   a.add({ kinds: [], linkUp: () => {}, linkDown: ({ name }) => departures.linkDown(name), receive: () => {} })
   network.connectAll()
   departures.order(order)
   network.advance(10)
   const take = () => said.splice(0)
-  return { network, readout, departures, options, take }
+  return { network, readout, departures, options, orders, client, take }
 }
 
 describe("Departures", () => {
@@ -94,20 +107,19 @@ describe("Departures", () => {
   })
 
   it("an answer about one connection does not close a later one", () => {
-    const { departures, options } = departing()
+    const { client, departures, options, orders } = departing()
     const other = { ...order, clientId: "d" }
     const asked = []
-    let connection = 5
     Object.assign(options.bus.peers.get("b"), { version: 2 })
-    options.local.connectionAtRisk = () => connection
+    client.connected = true
     options.bus.send = (_, kind, body) => {
       if (kind === FrameKind.AskWanted) asked.push(readWantedQuestion(Buffer.from(body)).connection)
     }
     departures.order(other)
-    connection = 6
-    departures.answered("b", "d", 9, true)
+    client.token = 6
+    orders.answered({ peer: "b", clientId: "d", token: 9 }, true)
     assert.deepStrictEqual([asked, departures.has("d")], [[5, 6], false])
-    departures.answered("b", "d", 9, true)
+    orders.answered({ peer: "b", clientId: "d", token: 9 }, true)
     assert.isTrue(departures.has("d"))
   })
 

@@ -1,7 +1,7 @@
 // A leaving node offers its sessions to other nodes while their clients reconnect.
 import { afterEach, expect, it } from "vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
-import { writeNames } from "../../src/cluster/sessions/directoryFrames.ts"
+import { writeNames } from "../../src/cluster/sessions/orderFrames.ts"
 import { BrokerCluster } from "./BrokerCluster.ts"
 
 const cluster = new BrokerCluster()

@@ -2,7 +2,7 @@
 // frames cross a network in memory, which can lose them.
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
 import type { Members, MemberStatus } from "../../src/cluster/Bus.ts"
-import { Directory } from "../../src/cluster/sessions/Directory.ts"
+import { GossipOwnership } from "../../src/cluster/sessions/gossip/GossipOwnership.ts"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
 import { rendezvous } from "../../src/cluster/sessions/rendezvous.ts"
 import { Takeover } from "../../src/cluster/sessions/Takeover.ts"
@@ -65,23 +65,20 @@ class Nodes {
           knowsRoutes: () => true,
           afterMessages: (_, run) => run()
         },
-        (onYield) => {
-          const directory = new Directory({
+        (takeover) =>
+          new GossipOwnership(takeover, {
             bus,
             members: members(name),
+            sessions,
             clock: new HybridClock(now),
             now,
             claimMillis: 10_000,
-            moveMillis: 40_000,
-            onYield,
-            judge: (clientId, mark, reply) => sessions.judge(clientId, mark, (may) => moves.post(() => reply(may)))
+            moveMillis: 40_000
           })
-          bus.add(directory)
-          return directory
-        }
       )
+      bus.add(moves.ownership)
       bus.add(moves)
-      sessions.remote = moves
+      sessions.remote = moves.ownership
       this.takeovers.set(name, moves)
     }
     this.network.connectAll()
@@ -250,7 +247,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
       await client.subscribe("q", 1)
       await client.disconnect()
       sessions.remote = remote
-      nodes.takeover(name).begin()
+      nodes.takeover(name).ownership.begin()
       expect(sessions.get("s")?.token).toBe(0)
     }
     const client = await nodes.of("b").durable(5, "s")
@@ -304,7 +301,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     await nodes.until(() => names.filter((name) => nodes.of(name).broker.sessions.get(id) !== undefined).length === 1)
     await nodes.until(() => names.every((name) => nodes.takeover(name).moving === 0))
     expect(nodes.of("a").broker.sessions.get(id)?.connected).toBe(true)
-    expect(names.map((name) => nodes.takeover(name).directory.holds(id))).toEqual([true, false, false])
+    expect(names.map((name) => nodes.takeover(name).ownership.directory.holds(id))).toEqual([true, false, false])
   })
 
   it("a full mailbox of the cluster loses neither claims nor ends of sessions", async () => {
@@ -317,9 +314,9 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     await nodes.until(() => broker.counters.sessions_claimed_total === 2)
     nodes.full.delete("a")
     await coming
-    const tables = () => names.reduce((sum, name) => sum + nodes.takeover(name).directory.table.size, 0)
-    await nodes.until(() => nodes.takeover("a").directory.heldCount === 1 && tables() === 1)
-    expect(nodes.takeover("a").directory.holds("comes")).toBe(true)
+    const tables = () => names.reduce((sum, name) => sum + nodes.takeover(name).ownership.directory.table.size, 0)
+    await nodes.until(() => nodes.takeover("a").ownership.directory.heldCount === 1 && tables() === 1)
+    expect(nodes.takeover("a").ownership.directory.holds("comes")).toBe(true)
   })
 
   it("a will without a delay is published by the take-over, one with a delay is not", async () => {

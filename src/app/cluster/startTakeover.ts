@@ -1,7 +1,7 @@
 // Starts the directory of sessions and the take-over. They let sessions follow their clients between the nodes of a
 // cluster. Their records are read from the store before the first link is up.
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
-import { Directory } from "../../cluster/sessions/Directory.ts"
+import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.ts"
 import { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
@@ -58,27 +58,20 @@ export const startTakeover = (
       post: (task) => cluster.post(task),
       isFull: () => sessions.clientCount >= settings.session.maxSessions
     },
-    (onYield) => {
-      const directory = new Directory({
+    (takeover) =>
+      new GossipOwnership(takeover, {
         bus: links,
         members: membership,
+        sessions,
+        reconciler,
         clock: tokens,
         now,
         claimMillis: claimTimeoutMillis,
         moveMillis: takeoverTimeoutMillis,
         expectsPeers,
-        onYield,
-        onFound: () => reconciler.absences.trouble(),
-        hasSession: (clientId) => !reconciler.isConsulting && sessions.get(clientId)?.isOutdated === false,
-        isInTransit: (clientId) => takeover.isInTransit(clientId),
         post: (task) => cluster.post(task),
-        counts: services.counters,
-        judge: (clientId, mark, reply) => sessions.judge(clientId, mark, (may) => takeover.post(() => reply(may)))
+        counts: services.counters
       })
-      cluster.add(directory)
-      membership.listen(directory)
-      return directory
-    }
   )
   const earlyCopies = new EarlyCopies({
     topics: services.topics,
@@ -87,10 +80,11 @@ export const startTakeover = (
     renewReceipts: (clientId) => sessions.get(clientId)?.move.renewReceipts() === true,
     deliver: (message, clientIds, place) => routes.fillGap(message, clientIds, place)
   })
-  cluster.add(takeover, earlyCopies)
-  takeover.begin()
+  cluster.add(takeover.ownership, takeover, earlyCopies)
+  membership.listen(takeover.ownership)
+  takeover.ownership.begin()
   prepareStopping(clusteredNode, takeover, sessions, services)
-  sessions.remote = takeover
+  sessions.remote = takeover.ownership
   services.pendingEnds.peers = (done) => takeover.roundTrips.begin(done)
   later.takeover = takeover
   return takeover

@@ -4,14 +4,13 @@
 // confirmation only for data that is on disk here.
 import { kindOf, sessionIdOfRow } from "../../config/sessionIds.ts"
 import { invariant } from "../../otp/invariant.ts"
-import type { Claimed, SessionHead, SessionState } from "../../session/move/RemoteSessions.ts"
+import type { SessionHead, SessionState } from "../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import type { Bus } from "../Bus.ts"
-import type { Directory } from "./Directory.ts"
-import type { LocalSessions } from "./LocalSessions.ts"
+import type { Ownership } from "./Ownership.ts"
 import type { MoveSignals } from "./MoveSignals.ts"
 import { Moves, type MovesOptions } from "./Moves.ts"
 import type { SessionPart } from "./sessionFrames.ts"
@@ -19,14 +18,11 @@ import type { ArrivalAction, Move, MoveName } from "./step.ts"
 
 /** After the late messages have arrived, this node waits this long for peers that have not confirmed, in ms. */
 const fenceMillis = 1_000
-/**
- * A complete session waits this long for the answer to a claim, in ms. The responsible member may hold that answer back
- * until this same move has ended.
- */
-const answerMillis = 500
-
 /** The number of deliveries in an early part of a long queue. At least this many are left for the last part. */
 const earlyPart = 2_048
+
+/** Gets the end of a claimed move: the session, that there is none, or that it has not arrived. */
+export type OnArrival = (outcome: SessionState | "none" | "failed", token: number) => void
 
 interface Arrival extends Move {
   session: number
@@ -39,7 +35,7 @@ interface Arrival extends Move {
   /** True if this node had a session of the client already. Undefined until the registry gets the first part. */
   merges: boolean | undefined
   /** Null: no claim waits for the session. */
-  answer: ((claimed: Claimed) => void) | null
+  answer: OnArrival | null
 }
 
 /** The id under which the registry has the session. It differs only if a node of an earlier version sends it. */
@@ -49,11 +45,12 @@ const sessionIdIn = ({ clientId, head }: MoveName & Partial<Pick<Arrival, "head"
 export interface ArrivalsOptions extends MovesOptions {
   readonly bus: Bus
   readonly sessions: Pick<Sessions, "adopt" | "get" | "takeEarly" | "with">
-  readonly directory: Pick<Directory, "isClaiming" | "settled" | "tokenOf">
+  readonly ownership: () => Pick<Ownership, "arrivalDone" | "decideArrival" | "keeps">
   readonly journal: Journal
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
-  readonly local: Pick<LocalSessions, "hasEnded" | "hold">
+  /** True if the client has ended the session that had this token. */
+  readonly hasEnded: (clientId: string, token: number) => boolean
   readonly signals: Pick<MoveSignals, "fence" | "lateTaken" | "refuse">
   /** True if the session has moved on to another node, or is about to. */
   readonly hasMovedOn: (clientId: string) => boolean
@@ -66,8 +63,6 @@ export class Arrivals {
   arrived = 0
   private readonly options: ArrivalsOptions
   private readonly moves: Moves<Arrival>
-  /** The tokens of moves that have continued while a claim for their client id was open. */
-  private readonly unanswered = new Map<string, number>()
 
   constructor(options: ArrivalsOptions) {
     this.options = options
@@ -101,9 +96,8 @@ export class Arrivals {
    * A claim was answered. The node `from` will send the session. If `from` is "", the responsible member knows of no
    * session.
    */
-  granted(clientId: string, token: number, from: string, answer: (claimed: Claimed) => void): void {
-    if (this.unanswered.get(clientId) === token) return answer({ _tag: "Granted", token, state: null })
-    if (from === "" && this.afterOffer(clientId, () => answer({ _tag: "Granted", token, state: null }))) return
+  granted(clientId: string, token: number, from: string, answer: OnArrival): void {
+    if (from === "" && this.afterOffer(clientId, () => answer("none", token))) return
     // The session may arrive before the answer, because the answer comes from another node. Or the answer was lost when
     // a member died, and the new responsible member does not know the session.
     const unclaimed = this.moves.of(clientId).filter((move) => move.phase === "receiving" && move.answer === null)
@@ -113,7 +107,7 @@ export class Arrivals {
         this.expect({ clientId, token, peer: from })
     if (move !== undefined) move.answer = answer
     for (const early of unclaimed) this.checkComplete(early)
-    if (move === undefined) answer({ _tag: "Granted", token, state: null })
+    if (move === undefined) answer("none", token)
     // The former holder has just died, and the responsible member did not know it yet.
     else if (!this.options.bus.peers.has(move.peer)) this.moves.fire(move, "failed")
   }
@@ -126,8 +120,8 @@ export class Arrivals {
     for (const move of this.moves.of(clientId)) {
       const { answer } = move
       if (answer === null) continue
-      move.answer = (claimed) => {
-        answer(claimed)
+      move.answer = (...arrived) => {
+        answer(...arrived)
         run()
       }
       return true
@@ -197,9 +191,6 @@ export class Arrivals {
   }
 
   tick(now: number): void {
-    for (const clientId of this.unanswered.keys()) {
-      if (!this.options.directory.isClaiming(clientId)) this.unanswered.delete(clientId)
-    }
     for (const move of this.moves.all) {
       this.checkComplete(move)
       if (now >= move.deadline) this.moves.fire(move, "failed")
@@ -208,11 +199,11 @@ export class Arrivals {
 
   /** Takes a session for which no client has connected. */
   adopt(state: SessionState, token: number): void {
-    const { journal, local, post, sessions } = this.options
+    const { journal, ownership, post, sessions } = this.options
     const { clientId } = state.row
     const sessionId = sessionIdOfRow(state.row)
     sessions.adopt({ ...state, row: { ...state.row, clientId: sessionId } }, (batch) => {
-      post(() => local.hold(sessionId))
+      post(() => ownership().keeps(sessionId))
       whenCommitted(journal, batch, () => post(() => this.installed({ clientId, token, peer: state.from.node })))
     })
   }
@@ -238,18 +229,16 @@ export class Arrivals {
     })
   }
 
-  /** A complete session waits for the answer to a claim, because it may be the session that was claimed. */
   private checkComplete(move: Arrival): void {
-    const { directory, local } = this.options
-    const { answer, clientId, head, isComplete, phase } = move
+    const { hasEnded, now, ownership } = this.options
+    const { answer, clientId, completeAt, head, isComplete, peer, phase, token } = move
     if (phase !== "receiving" || !isComplete) return
-    if (answer === null && directory.isClaiming(clientId) && move.token > directory.tokenOf(clientId)) {
-      if (this.options.now() - move.completeAt < answerMillis) return
-      this.unanswered.set(clientId, move.token)
-    }
+    const session = { clientId, token, peer, head, isAwaited: answer !== null, waitedMillis: now() - completeAt }
+    const event = ownership().decideArrival(session)
+    if (event === "wait") return
     this.moves.fire(
       move,
-      head === null ? "no session" : local.hasEnded(clientId, head.row.token ?? Infinity) ? "ended" : "complete"
+      head === null ? "no session" : hasEnded(clientId, head.row.token ?? Infinity) ? "ended" : event
     )
   }
 
@@ -260,7 +249,7 @@ export class Arrivals {
 
   /** Late messages may also come after the move, while the former holder relays them. */
   private onLate(name: MoveName, { deliveries, last, session }: SessionPart): void {
-    const { hasMovedOn, journal, local, post, sessions, signals } = this.options
+    const { hasEnded, hasMovedOn, journal, post, sessions, signals } = this.options
     const { clientId, peer, token } = name
     const taken = (batch: number) => {
       if (!last) return
@@ -271,7 +260,7 @@ export class Arrivals {
         }))
     }
     for (const move of this.of(name)) if (move.phase === "catching up") this.moves.progressed(move)
-    if (local.hasEnded(clientId, token)) return taken(0)
+    if (hasEnded(clientId, token)) return taken(0)
     const isSettled = !this.has(clientId)
     sessions.with(sessionIdIn(this.of(name)[0] ?? name), (found) => {
       // If the session has ended in the meantime, its late messages are not needed.
@@ -291,7 +280,7 @@ export class Arrivals {
   // --- actions -----------------------------------------------------------------------------------------------------
 
   private actions(): Record<ArrivalAction, (move: Arrival) => void> {
-    const { bus, directory, now, sessions, signals } = this.options
+    const { bus, now, ownership, sessions, signals } = this.options
     return {
       install: (move) => {
         const { answer, clientId, deliveries, head, peer, session, subscriptions, token } = move
@@ -301,13 +290,18 @@ export class Arrivals {
         move.deliveries = []
         move.merges ??= sessions.get(sessionIdIn(move)) !== undefined
         const state: SessionState = { ...head, subscriptions, deliveries, from: { node: peer, session } }
-        if (answer !== null && sessionIdIn(move) === clientId) return answer({ _tag: "Granted", token, state })
+        if (answer !== null && sessionIdIn(move) === clientId) return answer(state, token)
         // A bridge that has claimed this id must not get the session of a client.
-        answer?.({ _tag: "Granted", token, state: null })
+        answer?.("none", token)
         this.adopt(state, token)
       },
       refuse: (move) => signals.refuse(move),
-      giveUp: () => void this.late++,
+      giveUp: (move) => {
+        const { answer, token } = move
+        this.late++
+        move.answer = null
+        answer?.("failed", token)
+      },
       fence: (move) => {
         invariant(move.answer === null, "a claim is answered before its session is confirmed")
         for (const name of bus.peers.keys()) move.unfenced.add(name)
@@ -322,10 +316,10 @@ export class Arrivals {
         if (this.moves.of(move.clientId).some(({ phase }) => phase !== "receiving")) return
         sessions.with(sessionIdIn(move), (session) => session?.release())
       },
-      settle: ({ answer, clientId, token }) => {
+      settle: (move) => {
         // The registry has to open the session before the next claim can take it away.
-        answer?.({ _tag: "Granted", token, state: null })
-        directory.settled(clientId, token)
+        move.answer?.("none", move.token)
+        ownership().arrivalDone(move)
       }
     }
   }

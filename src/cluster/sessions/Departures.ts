@@ -7,25 +7,17 @@ import type { Readout } from "../../session/move/RemoteSessions.ts"
 import { FrameKind, type Members, reconciles } from "../Bus.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
-import { writeWantedQuestion } from "./Confirmations.ts"
-import type { Directory } from "./Directory.ts"
-import type { Yield } from "./directoryFrames.ts"
-import { Wanted } from "./DirectoryTable.ts"
-import type { LocalSessions } from "./LocalSessions.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+import { Wanted, type Yield } from "./orderFrames.ts"
+import type { Order, Ownership } from "./Ownership.ts"
 import type { MoveSignals } from "./MoveSignals.ts"
 import { Moves, type MovesOptions } from "./Moves.ts"
 import { sessionFrame } from "./sessionFrames.ts"
 import { noSession, SessionSender, type SessionSenderOptions } from "./SessionSender.ts"
-import type { DepartureAction, Move } from "./step.ts"
+import type { DepartureAction } from "./step.ts"
 
-interface Departure extends Move {
+interface Departure extends Order {
   wanted: Wanted
-  /** The member that has given the order. Undefined: this node. */
-  readonly by: string | undefined
-  /** The token of the connection that the other node was asked about. */
-  askedAbout: number
-  /** The answer of the other node, until the order is considered again. */
-  isStillWanted: boolean | undefined
   /** Both are null until the session is detached from the registry. */
   readout: Readout | null
   sender: SessionSender | null
@@ -42,13 +34,13 @@ interface Departure extends Move {
 
 export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   readonly members: Pick<Members, "present">
-  readonly directory: Pick<Directory, "announce" | "gaveUp" | "tokenOf" | "carriedOut">
+  readonly sessions: Pick<Sessions, "services" | "yieldTo">
+  readonly ownership: () => Pick<Ownership, "decideOrder" | "keeps" | "orderDone">
   readonly gaps?: Pick<SessionGaps, "hasLeft" | "leaves" | "stayed"> | undefined
   /** The members without a link to this node. They may keep messages for its sessions. */
   readonly absent: () => ReadonlySet<string>
   /** True while the session cannot leave, for example because parts of it are still arriving. */
   readonly isBlocked: (clientId: string) => boolean
-  readonly local: LocalSessions
   readonly signals: Pick<MoveSignals, "askFence" | "ended">
 }
 
@@ -127,8 +119,6 @@ export class Departures {
       peer: to,
       wanted,
       by,
-      askedAbout: 0,
-      isStillWanted: undefined,
       phase: "ordered",
       deadline: 0,
       readout: null,
@@ -157,14 +147,13 @@ export class Departures {
     for (const move of this.moves.of(clientId)) if (move.relaysUntil > 0) this.moves.fire(move, "failed")
   }
 
-  /** The other node has answered whether it still wants the session. */
-  answered(peer: string, clientId: string, token: number, isStillWanted: boolean): void {
-    for (const move of this.moves.of(clientId)) {
-      if (move.phase !== "asking" || move.peer !== peer || move.token !== token) continue
-      // The answer does not hold for a later connection.
-      if (this.options.local.connectionAtRisk(clientId) === move.askedAbout) move.isStillWanted = isStillWanted
-      this.moves.fire(move, "answered")
-    }
+  /** The orders that wait until the other node says whether it still wants the session. */
+  asking(clientId: string): ReadonlyArray<Order> {
+    return this.moves.of(clientId).filter(({ phase }) => phase === "asking")
+  }
+
+  answered(order: Order): void {
+    for (const move of this.moves.of(order.clientId)) if (move === order) this.moves.fire(move, "answered")
   }
 
   /** The other node does not take the session or its late messages. */
@@ -245,23 +234,17 @@ export class Departures {
   }
 
   private consider(move: Departure): void {
-    const { moves, options: { bus, directory } } = this
-    const { clientId, isStillWanted, peer, token, wanted } = move
-    move.isStillWanted = undefined
-    if (this.isBlocked(clientId)) return moves.fire(move, "blocked")
-    const sparesClient = wanted === Wanted.Idle || isStillWanted === false
-    if (sparesClient && this.options.local.keepIfConnected(clientId)) return moves.fire(move, "overruled")
-    // A client may still wait for its session, even if it has connected here after its claim.
-    if (!isClaimed(move) && token < directory.tokenOf(clientId)) return moves.fire(move, "overruled")
-    if (isStillWanted === undefined && this.isDoubtful(move)) return moves.fire(move, "doubtful")
-    if (wanted === Wanted.Merge) this.options.local.cancelOutdatedWill(clientId)
-    moves.fire(move, wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link")
+    this.moves.fire(move, this.isBlocked(move.clientId) ? "blocked" : this.options.ownership().decideOrder(move))
   }
 
-  /** True if the order would close a connection, although the other node may not want the session any more. */
-  private isDoubtful({ clientId, peer }: Departure): boolean {
-    const { bus, local } = this.options
-    return reconciles(bus.peers.get(peer)) && local.connectionAtRisk(clientId) > 0
+  /** Takes the session out of the registry, or ends it. `reply` gets null if there is nothing to move. */
+  private detach({ clientId, wanted }: Departure, reply: (readout: Readout | null) => void): void {
+    const { sessions } = this.options
+    sessions.yieldTo(
+      clientId,
+      wanted === Wanted.End,
+      (readout) => sessions.services.pendingEnds.after(clientId, () => reply(readout))
+    )
   }
 
   private checkFences(move: Departure): void {
@@ -300,33 +283,19 @@ export class Departures {
   // --- actions -----------------------------------------------------------------------------------------------------
 
   private actions(): Record<DepartureAction, (move: Departure) => void> {
-    const { absent, bus, directory, gaps, local, now, post, signals } = this.options
+    const { absent, bus, gaps, now, ownership, post, signals } = this.options
     return {
       consider: (move) => this.consider(move),
-      askWanted: (move) => {
-        const { clientId, peer, token, wanted } = move
-        const connection = move.askedAbout = local.connectionAtRisk(clientId)
-        const question = { clientId, token, connection, isForClaim: wanted !== Wanted.Merge }
-        bus.send(peer, FrameKind.AskWanted, writeWantedQuestion(question))
-      },
-      tellNewer: (move) => local.tellNewer(move),
-      sendNone: (move) => {
-        bus.send(move.peer, FrameKind.SessionPart, sessionFrame(noSession(move), 0, now()).body)
-        // If this node has a newer session, the responsible member has to learn of it.
-        directory.announce(move.clientId)
-      },
+      sendNone: (move) => bus.send(move.peer, FrameKind.SessionPart, sessionFrame(noSession(move), 0, now()).body),
       // The session loses its connection. This node has to claim the client id before it serves the client again.
       setAside: (move) => {
-        const { clientId } = move
         move.wanted = Wanted.Merge
-        directory.gaveUp(clientId)
-        local.detach(clientId, false, (readout) => readout?.abort(() => {}))
+        this.detach(move, (readout) => readout?.abort(() => {}))
       },
       detach: (move) => {
         const others = this.moves.of(move.clientId).filter((other) => other !== move)
         invariant(!others.some(isUnderWay), "a session leaves for one node at a time")
-        directory.gaveUp(move.clientId)
-        local.detach(move.clientId, move.wanted === Wanted.End, (readout) =>
+        this.detach(move, (readout) =>
           post(() => {
             move.readout = readout
             if (readout === null) return this.moves.fire(move, "no session")
@@ -379,11 +348,8 @@ export class Departures {
         gaps?.stayed(move.clientId)
         move.readout?.abort(() => post(() => this.moves.fire(move, "returned")))
       },
-      // The node that has claimed a session reports the end of the move itself.
-      report: ({ by, clientId, token, wanted }) => {
-        if (wanted === Wanted.Merge) directory.carriedOut(clientId, token, by)
-      },
-      holdAgain: ({ clientId }) => local.hold(clientId)
+      report: (move) => ownership().orderDone(move),
+      holdAgain: ({ clientId }) => ownership().keeps(clientId)
     }
   }
 }

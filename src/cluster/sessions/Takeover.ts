@@ -1,40 +1,29 @@
-// Moves sessions to the nodes where their clients connect. Claims of the registry go to the directory. Sessions of
-// other nodes arrive in parts (Arrivals.ts), and sessions of this node leave when another node claims them
-// (Departures.ts). The registry calls the methods of RemoteSessions in its own turn. They read, or post their work,
-// except that `attached` and `ended` first note their change. All other code runs in the cluster's turns.
-// Invariants: every claim is answered, with the session if it arrives in time. A session leaves only when all of its
-// parts have arrived here.
-import type { Claimed, ClaimRequest, RemoteSessions, SessionState } from "../../session/move/RemoteSessions.ts"
+// Carries out the moves of sessions between nodes. The ownership decides which moves take place (Ownership.ts). Sessions
+// of other nodes arrive in parts (Arrivals.ts), and sessions of this node leave on an order (Departures.ts). This code
+// runs in the cluster's turns, but the registry calls `mustConsult`, `sessionEnded` and `post` in its own.
+// Invariant: a session leaves only when all of its parts have arrived here.
 import type { Sessions } from "../../session/Sessions.ts"
-import { whenCommitted } from "../../store/whenCommitted.ts"
 import { BodyReader } from "../BodyReader.ts"
-import { type BusPart, FrameKind, type Members, type Peer, reconciles } from "../Bus.ts"
+import { type BusPart, FrameKind, type Members, type Peer } from "../Bus.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
 import { Arrivals } from "./Arrivals.ts"
-import { Confirmations, readWantedQuestion, type WantedQuestion } from "./Confirmations.ts"
 import { Departures } from "./Departures.ts"
-import type { Directory } from "./Directory.ts"
-import { readNames, writeNames, type Yield } from "./directoryFrames.ts"
-import { Wanted } from "./DirectoryTable.ts"
 import { HandOver, type HandOverOptions } from "./HandOver.ts"
-import { LocalSessions } from "./LocalSessions.ts"
 import { MoveSignals, type MoveSignalsOptions } from "./MoveSignals.ts"
+import { readNames, writeNames } from "./orderFrames.ts"
+import type { Ownership } from "./Ownership.ts"
 import { PeerRoundTrips } from "./PeerRoundTrips.ts"
 import type { ClusterReconciler } from "./reconcile/ClusterReconciler.ts"
-import type { Move, MoveEvent, Phase } from "./step.ts"
-import { UnlistedSessions } from "./UnlistedSessions.ts"
 import { readSessionPart, type SessionPart } from "./sessionFrames.ts"
 import { asksForRoom } from "./SessionSender.ts"
-import type { Granted } from "./Claims.ts"
+import type { Move, MoveEvent, Phase } from "./step.ts"
 
 /**
  * Late messages are refused if their session has moved on from here. The node remembers such moves for this number of
  * client ids.
  */
 const movedRemembered = 10_000
-/** How often one CONNECT follows a session that other claims take away. */
-const mostSearches = 4
 /** No session has this id. A fence with it only asks whether the peer has handled the messages before it. */
 const noSessionId = ""
 const nobody: ReadonlySet<string> = new Set()
@@ -54,13 +43,10 @@ export interface TakeoverOptions extends MoveSignalsOptions {
   readonly gaps?: Pick<SessionGaps, "cameIn" | "hasLeft" | "leaves" | "stayed">
   /** True if this node takes no sessions without their clients. */
   readonly isFull?: () => boolean
-  readonly reconciler?: Pick<
-    ClusterReconciler,
-    "absences" | "consultation" | "facts" | "hasWaitedLong" | "isSuperseded"
-  >
+  readonly reconciler?: Pick<ClusterReconciler, "absences" | "consultation" | "facts">
 }
 
-export class Takeover implements BusPart, RemoteSessions {
+export class Takeover implements BusPart {
   readonly kinds = [
     FrameKind.SessionPart,
     FrameKind.SessionRoom,
@@ -72,66 +58,52 @@ export class Takeover implements BusPart, RemoteSessions {
     FrameKind.OfferRefused,
     FrameKind.Closing,
     FrameKind.LateRefused,
-    FrameKind.AskFence,
-    FrameKind.AskWanted,
-    FrameKind.SessionWanted,
-    FrameKind.SessionUnwanted
+    FrameKind.AskFence
   ]
+  /** It changes once, if the cluster goes over from gossip to the database. */
+  ownership: Ownership
+  readonly arrivals: Arrivals
   readonly departures: Departures
-  readonly directory: Directory
+  readonly signals: MoveSignals
   readonly roundTrips: PeerRoundTrips
   /** Peers that are about to stop and accept no clients. */
   readonly closing = new Set<string>()
   /** Gets each step of a move. The simulator counts them. */
   onTransition: ((clientId: string, from: Phase, event: MoveEvent) => void) | undefined
   private readonly options: TakeoverOptions
-  private readonly arrivals: Arrivals
-  private readonly confirmations: Confirmations
-  private readonly unlisted: UnlistedSessions
-  private readonly local: LocalSessions
-  private readonly signals: MoveSignals
   private leaving: HandOver | null = null
   /** True while this node leaves the cluster. Its copies of sessions cannot wait for absent members. */
   hasHandedOver = false
   /** Tasks that wait for a turn of the cluster, in their order. None is lost if the mailbox is full. */
   private waiting: Array<() => void> = []
   private posted = false
-  /** Client ids whose sessions have ended, but the directory does not know it yet. */
-  private readonly ending = new Set<string>()
   /** Client ids whose sessions have left this node recently. */
   private readonly movedOn = new Set<string>()
 
-  constructor(options: TakeoverOptions, makeDirectory: (onYield: (order: Yield) => void) => Directory) {
+  constructor(options: TakeoverOptions, makeOwnership: (takeover: Takeover) => Ownership) {
     this.options = options
-    const { bus, sessions } = options
-    const self = bus.self.name
     const post = this.post.bind(this)
-    const directory = this.directory = makeDirectory(this.onYield.bind(this))
-    const local = this.local = new LocalSessions({ ...options, directory, self })
     const signals = this.signals = new MoveSignals({ ...options, post })
-    const shared = { ...options, directory, local, signals, post, onStep: this.onStep.bind(this) }
-    const arrivals = this.arrivals = new Arrivals({ ...shared, hasMovedOn: this.hasMovedOn.bind(this) })
+    const shared = { ...options, signals, post, ownership: () => this.ownership, onStep: this.onStep.bind(this) }
+    this.arrivals = new Arrivals({
+      ...shared,
+      hasEnded: this.hasEnded.bind(this),
+      hasMovedOn: this.hasMovedOn.bind(this)
+    })
     this.departures = new Departures({
       ...shared,
       absent: this.absent.bind(this),
       isBlocked: this.isBlocked.bind(this)
     })
-    this.confirmations = new Confirmations({
-      self,
-      sessions,
-      directory,
-      arrivals,
-      answer: this.answerWanted.bind(this)
-    })
-    this.roundTrips = new PeerRoundTrips(bus, this.askRoundTrip.bind(this))
-    this.unlisted = new UnlistedSessions({
-      clientIds: sessions.clientIds.bind(sessions),
-      isKnown: this.isKnown.bind(this),
-      hold: local.hold.bind(local)
-    })
+    this.roundTrips = new PeerRoundTrips(options.bus, this.askRoundTrip.bind(this))
+    this.ownership = makeOwnership(this)
   }
 
   // --- questions of the parts --------------------------------------------------------------------------------------
+
+  private hasEnded(clientId: string, token: number): boolean {
+    return token < (this.options.reconciler?.facts.get(clientId).endedBefore ?? 0)
+  }
 
   private hasMovedOn(clientId: string): boolean {
     return this.movedOn.has(clientId) || this.departures.knows(clientId)
@@ -142,18 +114,21 @@ export class Takeover implements BusPart, RemoteSessions {
   }
 
   private isBlocked(clientId: string): boolean {
-    return this.arrivals.has(clientId) || this.local.mustConsult(clientId)
+    return this.arrivals.has(clientId) || this.mustConsult(clientId)
   }
 
-  /** True if the directory has the client id, or will learn of it when a claim, a move or an end is complete. */
-  private isKnown(clientId: string): boolean {
-    const { arrivals, departures, directory } = this
-    return directory.holds(clientId) || directory.isClaiming(clientId) || arrivals.has(clientId) ||
-      departures.has(clientId) || departures.isOrdered(clientId) || this.ending.has(clientId)
+  /** True if this node has a session of the client, and still waits for its peers' facts about that client. */
+  mustConsult(clientId: string): boolean {
+    const { reconciler, sessions } = this.options
+    return reconciler?.consultation.isOpen === true && sessions.get(clientId)?.isOfClient === true
   }
 
-  private answerWanted(peer: string, { clientId, token }: WantedQuestion, isWanted: boolean): void {
-    this.signals.send(isWanted ? FrameKind.SessionWanted : FrameKind.SessionUnwanted, { clientId, peer, token })
+  /** Runs a claim as soon as this node knows what the client has done while the node was away. */
+  whenConsulted(clientId: string, claim: () => void): void {
+    const consultation = this.options.reconciler?.consultation
+    this.post(() =>
+      this.mustConsult(clientId) || consultation?.followsPause ? consultation?.afterwards(claim) : claim()
+    )
   }
 
   private askRoundTrip(peer: string, token: number): void {
@@ -169,11 +144,32 @@ export class Takeover implements BusPart, RemoteSessions {
   private onStep({ clientId, phase }: Move, from: Phase, event: MoveEvent): void {
     this.onTransition?.(clientId, from, event)
     if (event === "failed" || event === "no link" || phase === "relaying") this.options.reconciler?.absences.trouble()
-    if (event === "failed" && (from === "installing" || from === "catching up")) this.local.outdateCopies(clientId)
+    if (event === "failed" && (from === "installing" || from === "catching up")) this.outdateCopies(clientId)
     if (event === "detached") this.moved(clientId)
     if (phase !== "done" && phase !== "lingering") return
     this.departures.unblock(clientId)
     if (["detaching", "finishing", "relaying", "returning"].includes(from)) this.leaving?.look(clientId)
+  }
+
+  /**
+   * The former node may have failed before it marked its copy as outdated. This fact marks the copy when that node
+   * returns.
+   */
+  private outdateCopies(clientId: string): void {
+    const { bus, reconciler, sessions } = this.options
+    const session = sessions.get(clientId)
+    if (session?.isOfClient !== true || session.isOutdated) return
+    reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
+  }
+
+  /** True while a part of the session is on its way, or an order for it waits. */
+  isMoving(clientId: string): boolean {
+    return this.arrivals.has(clientId) || this.departures.has(clientId) || this.departures.isOrdered(clientId)
+  }
+
+  /** True while this node offers its sessions to other members. Connected clients have to go too. */
+  get isOffering(): boolean {
+    return this.leaving !== null
   }
 
   /** True if the session is moving and may be missing from the registries of both nodes. */
@@ -191,98 +187,9 @@ export class Takeover implements BusPart, RemoteSessions {
     return this.arrivals.arrived
   }
 
-  /** The number of moves that took too long. The client got a new session, and the old one is merged into it later. */
+  /** The number of moves that took too long. */
   get late(): number {
     return this.arrivals.late
-  }
-
-  /** Takes the sessions of the store, before the first link is up. */
-  begin(): void {
-    this.directory.restored(
-      Array.from(this.options.sessions.all(), ({ clientId, rank }) => ({ clientId, token: rank }))
-    )
-  }
-
-  // --- the registry's side -----------------------------------------------------------------------------------------
-
-  holds(clientId: string): boolean {
-    if (!this.directory.isSureOf(clientId) || this.ending.has(clientId) || this.local.mustConsult(clientId)) {
-      return false
-    }
-    // If there is a session here already, an arriving one is merged into it.
-    const session = this.options.sessions.get(clientId)
-    return session === undefined ? !this.arrivals.has(clientId) : !session.isOutdated
-  }
-
-  tokenOf(clientId: string): number {
-    return this.directory.tokenOf(clientId)
-  }
-
-  attached(clientId: string): number {
-    const token = this.directory.raise(clientId)
-    if (token > 0) this.post(() => this.directory.announce(clientId))
-    return token
-  }
-
-  claim({ askedAt, clientId, mark, resume }: ClaimRequest, done: (claimed: Claimed) => void): void {
-    const { reconciler } = this.options
-    const { directory } = this
-    const { unanswered } = directory
-    const answered = (searched: number) => ({ from, refused, token }: Granted) => {
-      if (refused === true) return done({ _tag: "Refused" })
-      if (token === 0) return done({ _tag: "Superseded" })
-      if (searched === 0 && directory.unanswered > unanswered) reconciler?.absences.trouble()
-      this.arrivals.granted(clientId, token, from, (claimed) => {
-        if (claimed._tag !== "Granted") return done(claimed)
-        const { state } = claimed
-        const isMissing = state === null || state.row.outdated === true
-        // The node that has answered a search may have given the session to another claimant first.
-        const hasTries = searched === 0 || (from !== "" && searched < mostSearches)
-        const maySearch = hasTries && (state !== null || !this.isOvertaken(clientId, askedAt))
-        const searches = isMissing && maySearch && resume && mark === null && this.mayBeElsewhere(clientId, from)
-        if (searches && directory.search(clientId, answered(searched + 1))) {
-          if (state !== null) this.arrivals.adopt(state, claimed.token)
-          return
-        }
-        done({ ...claimed, from })
-        if (state === null) this.post(() => this.departures.recall(clientId))
-      })
-      this.confirmations.look()
-    }
-    const ask = () => {
-      if (reconciler?.isSuperseded(clientId, askedAt) === true) done({ _tag: "Superseded" })
-      else directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, answered(0))
-    }
-    this.post(() => {
-      if (this.local.mustConsult(clientId) || reconciler?.consultation.followsPause === true) {
-        reconciler?.consultation.afterwards(ask)
-      } else ask()
-    })
-  }
-
-  /** True if the client has connected to another node since. A search would take the session from that connection. */
-  private isOvertaken(clientId: string, askedAt: number): boolean {
-    const { reconciler } = this.options
-    return reconciler !== undefined && reconciler.hasWaitedLong(askedAt) && reconciler.isSuperseded(clientId, askedAt)
-  }
-
-  /**
-   * Returns true if the session may still be on a peer, although a claim got no current session from the node `from`.
-   * In an unsettled cluster the directory may be out of date.
-   */
-  private mayBeElsewhere(clientId: string, from: string): boolean {
-    const { bus, reconciler } = this.options
-    if (reconciler?.absences.isUnsettled !== true) return false
-    const { endedBefore, node, token } = reconciler.facts.get(clientId)
-    return token >= endedBefore && (bus.peers.has(node) || bus.peers.has(from) || !this.directory.view.isShared)
-  }
-
-  installed({ from, row: { clientId } }: SessionState, token: number, batch: number): void {
-    whenCommitted(this.options.journal, batch, () =>
-      this.post(() => {
-        this.arrivals.installed({ clientId, token, peer: from.node })
-        this.departures.recall(clientId)
-      }))
   }
 
   /** The session moves from here to another node. */
@@ -294,14 +201,10 @@ export class Takeover implements BusPart, RemoteSessions {
     }
   }
 
-  ended(clientId: string): void {
-    this.ending.add(clientId)
+  /** The session is over on all nodes. */
+  sessionEnded(clientId: string): void {
     this.movedOn.delete(clientId)
-    this.post(() => {
-      this.ending.delete(clientId)
-      this.directory.released(clientId)
-      this.leaving?.look(clientId)
-    })
+    if (this.leaving !== null) this.post(() => this.leaving?.look(clientId))
   }
 
   /** Runs the task in a turn of the cluster, even if its mailbox is full now. */
@@ -347,8 +250,6 @@ export class Takeover implements BusPart, RemoteSessions {
         return readNames(bytes).forEach((clientId) => this.leaving?.look(clientId))
       case FrameKind.Closing:
         return void this.closing.add(peer.name)
-      case FrameKind.AskWanted:
-        return this.confirmations.onQuestion(peer.name, readWantedQuestion(bytes))
     }
     const reader = new BodyReader(bytes)
     const token = reader.uint64()
@@ -361,9 +262,6 @@ export class Takeover implements BusPart, RemoteSessions {
         return this.departures.onRoom(clientId, token)
       case FrameKind.LateRefused:
         return this.departures.refused(clientId, token)
-      case FrameKind.SessionWanted:
-      case FrameKind.SessionUnwanted:
-        return this.departures.answered(peer.name, clientId, token, kind === FrameKind.SessionWanted)
       case FrameKind.AskFence: {
         const routes = { epoch: reader.uint64(), version: reader.uint64() }
         if (!this.options.knowsRoutes(from, routes)) return
@@ -409,17 +307,7 @@ export class Takeover implements BusPart, RemoteSessions {
     this.takeWaiting()
     this.departures.tick(now)
     this.arrivals.tick(now)
-    this.confirmations.look()
     this.leaving?.tick(now)
-    this.unlisted.tick(now)
-  }
-
-  // --- a session goes ----------------------------------------------------------------------------------------------
-
-  private onYield(order: Yield): void {
-    const { bus, reconciler } = this.options
-    if (order.wanted === Wanted.Merge) reconciler?.absences.trouble()
-    if (order.to !== bus.self.name) this.departures.order(order)
   }
 
   // --- a node leaves, or stops -------------------------------------------------------------------------------------
@@ -430,7 +318,6 @@ export class Takeover implements BusPart, RemoteSessions {
    */
   handOver(takers: () => ReadonlyArray<string>, done: HandOverOptions["done"]): void {
     const { bus, moveMillis, now, sessions } = this.options
-    this.local.areOffered = true
     this.leaving = new HandOver({
       clientIds: sessions.clientIds(),
       takers,
@@ -440,30 +327,17 @@ export class Takeover implements BusPart, RemoteSessions {
       offerMillis: moveMillis,
       done: (result) => {
         this.leaving = null
-        this.local.areOffered = false
         done(result)
       }
     })
     this.leaving.begin()
   }
 
-  /** A node that leaves the cluster offers a session. This node claims it as if the client had connected here. */
   private onOffer(from: string, clientId: string): void {
-    const { bus, isFull } = this.options
-    if (this.directory.holds(clientId) || this.directory.isClaiming(clientId)) return
-    if (isFull?.() === true) return void bus.send(from, FrameKind.OfferRefused, writeNames([clientId]))
-    // The client may reach another node first, and must not lose that connection.
-    const wanted = [...bus.peers.values()].every(reconciles) ? Wanted.Idle : Wanted.State
-    this.directory.claim(clientId, wanted, null, ({ from: holder, token }) => {
-      if (token === 0) return
-      this.arrivals.granted(clientId, token, holder, (claimed) => {
-        if (claimed._tag !== "Granted") return
-        if (claimed.state === null) {
-          // If a client has connected in the meantime, it holds the client id with a newer token.
-          if (this.directory.tokenOf(clientId) === claimed.token) this.directory.released(clientId)
-        } else this.arrivals.adopt(claimed.state, claimed.token)
-      })
-    })
+    const { bus, isFull, sessions } = this.options
+    const isNew = sessions.get(clientId) === undefined && !sessions.isClaiming(clientId)
+    if (isNew && isFull?.() === true) bus.send(from, FrameKind.OfferRefused, writeNames([clientId]))
+    else this.ownership.claimOffered(clientId, from)
   }
 
   /** Tells the peers that this node is about to stop. */

@@ -4,14 +4,14 @@
 
 const departure = [
   ["ordered", "blocked", "waiting", []],
-  ["ordered", "overruled", "done", ["tellNewer", "sendNone", "report"]],
+  ["ordered", "overruled", "done", ["sendNone", "report"]],
   ["ordered", "no link", "unreachable", ["setAside", "report"]],
-  ["ordered", "doubtful", "asking", ["askWanted"]],
+  ["ordered", "doubtful", "asking", []],
   ["ordered", "ready", "detaching", ["detach"]],
   ["asking", "answered", "ordered", ["consider"]],
   ["asking", "failed", "ordered", ["consider"]],
   ["waiting", "ready", "ordered", ["consider"]],
-  ["waiting", "served", "done", ["sendNone"]],
+  ["waiting", "served", "done", ["sendNone", "report"]],
   ["unreachable", "ready", "ordered", ["consider"]],
   ["unreachable", "peer dead", "done", ["holdAgain"]],
   ["detaching", "no session", "done", ["sendNone", "report"]],

@@ -105,8 +105,8 @@ export const clusterStatus = ({ services }: ManagedNode, clusteredNode: Clustere
       .sort((one, other) => one.name < other.name ? -1 : 1)
       .map((member) => memberOf(member, links, self, routes, toSystemTime)),
     sessions: {
-      held: later.takeover?.directory.heldCount ?? 0,
-      known: later.takeover?.directory.table.size ?? 0,
+      held: later.takeover?.ownership.counts.held ?? 0,
+      known: later.takeover?.ownership.counts.known ?? 0,
       moving: later.takeover?.moving ?? 0
     },
     retained_digest: later.retained === undefined ? "" : folded(later.retained.stamps.digest),

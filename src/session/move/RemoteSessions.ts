@@ -77,6 +77,10 @@ export interface ClaimRequest {
   readonly mark: string | null
   /** The token from the arrival of the CONNECT. */
   readonly askedAt: number
+  /** True if the session will outlive its connection. */
+  readonly isDurable: boolean
+  /** True if no connection waits for the answer any more. */
+  readonly isAbandoned: () => boolean
 }
 
 export type Claimed =
@@ -84,11 +88,20 @@ export type Claimed =
   | { readonly _tag: "Superseded" }
   /** The session belongs to another user and stays where it is. */
   | { readonly _tag: "Refused" }
-  /**
-   * `state` is null if no other node has a session. The token is for `installed`. `from` is the node that was asked for
-   * the session, if any.
-   */
-  | { readonly _tag: "Granted"; readonly token: number; readonly state: SessionState | null; readonly from?: string }
+  /** The session is out of reach at the moment. The client has to try again. */
+  | { readonly _tag: "Unavailable"; readonly reason: string }
+  | {
+    readonly _tag: "Granted"
+    readonly token: number
+    /** Null: no other node has a session, or the registry has got it already. */
+    readonly state: SessionState | null
+    /** The registry has put the state into a session. The store has that session once `batch` is committed. */
+    readonly installed?: (batch: number) => void
+    /** The node that was asked for the session, if any. */
+    readonly from?: string
+    /** True if the database has granted the claim. Then no other node can have a later connection. */
+    readonly isFinal?: boolean
+  }
 
 export interface RemoteSessions {
   /** Returns true if this node holds the client id, so nobody has to be asked. */
@@ -104,8 +117,6 @@ export interface RemoteSessions {
    */
   attached(clientId: string): number
   claim(request: ClaimRequest, done: (claimed: Claimed) => void): void
-  /** The registry has put the claimed state into a session. The store has that session once `batch` is committed. */
-  installed(state: SessionState, token: number, batch: number): void
   /** The session is over on all nodes. */
   ended(clientId: string): void
 }

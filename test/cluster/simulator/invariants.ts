@@ -21,7 +21,7 @@ export const checkNode = (
       rule(gaps.clientsOf([gapKey(stays)]).has(clientId), "the key of a gap finds its session")
     }
   }
-  const { claims, counts } = takeover.directory.claims
+  const { claims, counts } = takeover.ownership.directory.claims
   same(sum([...counts.values()], Number), claims.size, "the number of open claims")
   const { blocks, keepers } = reconciler.receipts
   same(blocks, sum([...keepers.keys()], ({ receipts }) => receipts.blocks.size), "the number of blocks of receipts")
@@ -58,7 +58,7 @@ const checkFacts = (facts): void => {
 export const checkCluster = (brokers): void => {
   const nodes = new Map(brokers.map(({ clusteredNode }) => [clusteredNode.membership.self, clusteredNode]))
   for (const { clusteredNode: { later, membership: { self }, routes }, services, sessions } of brokers) {
-    const { directory } = later.takeover
+    const { directory } = later.takeover.ownership
     checkRouteTable(services.router.table)
     checkRetainer(services.retainer)
     same(sessions.claiming.size, 0, `the number of unanswered claims on ${self}`)
@@ -66,7 +66,7 @@ export const checkCluster = (brokers): void => {
       if (lazyOutgoing !== null) checkOutgoing(lazyOutgoing)
       rule(!(connected && isOutdated), `${clientId} has no outdated session`)
       rule(lazyMove?.isHolding !== true, `${clientId} holds no messages back after its move`)
-      const { table } = nodes.get(directory.view.memberFor(clientId)).later.takeover.directory
+      const { table } = nodes.get(directory.view.memberFor(clientId)).later.takeover.ownership.directory
       same(table.holder(clientId), self, `the node of ${clientId} in the directory`)
     }
     for (const [name, other] of nodes) {

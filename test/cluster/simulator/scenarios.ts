@@ -8,8 +8,8 @@ import type { Stage } from "./Stage.ts"
 /** The directory names no holder, as after a change of the members. So each CONNECT has to search. */
 const blindDirectory = ({ machines }: Stage): void => {
   for (const { broker: { clusteredNode: { later } } } of machines) {
-    later.takeover.directory.table.holder = () => undefined
-    later.takeover.directory.table.announce = () => {}
+    later.takeover.ownership.directory.table.holder = () => undefined
+    later.takeover.ownership.directory.table.announce = () => {}
     later.reconciler.absences.trouble()
   }
 }
@@ -174,7 +174,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     blindDirectory(stage)
     await stage.visit(client, c)
     // The first search of a finds nothing.
-    const { directory } = a.broker.clusteredNode.later.takeover
+    const { directory } = a.broker.clusteredNode.later.takeover.ownership
     directory.askAll = () => delete directory.askAll
     await stage.visit(client, a, 50)
     await stage.visit(client, b, 150)
@@ -198,14 +198,14 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 
   "the directory keeps a session whose node notices a lost member long before the others": async (stage) => {
     const { a, b, c, world } = stage
-    const { links, later: { takeover: { directory } } } = b.broker.clusteredNode
+    const { links, later: { takeover: { ownership: { directory } } } } = b.broker.clusteredNode
     const names = [..."ghijklmnopqrstuvwxyz"]
     const id = names.find((one) => directory.view.memberFor(one) === a.name && rendezvous(["b", "c"], one) === c.name)
     await stage.visit(stage.client(id), b)
     a.losePower()
     world.after(0, () => links.drop(a.name, "the test"), b.process)
     await world.advance(12_000)
-    assert.equal(c.broker.clusteredNode.later.takeover.directory.table.holder(id), b.name)
+    assert.equal(c.broker.clusteredNode.later.takeover.ownership.directory.table.holder(id), b.name)
   },
 
   "a CONNECT that its client has given up leaves no session after the end of a later one": (stage) =>
@@ -220,7 +220,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 
   "a former member ends the move for its own claim that another member has answered": async (stage) => {
     const { a, b, world } = stage
-    const { table, view } = a.broker.clusteredNode.later.takeover.directory
+    const { table, view } = a.broker.clusteredNode.later.takeover.ownership.directory
     const clientId = [..."stuvwxyz"].find((id) => view.memberFor(id) !== a.name)
     await stage.visit(stage.client(clientId), b)
     world.after(0, () => {
@@ -285,7 +285,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 
   "a client waits for its offered session when the responsible member leaves too": async (stage) => {
     const { a, b, c, world } = stage
-    const { view } = a.broker.clusteredNode.later.takeover.directory
+    const { view } = a.broker.clusteredNode.later.takeover.ownership.directory
     const client = stage.client([..."stuvwxyz"].find((id) => view.memberFor(id) === b.name))
     await stage.visit(client, a)
     a.disk.slowness = 3_000
@@ -302,7 +302,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const client = stage.client()
     await stage.visit(client, a)
     // The claim of c is answered only after c has handed its sessions over.
-    const { claims } = c.broker.clusteredNode.later.takeover.directory
+    const { claims } = c.broker.clusteredNode.later.takeover.ownership.directory
     const open = claims.open.bind(claims)
     claims.open = (...claim) => world.after(2_000, () => open(...claim), c.process)
     await stage.visit(client, c, 100)

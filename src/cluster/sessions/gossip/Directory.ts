@@ -3,12 +3,13 @@
 // its table answers. This file has both sides: the claimant and the responsible member. Plain code, called in turns of
 // the registry and of the cluster. Invariants: each claim is answered once, within `claimMillis`. If the member does
 // not answer, this node serves the client, and announces the session as soon as there is a link.
-import { invariant } from "../../otp/invariant.ts"
-import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../Bus.ts"
-import type { HybridClock } from "../HybridClock.ts"
+import { invariant } from "../../../otp/invariant.ts"
+import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../../Bus.ts"
+import type { HybridClock } from "../../HybridClock.ts"
 import { Announcing } from "./Announcing.ts"
 import { Claims, type Granted } from "./Claims.ts"
-import { type Claim, type DirectoryOrders, DirectoryTable, Wanted } from "./DirectoryTable.ts"
+import { type Claim, type DirectoryOrders, DirectoryTable } from "./DirectoryTable.ts"
+import { readNames, readYield, Wanted, writeYield, type Yield } from "../orderFrames.ts"
 import { DirectoryView } from "./DirectoryView.ts"
 import {
   type Answer,
@@ -16,17 +17,13 @@ import {
   readAnswer,
   readClaim,
   readHoldings,
-  readNames,
   readQuestion,
   readQuestionAnswer,
-  readYield,
   writeAnswer,
   writeClaim,
   writeHoldings,
   writeQuestion,
-  writeQuestionAnswer,
-  writeYield,
-  type Yield
+  writeQuestionAnswer
 } from "./directoryFrames.ts"
 import { ReassignedIds } from "./ReassignedIds.ts"
 import { WaitingClaims } from "./WaitingClaims.ts"

@@ -1,19 +1,12 @@
 // The frames of the directory as bytes. Plain functions. A read beyond the end throws a RangeError, which closes the
 // link.
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
-import type { Wanted } from "./DirectoryTable.ts"
+import { BodyReader } from "../../BodyReader.ts"
+import { BodyWriter } from "../../BodyWriter.ts"
+import { type Wanted, wantedOf } from "../orderFrames.ts"
 
 export interface Holding {
   readonly clientId: string
   readonly token: number
-}
-
-export interface Yield extends Holding {
-  readonly to: string
-  readonly wanted: Wanted
-  /** The member that has given the order. It is not part of the frame. */
-  readonly by?: string
 }
 
 export interface Answer {
@@ -26,11 +19,6 @@ export interface Answer {
 }
 
 const body = new BodyWriter(4096)
-
-const wantedOf = (value: number): Wanted => {
-  if (value > 3) throw new RangeError("an unknown kind of claim")
-  return value as Wanted
-}
 
 export const writeClaim = (claim: { readonly request: number; readonly clientId: string; readonly wanted: Wanted }) =>
   body.reset().uint32(claim.request).uint8(claim.wanted).text(claim.clientId).written()
@@ -46,14 +34,6 @@ export const writeAnswer = ({ clientId, from, request, token }: Answer) =>
 export const readAnswer = (bytes: Buffer): Answer => {
   const reader = new BodyReader(bytes)
   return { request: reader.uint32(), token: reader.uint64(), from: reader.text(), clientId: reader.text() }
-}
-
-export const writeYield = ({ clientId, to, token, wanted }: Yield) =>
-  body.reset().uint64(token).uint8(wanted).text(to).text(clientId).written()
-
-export const readYield = (bytes: Buffer): Yield => {
-  const reader = new BodyReader(bytes)
-  return { token: reader.uint64(), wanted: wantedOf(reader.uint8()), to: reader.text(), clientId: reader.text() }
 }
 
 /** The body of Announce, Release and Settled: any number of client ids with their tokens. */
@@ -90,11 +70,6 @@ export const readHoldings = (bytes: Buffer): ReadonlyArray<Holding> => {
   while (!reader.atEnd) holdings.push({ token: reader.uint64(), clientId: reader.text() })
   return holdings
 }
-
-/** AllAnnounced has the members that the sender sees. Offer and OfferRefused have client ids. */
-export const writeNames = (names: ReadonlyArray<string>) => body.reset().texts(names).written()
-
-export const readNames = (bytes: Buffer) => new BodyReader(bytes).texts()
 
 /** Asked before a claim for one user: does the session belong to this user, or to no user? */
 export interface Question {

@@ -1,8 +1,8 @@
 // The claims of this node that are not answered yet, with the member that was asked and the deadline. Plain state.
 // Invariants: a claim is removed once, when it is answered. If its member is out of reach, the claim goes to the member
 // that is responsible now.
-import { invariant } from "../../otp/invariant.ts"
-import type { Wanted } from "./DirectoryTable.ts"
+import { invariant } from "../../../otp/invariant.ts"
+import type { Wanted } from "../orderFrames.ts"
 
 export interface Granted {
   /** 0: a later connection with this client id exists on another node. */

@@ -2,7 +2,7 @@
 // full, its frames wait here, and later frames queue behind them. Plain code in the cluster's turns.
 // Invariants: while its link is up, a peer gets the frames in the order in which they were sent. At most `mostWaiting`
 // frames wait for one peer. Further frames are dropped and counted.
-import type { Bus, FrameKind } from "../Bus.ts"
+import type { Bus, FrameKind } from "../../Bus.ts"
 
 const mostWaiting = 100_000
 

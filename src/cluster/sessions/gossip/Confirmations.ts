@@ -2,10 +2,10 @@
 // a node asks before it closes a connection for an order. This file answers: does this node still want the session?
 // Plain code in the cluster's turns. Invariant: the answer is yes only if a claim waits for this move, or if this
 // node has a newer session. So an order that nobody needs any more closes no connection.
-import type { Sessions } from "../../session/Sessions.ts"
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
-import type { Arrivals } from "./Arrivals.ts"
+import type { Sessions } from "../../../session/Sessions.ts"
+import { BodyReader } from "../../BodyReader.ts"
+import { BodyWriter } from "../../BodyWriter.ts"
+import type { Arrivals } from "../Arrivals.ts"
 import type { Directory } from "./Directory.ts"
 
 export interface WantedQuestion {

@@ -2,8 +2,8 @@
 // member that has just died is not asked. It also knows whether each peer has announced all its sessions. Plain state.
 // Invariant: if a node sees fewer members, each remaining member keeps all its client ids and may get more. So if this
 // node sees all members that a peer sees, the peer has announced all client ids for which this node is responsible.
-import type { Bus, Members } from "../Bus.ts"
-import { rendezvous } from "./rendezvous.ts"
+import type { Bus, Members } from "../../Bus.ts"
+import { rendezvous } from "../rendezvous.ts"
 
 /** After its start, a node waits this long for the members that it knows of, in ms. */
 const startMillis = 2_000

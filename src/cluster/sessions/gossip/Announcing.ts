@@ -2,10 +2,11 @@
 // members join or leave, and when a link is new. At the end each peer is told that the list is complete. Plain code
 // that runs in slices, in the cluster's turns. Invariants: if the queue of a member is full, it gets the rest later,
 // and no other member waits for it. The frame that says "this was all" comes after all announcements.
-import { type Bus, FrameKind } from "../Bus.ts"
+import { type Bus, FrameKind } from "../../Bus.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
-import { type Holding, HoldingsFrame, writeNames } from "./directoryFrames.ts"
-import { rendezvous } from "./rendezvous.ts"
+import { type Holding, HoldingsFrame } from "./directoryFrames.ts"
+import { writeNames } from "../orderFrames.ts"
+import { rendezvous } from "../rendezvous.ts"
 
 /** How many hashes of a client id and a member's name one slice computes. This takes some milliseconds. */
 const hashedPerSlice = 25_000

@@ -3,24 +3,9 @@
 // the tokens of a client id only grow. A client id has at most one move at a time. When the move ends, the newest
 // waiting claim is granted, the older ones are superseded, and then merges follow. An entry is void at once if its node
 // has gone or did not announce it again. `sweep` removes void entries later, in slices.
-import { invariant } from "../../otp/invariant.ts"
-import type { HybridClock } from "../HybridClock.ts"
-
-/** The part of the session that the claimant needs from the former holder. */
-export const Wanted = {
-  /** The complete session, because the client resumes it. */
-  State: 0,
-  /** Nothing. The former holder only ends the session, because the client has asked for a clean start. */
-  End: 1,
-  /**
-   * Only the messages of the session. Both nodes had a session while there was no link between them. The node with the
-   * greater token keeps its session and gets the messages of the other one.
-   */
-  Merge: 2,
-  /** The complete session, unless its client is connected. A leaving node has offered it. Not in protocol 1. */
-  Idle: 3
-} as const
-export type Wanted = (typeof Wanted)[keyof typeof Wanted]
+import { invariant } from "../../../otp/invariant.ts"
+import type { HybridClock } from "../../HybridClock.ts"
+import { Wanted } from "../orderFrames.ts"
 
 export interface Claim {
   readonly clientId: string

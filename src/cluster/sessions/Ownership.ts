@@ -1,0 +1,43 @@
+// Decides which node owns the session of a client id. `cluster.ownership` chooses the implementation: the nodes agree
+// among themselves (gossip/), or a table in PostgreSQL decides (database/). The registry claims client ids here, and
+// Takeover.ts carries out the moves that follow. The methods below run in the cluster's turns.
+// Invariant: every claim is answered, with the session if it arrives in time.
+import type { RemoteSessions, SessionHead } from "../../session/move/RemoteSessions.ts"
+import type { BusPart, MembersListener } from "../Bus.ts"
+import type { Wanted } from "./orderFrames.ts"
+import type { Move, MoveName } from "./step.ts"
+
+/** The order to give a session of this node to `peer`. */
+export interface Order extends Move {
+  readonly wanted: Wanted
+  /** The member that has given the order. Undefined: this node. */
+  readonly by: string | undefined
+}
+
+/** A session whose last part has arrived from `peer`. */
+export interface ArrivedSession extends MoveName {
+  /** Null: the other node has no session. */
+  readonly head: Pick<SessionHead, "row"> | null
+  /** True if a claim of this node waits for it. */
+  readonly isAwaited: boolean
+  /** The time since its last part has arrived. */
+  readonly waitedMillis: number
+}
+
+export interface Ownership extends RemoteSessions, BusPart, MembersListener {
+  /** Takes the sessions of the registry. Called once, before the first claim. */
+  begin(): void
+  /** How many client ids this node holds, and of how many it knows the owner. */
+  readonly counts: { readonly held: number; readonly known: number }
+  /** A node that leaves the cluster offers a session. This node claims it, although no client waits for it. */
+  claimOffered(clientId: string, from: string): void
+  /** Returns the next event for the order (step.ts). After "ready" and "no link" this node does not hold the id. */
+  decideOrder(order: Order): "blocked" | "overruled" | "doubtful" | "no link" | "ready"
+  /** "ended" refuses the session. "wait" asks again later. */
+  decideArrival(session: ArrivedSession): "wait" | "ended" | "complete"
+  /** This node has carried out the order, or will not do so. */
+  orderDone(order: Order): void
+  arrivalDone(move: MoveName): void
+  /** The session is on this node without a claim, because it has stayed or nobody waited for it. */
+  keeps(clientId: string): void
+}

@@ -1,0 +1,316 @@
+// The ownership without a database. One member is responsible for each client id, and answers the claims (Directory.ts).
+// If it does not answer, this node serves the client alone, and two sessions are merged later (../reconcile/).
+// The registry calls the methods of RemoteSessions in its own turn. They read, or post their work, except that
+// `attached` and `ended` first note their change. All other code runs in the cluster's turns.
+import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
+import type { Sessions } from "../../../session/Sessions.ts"
+import { whenCommitted } from "../../../store/whenCommitted.ts"
+import { BodyReader } from "../../BodyReader.ts"
+import { FrameKind, type Peer, reconciles } from "../../Bus.ts"
+import type { OnArrival } from "../Arrivals.ts"
+import { Wanted, type Yield } from "../orderFrames.ts"
+import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
+import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
+import type { MoveName } from "../step.ts"
+import type { Takeover } from "../Takeover.ts"
+import type { Granted } from "./Claims.ts"
+import { Confirmations, readWantedQuestion, type WantedQuestion } from "./Confirmations.ts"
+import { Directory, type DirectoryOptions } from "./Directory.ts"
+import { Orders } from "./Orders.ts"
+import { UnlistedSessions } from "./UnlistedSessions.ts"
+
+/** How often one CONNECT follows a session that other claims take away. */
+const mostSearches = 4
+/**
+ * A complete session waits this long for the answer to a claim, in ms. The responsible member may hold that answer back
+ * until this same move has ended.
+ */
+const answerMillis = 500
+
+export interface GossipOwnershipOptions extends Omit<DirectoryOptions, "judge" | "onYield"> {
+  readonly sessions: Sessions
+  readonly reconciler?: ClusterReconciler
+}
+
+/** A claim for a CONNECT, and how often it has asked all peers. */
+interface Search extends ClaimRequest {
+  readonly done: (claimed: Claimed) => void
+  readonly searches: number
+}
+
+export class GossipOwnership implements Ownership {
+  readonly kinds: ReadonlyArray<FrameKind>
+  readonly directory: Directory
+
+  private readonly takeover: Takeover
+  private readonly options: GossipOwnershipOptions
+  private readonly orders: Orders
+  private readonly confirmations: Confirmations
+  private readonly unlisted: UnlistedSessions
+  /** Client ids whose sessions have ended, but the directory does not know it yet. */
+  private readonly ending = new Set<string>()
+  /** The tokens of moves that have continued while a claim for their client id was open. */
+  private readonly unanswered = new Map<string, number>()
+
+  constructor(takeover: Takeover, options: GossipOwnershipOptions) {
+    this.takeover = takeover
+    this.options = options
+    const { bus, sessions } = options
+    const directory = this.directory = new Directory({
+      ...options,
+      onYield: this.onYield.bind(this),
+      onFound: this.trouble.bind(this),
+      hasSession: this.hasResumableSession.bind(this),
+      isInTransit: takeover.isInTransit.bind(takeover),
+      judge: this.judgeUser.bind(this)
+    })
+    this.kinds = [...directory.kinds, FrameKind.AskWanted, FrameKind.SessionWanted, FrameKind.SessionUnwanted]
+    this.orders = new Orders({ ...options, directory, takeover })
+    this.confirmations = new Confirmations({
+      self: bus.self.name,
+      sessions,
+      directory,
+      arrivals: takeover.arrivals,
+      answer: this.answerWanted.bind(this)
+    })
+    this.unlisted = new UnlistedSessions({
+      clientIds: sessions.clientIds.bind(sessions),
+      isKnown: this.isKnown.bind(this),
+      hold: this.keeps.bind(this)
+    })
+  }
+
+  begin(): void {
+    this.directory.restored(
+      Array.from(this.options.sessions.all(), ({ clientId, rank }) => ({ clientId, token: rank }))
+    )
+  }
+
+  get counts(): Ownership["counts"] {
+    return { held: this.directory.heldCount, known: this.directory.table.size }
+  }
+
+  // --- the registry's side -----------------------------------------------------------------------------------------
+
+  holds(clientId: string): boolean {
+    const { directory, takeover } = this
+    if (!directory.isSureOf(clientId) || this.ending.has(clientId) || takeover.mustConsult(clientId)) return false
+    // If there is a session here already, an arriving one is merged into it.
+    const session = this.options.sessions.get(clientId)
+    return session === undefined ? !takeover.arrivals.has(clientId) : !session.isOutdated
+  }
+
+  tokenOf(clientId: string): number {
+    return this.directory.tokenOf(clientId)
+  }
+
+  attached(clientId: string): number {
+    const token = this.directory.raise(clientId)
+    if (token > 0) this.takeover.post(() => this.directory.announce(clientId))
+    return token
+  }
+
+  ended(clientId: string): void {
+    this.ending.add(clientId)
+    this.takeover.post(() => {
+      this.ending.delete(clientId)
+      this.directory.released(clientId)
+    })
+    this.takeover.sessionEnded(clientId)
+  }
+
+  claim(request: ClaimRequest, done: (claimed: Claimed) => void): void {
+    const { askedAt, clientId, mark, resume } = request
+    const { directory } = this
+    const { unanswered } = directory
+    this.takeover.whenConsulted(clientId, () => {
+      if (this.options.reconciler?.isSuperseded(clientId, askedAt) === true) return done({ _tag: "Superseded" })
+      directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, (granted) => {
+        if (granted.token > 0 && directory.unanswered > unanswered) this.trouble()
+        this.answered({ ...request, done, searches: 0 }, granted)
+      })
+    })
+  }
+
+  // --- claims ------------------------------------------------------------------------------------------------------
+
+  private answered(search: Search, granted: Granted): void {
+    if (granted.refused === true) return search.done({ _tag: "Refused" })
+    if (granted.token === 0) return search.done({ _tag: "Superseded" })
+    this.awaitSession(search.clientId, granted, (outcome, token) => {
+      this.arrived(search, { token, from: granted.from }, typeof outcome === "string" ? null : outcome)
+    })
+    this.confirmations.look()
+  }
+
+  private awaitSession(clientId: string, { from, token }: Granted, onArrival: OnArrival): void {
+    if (this.unanswered.get(clientId) === token) onArrival("none", token)
+    else this.takeover.arrivals.granted(clientId, token, from, onArrival)
+  }
+
+  private arrived(search: Search, { from, token }: Granted, state: SessionState | null): void {
+    const { directory, takeover } = this
+    const { clientId, done, searches } = search
+    const searchAnswered = (granted: Granted) => this.answered({ ...search, searches: searches + 1 }, granted)
+    if (this.needsSearch(search, from, state) && directory.search(clientId, searchAnswered)) {
+      if (state !== null) takeover.arrivals.adopt(state, token)
+      return
+    }
+    if (state !== null) {
+      const installed = (batch: number) => this.installed({ clientId, token, peer: state.from.node }, batch)
+      return done({ _tag: "Granted", token, state, from, installed })
+    }
+    done({ _tag: "Granted", token, state, from })
+    takeover.post(() => takeover.departures.recall(clientId))
+  }
+
+  private installed(move: MoveName, batch: number): void {
+    const { options: { sessions }, takeover } = this
+    whenCommitted(sessions.services.journal, batch, () =>
+      takeover.post(() => {
+        takeover.arrivals.installed(move)
+        takeover.departures.recall(move.clientId)
+      }))
+  }
+
+  /** True if all peers have to be asked, because the node `from` has sent no current session. */
+  private needsSearch({ askedAt, clientId, mark, resume, searches }: Search, from: string, state: SessionState | null) {
+    const isMissing = state === null || state.row.outdated === true
+    // The node that has answered a search may have given the session to another claimant first.
+    const hasTries = searches === 0 || (from !== "" && searches < mostSearches)
+    const maySearch = hasTries && (state !== null || !this.isOvertaken(clientId, askedAt))
+    return isMissing && maySearch && resume && mark === null && this.mayBeElsewhere(clientId, from)
+  }
+
+  /** True if the client has connected to another node since. A search would take the session from that connection. */
+  private isOvertaken(clientId: string, askedAt: number): boolean {
+    const { reconciler } = this.options
+    return reconciler !== undefined && reconciler.hasWaitedLong(askedAt) && reconciler.isSuperseded(clientId, askedAt)
+  }
+
+  /** In an unsettled cluster the directory may be out of date, so a peer may still have the session. */
+  private mayBeElsewhere(clientId: string, from: string): boolean {
+    const { bus, reconciler } = this.options
+    if (reconciler?.absences.isUnsettled !== true) return false
+    const { endedBefore, node, token } = reconciler.facts.get(clientId)
+    return token >= endedBefore && (bus.peers.has(node) || bus.peers.has(from) || !this.directory.view.isShared)
+  }
+
+  claimOffered(clientId: string): void {
+    const { directory, options: { bus }, takeover } = this
+    if (directory.holds(clientId) || directory.isClaiming(clientId)) return
+    // The client may reach another node first, and must not lose that connection.
+    const wanted = [...bus.peers.values()].every(reconciles) ? Wanted.Idle : Wanted.State
+    directory.claim(clientId, wanted, null, (granted) => {
+      if (granted.token === 0) return
+      this.awaitSession(clientId, granted, (outcome, token) => {
+        if (typeof outcome !== "string") takeover.arrivals.adopt(outcome, token)
+        // If a client has connected in the meantime, it holds the client id with a newer token.
+        else if (directory.tokenOf(clientId) === token) directory.released(clientId)
+      })
+    })
+  }
+
+  // --- moves -------------------------------------------------------------------------------------------------------
+
+  decideOrder(order: Order): ReturnType<Ownership["decideOrder"]> {
+    return this.orders.decide(order)
+  }
+
+  /** A complete session waits for the answer to a claim, because it may be the session that was claimed. */
+  decideArrival({ clientId, isAwaited, token, waitedMillis }: ArrivedSession): "wait" | "complete" {
+    const { directory } = this
+    if (isAwaited || !directory.isClaiming(clientId) || token <= directory.tokenOf(clientId)) return "complete"
+    if (waitedMillis < answerMillis) return "wait"
+    this.unanswered.set(clientId, token)
+    return "complete"
+  }
+
+  orderDone({ by, clientId, token, wanted }: Order): void {
+    // If this node has a newer session, the responsible member has to learn of it.
+    this.directory.announce(clientId)
+    // A node that has claimed a session reports the end of the move itself.
+    if (wanted === Wanted.Merge) this.directory.carriedOut(clientId, token, by)
+  }
+
+  arrivalDone({ clientId, token }: MoveName): void {
+    this.directory.settled(clientId, token)
+  }
+
+  keeps(clientId: string): void {
+    const session = this.options.sessions.get(clientId)
+    if (session !== undefined) this.directory.keeps(clientId, session.rank)
+  }
+
+  // --- questions of the parts --------------------------------------------------------------------------------------
+
+  private onYield(order: Yield): void {
+    if (order.wanted === Wanted.Merge) this.trouble()
+    if (order.to !== this.options.bus.self.name) this.takeover.departures.order(order)
+  }
+
+  private trouble(): void {
+    this.options.reconciler?.absences.trouble()
+  }
+
+  private hasResumableSession(clientId: string): boolean {
+    const { reconciler, sessions } = this.options
+    return reconciler?.isConsulting === false && sessions.get(clientId)?.isOutdated === false
+  }
+
+  private judgeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
+    this.options.sessions.judge(clientId, mark, (may) => this.takeover.post(() => reply(may)))
+  }
+
+  /** True if the directory has the client id, or will learn of it when a claim, a move or an end is complete. */
+  private isKnown(clientId: string): boolean {
+    const { directory, ending, takeover } = this
+    return directory.holds(clientId) || directory.isClaiming(clientId) || takeover.isMoving(clientId) ||
+      ending.has(clientId)
+  }
+
+  private answerWanted(peer: string, { clientId, token }: WantedQuestion, isWanted: boolean): void {
+    this.takeover.signals.send(isWanted ? FrameKind.SessionWanted : FrameKind.SessionUnwanted, {
+      clientId,
+      peer,
+      token
+    })
+  }
+
+  // --- frames ------------------------------------------------------------------------------------------------------
+
+  receive(peer: Peer, kind: FrameKind, bytes: Buffer): void {
+    if (kind === FrameKind.AskWanted) return this.confirmations.onQuestion(peer.name, readWantedQuestion(bytes))
+    if (kind !== FrameKind.SessionWanted && kind !== FrameKind.SessionUnwanted) {
+      return this.directory.receive(peer, kind, bytes)
+    }
+    const reader = new BodyReader(bytes)
+    const move = { token: reader.uint64(), clientId: reader.text(), peer: peer.name }
+    this.orders.answered(move, kind === FrameKind.SessionWanted)
+  }
+
+  linkUp(peer: Peer): void {
+    this.directory.linkUp(peer)
+  }
+
+  linkDown(peer: Peer): void {
+    this.directory.linkDown(peer)
+  }
+
+  writable(peer: Peer): void {
+    this.directory.writable(peer)
+  }
+
+  memberChanged(name: string, status: string): void {
+    this.directory.memberChanged(name, status)
+  }
+
+  tick(now: number): void {
+    this.directory.tick(now)
+    for (const clientId of this.unanswered.keys()) {
+      if (!this.directory.isClaiming(clientId)) this.unanswered.delete(clientId)
+    }
+    this.confirmations.look()
+    this.unlisted.tick(now)
+  }
+}

@@ -1,0 +1,119 @@
+// Decides about the orders to give a session away, while no authority says who owns it. An order may be late or
+// repeated, so the tokens and the connection of the session count too. Plain code in the cluster's turns.
+// Invariant: in an unsettled cluster, an order closes a connection only after the other node was asked.
+import type { Session } from "../../../session/Session.ts"
+import type { Sessions } from "../../../session/Sessions.ts"
+import { type Bus, FrameKind, reconciles } from "../../Bus.ts"
+import { Wanted } from "../orderFrames.ts"
+import type { Order, Ownership } from "../Ownership.ts"
+import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
+import type { MoveName } from "../step.ts"
+import type { Takeover } from "../Takeover.ts"
+import { writeWantedQuestion } from "./Confirmations.ts"
+import type { Directory } from "./Directory.ts"
+
+export interface OrdersOptions {
+  readonly bus: Bus
+  readonly sessions: Pick<Sessions, "get" | "isClaiming">
+  readonly directory: Pick<Directory, "gaveUp" | "raise" | "tokenOf">
+  readonly takeover: Pick<Takeover, "departures" | "isOffering">
+  readonly reconciler?: Pick<ClusterReconciler, "absences" | "facts"> | undefined
+}
+
+export class Orders {
+  private readonly options: OrdersOptions
+  /** The token of the connection that the other node was asked about. */
+  private readonly askedAbout = new WeakMap<Order, number>()
+  /** Whether the other node still wants the session. It holds only while the answer is handled. */
+  private readonly answers = new Map<Order, boolean>()
+
+  constructor(options: OrdersOptions) {
+    this.options = options
+  }
+
+  decide(order: Order): ReturnType<Ownership["decideOrder"]> {
+    const { bus, directory } = this.options
+    const { clientId, peer, wanted } = order
+    if (this.isOverruled(order)) {
+      this.tellNewer(order)
+      return "overruled"
+    }
+    if (!this.answers.has(order) && this.askIfDoubtful(order)) return "doubtful"
+    if (wanted === Wanted.Merge) this.cancelOutdatedWill(clientId)
+    directory.gaveUp(clientId)
+    return wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link"
+  }
+
+  /** The other node has answered whether it still wants the session. */
+  answered({ clientId, peer, token }: MoveName, isWanted: boolean): void {
+    const { departures } = this.options.takeover
+    for (const order of departures.asking(clientId)) {
+      if (order.peer !== peer || order.token !== token) continue
+      // The answer does not hold for a later connection.
+      if (this.connectionAtRisk(clientId) === this.askedAbout.get(order)) this.answers.set(order, isWanted)
+      departures.answered(order)
+      this.answers.delete(order)
+    }
+  }
+
+  private isOverruled(order: Order): boolean {
+    const { clientId, token, wanted } = order
+    const sparesClient = wanted === Wanted.Idle || this.answers.get(order) === false
+    if (sparesClient && this.keepIfConnected(clientId)) return true
+    // A client may still wait for its session, even if it has connected here after its claim.
+    const isClaimed = wanted === Wanted.State || wanted === Wanted.Idle
+    return !isClaimed && token < this.options.directory.tokenOf(clientId)
+  }
+
+  /** Asks if the order would close a connection, because the other node may not want the session any more. */
+  private askIfDoubtful(order: Order): boolean {
+    const { bus } = this.options
+    const { clientId, peer, token, wanted } = order
+    const connection = this.connectionAtRisk(clientId)
+    if (connection === 0 || !reconciles(bus.peers.get(peer))) return false
+    this.askedAbout.set(order, connection)
+    const question = { clientId, token, connection, isForClaim: wanted !== Wanted.Merge }
+    bus.send(peer, FrameKind.AskWanted, writeWantedQuestion(question))
+    return true
+  }
+
+  /** Returns the token of the connection that an order would close. 0: there is none, or the cluster is settled. */
+  private connectionAtRisk(clientId: string): number {
+    const { directory, reconciler, sessions } = this.options
+    if (reconciler?.absences.isUnsettled !== true) return 0
+    // The registry may serve a waiting CONNECT just before it gets the order.
+    return this.connected(clientId)?.token ?? (sessions.isClaiming(clientId) ? directory.tokenOf(clientId) : 0)
+  }
+
+  /** Returns true if the client is connected here. Then this node holds its client id with a new token. */
+  private keepIfConnected(clientId: string): boolean {
+    const { directory, reconciler, takeover } = this.options
+    if (this.connected(clientId) === undefined || takeover.isOffering) return false
+    // The directory names the wrong node until it has the new token.
+    reconciler?.absences.trouble()
+    return directory.raise(clientId) > 0
+  }
+
+  /** Tells the other node that the client has connected here after its claim. */
+  private tellNewer({ clientId, peer }: Order): void {
+    const { bus, reconciler } = this.options
+    const session = this.connected(clientId)
+    if (session === undefined) return
+    reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
+    reconciler?.facts.remind(peer, clientId)
+  }
+
+  /**
+   * Another node has a newer session of this client. A crash can bring back a session that had just ended. If the client
+   * moved before the crash, no fact marks its will as outdated. A durable session loses its will in the merge.
+   */
+  private cancelOutdatedWill(clientId: string): void {
+    const session = this.options.sessions.get(clientId)
+    if (session?.expiryMillis === 0) session.returned()
+  }
+
+  private connected(clientId: string): Session | undefined {
+    const session = this.options.sessions.get(clientId)
+    return session?.connected === true && session.isOfClient ? session : undefined
+  }
+}

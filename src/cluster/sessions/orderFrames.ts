@@ -1,0 +1,48 @@
+// Orders to hand a session over, and offers of sessions, as bytes. Plain functions. A read beyond the end throws a
+// RangeError, which closes the link.
+import { BodyReader } from "../BodyReader.ts"
+import { BodyWriter } from "../BodyWriter.ts"
+
+/** The part of the session that the claimant needs from the former holder. */
+export const Wanted = {
+  /** The complete session, because the client resumes it. */
+  State: 0,
+  /** Nothing. The former holder only ends the session, because the client has asked for a clean start. */
+  End: 1,
+  /**
+   * Only the messages of the session. Both nodes have a session, and the owner keeps its own.
+   */
+  Merge: 2,
+  /** The complete session, unless its client is connected. A leaving node has offered it. Not in protocol 1. */
+  Idle: 3
+} as const
+export type Wanted = (typeof Wanted)[keyof typeof Wanted]
+
+export interface Yield {
+  readonly clientId: string
+  readonly token: number
+  readonly to: string
+  readonly wanted: Wanted
+  /** The member that has given the order. It is not part of the frame. */
+  readonly by?: string
+}
+
+const body = new BodyWriter(4096)
+
+export const wantedOf = (value: number): Wanted => {
+  if (value > 3) throw new RangeError("an unknown kind of claim")
+  return value as Wanted
+}
+
+export const writeYield = ({ clientId, to, token, wanted }: Yield) =>
+  body.reset().uint64(token).uint8(wanted).text(to).text(clientId).written()
+
+export const readYield = (bytes: Buffer): Yield => {
+  const reader = new BodyReader(bytes)
+  return { token: reader.uint64(), wanted: wantedOf(reader.uint8()), to: reader.text(), clientId: reader.text() }
+}
+
+/** AllAnnounced has the members that the sender sees. Offer and OfferRefused have client ids. */
+export const writeNames = (names: ReadonlyArray<string>) => body.reset().texts(names).written()
+
+export const readNames = (bytes: Buffer) => new BodyReader(bytes).texts()
