@@ -60,7 +60,6 @@ export interface SessionOwner {
 }
 
 const crashesAllowed = 3
-const consultAgainMillis = 200
 
 /** The attached connection gets this event when its client opens a new connection. */
 const sentAway = ({ peer }: ClientConnection): ConnectionEvent => ({
@@ -312,7 +311,10 @@ export class Session extends Actor
     if (this.isFinished || this.awaitsConnack) return
     this.lazyMove?.runDeferred()
     this.takeMessages(this.messagesPerRun)
-    if (this.timer !== undefined && !this.timer.active) this.onDeadline(this.scheduler.now)
+    if (this.timer !== undefined && !this.timer.active) {
+      this.timer = undefined
+      this.onDeadline()
+    }
     if (this.isFinished) return
     if (this.awaitsSuback) this.awaitsSuback = false
     else if (this.lazyOutgoing?.pump() !== true) return
@@ -461,14 +463,17 @@ export class Session extends Actor
     if (expiryMillis !== undefined) this.expiryMillis = expiryMillis
     this.willChanges()
     const now = this.scheduler.now
-    if (publishWill) this.lastWill?.arm(this.services, this.clientId, now, this.expiryMillis)
-    else this.lastWill = null // [MQTT-3.1.2-10] [MQTT5-3.1.2-10] DISCONNECT 0x00 removes the will
+    if (!publishWill) this.lastWill = null // [MQTT-3.1.2-10] [MQTT5-3.1.2-10] DISCONNECT 0x00 removes the will
+    const { isWillInDoubt } = this
+    if (isWillInDoubt) this.lastWill?.armAt(now, this.expiryMillis, this.services)
+    else this.lastWill?.arm(this.services, this.clientId, now, this.expiryMillis)
     // [MQTT-4.1.0-1] [MQTT-4.1.0-2] [MQTT5-3.1.2-23] [MQTT5-4.1.0-1] [MQTT5-4.1.0-2] The session lives as long as its
     // connection, and then until it expires.
-    if (this.expiryMillis === 0) return this.terminate(ReasonCode.Success, "")
+    if (this.expiryMillis === 0 && !isWillInDoubt) return this.terminate(ReasonCode.Success, "")
     this.expiresAt = now + this.expiryMillis
     this.save()
-    this.setTimer()
+    if (isWillInDoubt) this.onDeadline()
+    else this.setTimer()
   }
 
   private loseConnection(): void {
@@ -577,13 +582,21 @@ export class Session extends Actor
 
   // --- deadlines ---------------------------------------------------------------------------------------------------
 
-  private onDeadline(now: number): void {
-    this.timer = undefined
-    // The will stays in the store until the node knows whether it is still valid.
-    if (this.lastWill !== null && this.services.cluster.reconciler?.isConsulting === true) {
-      this.timer = this.services.wheel.schedule(now + consultAgainMillis, this)
-      return
+  /**
+   * True until the node knows whether the will is still valid. The session keeps the will meanwhile, so it stays in the
+   * store and on its executor, and a crash does not lose it.
+   */
+  private get isWillInDoubt(): boolean {
+    return this.lastWill !== null && this.services.cluster.reconciler?.isConsulting === true
+  }
+
+  private onDeadline(): void {
+    if (this.isLeaving) return
+    if (this.isWillInDoubt) {
+      const again: SessionCommand = { _tag: "Step", run: () => this.onDeadline() }
+      return this.services.cluster.reconciler?.afterConsultation(() => this.command(again))
     }
+    const { now } = this.scheduler
     if (this.lastWill !== null && this.lastWill.dueAt <= now) {
       this.willChanges()
       this.lastWill.publish(this.services, this.clientId)

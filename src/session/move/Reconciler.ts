@@ -41,6 +41,8 @@ export interface Reconciler {
   /** True while this node may have missed facts. */
   readonly isConsulting: boolean
   readonly receipts: ReceiptKeepers
+  /** Calls `run` when `isConsulting` has become false. */
+  afterConsultation(run: () => void): void
   /** The token of a CONNECT that has just been read. After a pause of the process, it may be as old as the pause. */
   arrivalToken(): number
   /** True if a CONNECT with this token has waited so long that its client may have connected to another node. */

@@ -115,7 +115,7 @@ export class LastWill {
     return { token: this.token, packet: row.packet, by: row.by ?? "", isArmed, delayMillis }
   }
 
-  /** Sets the deadline of a will whose connection ended at `at`, while the broker did not run. */
+  /** Sets the deadline of a will whose connection ended at `at`. It does not publish the will. */
   armAt(at: number, expiryMillis: number, { settings }: Pick<SessionServices, "settings">): void {
     const delay = (this.will?.delayIntervalSeconds ?? 0) * 1000
     this.dueAt = at + Math.min(delay, settings.will.maxDelayMillis, expiryMillis)

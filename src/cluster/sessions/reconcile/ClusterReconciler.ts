@@ -92,6 +92,10 @@ export class ClusterReconciler implements Reconciler, BusPart {
     return this.consultation.isOpen
   }
 
+  afterConsultation(run: () => void): void {
+    this.consultation.afterwards(run)
+  }
+
   arrivalToken(): number {
     return this.options.clock.next() - stampsIn(this.consultation.inputAgeMillis)
   }
@@ -131,7 +135,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
     this.consultation.afterwards(() => {
       const { retained, services } = this.options
       if (this.isOutdated(will, token, node, hasWaited)) return void services.counters.wills_outdated_total++
-      if (this.isUnsettled) this.facts.record(will.publisher, { willsBefore: token + 1 })
+      if (this.isUnsettled) this.facts.recordWill(will.publisher, token, node)
       if (will.retain) retained()?.backdate(will, token)
       publish()
     })

@@ -20,6 +20,8 @@ interface KeptFact extends ClientFact {
   readonly isOwn: boolean
   /** The stamp of the change that has raised `willsBefore` last. It is not sent. */
   readonly willStamp?: number
+  /** The stamp at which this node has published a will of the client for another node. It is not sent either. */
+  readonly executedAt?: number
 }
 
 /** Facts that a peer still has to get. */
@@ -80,6 +82,14 @@ export class ReplicatedFacts implements BusPart {
     this.unsent.add(clientId)
   }
 
+  /** This node has published the will of the connection with this token, which was on `node`. */
+  recordWill(clientId: string, token: number, node: string): void {
+    const { bus, clock } = this.options
+    this.record(clientId, { willsBefore: token + 1 })
+    const fact = this.facts.get(clientId)
+    if (fact !== undefined && node !== bus.self.name) this.facts.set(clientId, { ...fact, executedAt: clock.next() })
+  }
+
   /** Takes a record of the store. Returns false if it is damaged. */
   restore(_: string, value: Uint8Array): boolean {
     try {
@@ -112,11 +122,22 @@ export class ReplicatedFacts implements BusPart {
     this.backlogs.delete(name)
   }
 
-  receive(_: Peer, __: FrameKind, body: Buffer): void {
+  receive({ name }: Peer, _: FrameKind, body: Buffer): void {
     for (const reader = new BodyReader(body); !reader.atEnd;) {
       const clientId = reader.text()
       if (this.join(clientId, readFact(reader, false))) this.options.onNews(clientId)
+      this.checkExecutedWill(clientId, name)
     }
+  }
+
+  /**
+   * This node may have published an old will during a later connection on this peer, because it did not know of that
+   * connection. Then that connection's will counts as published too, and the peer makes the client connect again.
+   */
+  private checkExecutedWill(clientId: string, peer: string): void {
+    const fact = this.facts.get(clientId)
+    if (fact?.node !== peer || fact.token >= (fact.executedAt ?? 0)) return
+    this.record(clientId, { willsBefore: fact.token + 1 })
   }
 
   tick(): void {
@@ -146,8 +167,9 @@ export class ReplicatedFacts implements BusPart {
     const willsBefore = Math.max(news.willsBefore, known.willsBefore)
     const { author, stamp } = news
     const willStamp = willsBefore > known.willsBefore ? stamp : this.willStampOf(clientId)
+    const executedAt = this.facts.get(clientId)?.executedAt ?? 0
     this.facts.delete(clientId)
-    this.facts.set(clientId, { node, token, endedBefore, willsBefore, author, stamp, isOwn, willStamp })
+    this.facts.set(clientId, { node, token, endedBefore, willsBefore, author, stamp, isOwn, willStamp, executedAt })
     if (this.facts.size <= mostFacts) return true
     // One percent of the facts is dropped at once, because finding the start of a large map is slow after many
     // deletions.
