@@ -23,7 +23,7 @@ WHAT ?= brokers
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-long test-deno test-deno-all test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench profile interop settings fmt clean
+.PHONY: help run run-deno test test-long test-deno test-deno-all test-crash test-cluster test-failover simulate test-overload build test-binary release packages check $(CHECKS) bench profile interop settings fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
@@ -62,6 +62,9 @@ test-crash: $(READY) ## run 30 rounds of kills and power cuts, under load and du
 
 test-cluster: $(READY) ## kill, restart and split real clusters under load; CLUSTER_SEED=7 CLUSTER_ROUNDS=3
 	@CLUSTER_ROUNDS=$${CLUSTER_ROUNDS:-3} $(MAKE) --no-print-directory test ARGS="test/cluster $(ARGS)"
+
+test-failover: build ## kill, freeze, restart and upgrade nodes behind HAProxy: SEEDS=5 FORMER=/path/to/emqttd; CASE=frozen SEED=3
+	@FAILOVER=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) test/cluster/failover $(ARGS)
 
 simulate: $(READY) ## simulate clusters with faults: SEEDS=10000; SEED=7 TRACE=1 shows one run
 	@$(BUN) test/cluster/simulator/main.ts
@@ -147,8 +150,8 @@ bench-plugins: $(READY) #: measure what plugins cost in a thread and in process 
 bench-cluster: $(READY) #: measure take-overs, and the time to join a cluster with much data (HOPS=600)
 	@$(BUN) scripts/bench/clusterTimes.ts
 
-bench-failures: $(READY) #: measure how long clients wait when a node fails, into docs/failures.md (POSTGRES=postgres://user@host/database)
-	@$(BUN) scripts/bench/failures.ts
+bench-failures: build #: measure failures of a node and storms of reconnects, into docs/failures.md: BASE=/path/to/released/emqttd (ONLY=waits,adoption,storm SESSIONS=10000 RUNS=3)
+	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/failures.ts
 
 bench-connections: build #: measure 500,000 clients on this machine, into docs/benchmarks.md (CLIENTS=500000)
 	@$(BUN) scripts/bench/connections.ts

@@ -28,7 +28,7 @@ const groups = {
     "messageRules/cluster",
     "cluster/{adoption,allNodes,*[bB]rokers,chaos,ctl,failures,hopping,memberHealth,*[pP]rocesses}",
     "cluster/{returning,rotation,simulation,strangers,systemTopics,takeover,worker*}",
-    "cluster/net/*",
+    "cluster/{failover,net}/*",
     "**/workers"
   ],
   "kills, outages and attacks": [

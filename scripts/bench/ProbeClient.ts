@@ -37,14 +37,34 @@ export class ProbeClient {
       clientId,
       properties: { sessionExpiryInterval: expiry, receiveMaximum: 65_535 }
     })
-    const connack = await client.next("connack")
+    const closed = new Promise<undefined>((resolve) => socket.once("close", () => resolve(undefined)))
+    const connack = await Promise.race([client.next("connack"), closed])
     const millis = performance.now() - began
-    if (connack.cmd !== "connack" || connack.reasonCode !== 0) throw new Error(JSON.stringify(connack))
+    if (connack?.cmd !== "connack" || connack.reasonCode !== 0) {
+      socket.destroy()
+      throw new Error(`${clientId}: ${JSON.stringify(connack) ?? "the connection was closed"}`)
+    }
     return { client, millis, present: connack.sessionPresent }
   }
 
   send(packet: Packet): void {
     this.socket.write(generate(packet, { protocolVersion: 5 }))
+  }
+
+  async subscribe(topic: string): Promise<void> {
+    this.send({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic, qos: 1 }] })
+    await this.next("suback")
+  }
+
+  /** Publishes with QoS 1, and waits for the answer. */
+  async publish(topic: string): Promise<void> {
+    this.send({ cmd: "publish", topic, payload: "x", qos: 1, messageId: 1, dup: false, retain: false })
+    await this.next("puback")
+  }
+
+  /** Waits for a message with QoS 1, and acknowledges it. */
+  async receive(): Promise<void> {
+    this.send({ cmd: "puback", messageId: (await this.next("publish")).messageId ?? 0 })
   }
 
   async next(cmd: Packet["cmd"]): Promise<Packet> {

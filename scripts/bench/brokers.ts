@@ -15,7 +15,7 @@ export interface RunningBroker {
   readonly pid: number
   readonly port: number
   /** Stops the broker. Returns the figures of loopDelay.ts, if it was loaded. */
-  readonly stop: () => Promise<Readonly<Record<string, number>>>
+  readonly stop: (signal?: "SIGTERM" | "SIGKILL") => Promise<Readonly<Record<string, number>>>
 }
 
 export interface Broker {
@@ -96,9 +96,9 @@ export const startProcess = async (
     }
     await pause(20)
   }
-  const stop = async () => {
+  const stop: RunningBroker["stop"] = async (signal = "SIGTERM") => {
     if (!hasEnded(child)) {
-      child.kill("SIGTERM")
+      child.kill(signal)
       const killer = setTimeout(() => child.kill("SIGKILL"), 15_000)
       await ended
       clearTimeout(killer)

@@ -1,121 +1,131 @@
-// `make bench WHAT=failures`: one of three nodes is killed or frozen. Measures how long the clients of the healthy
-// nodes wait, and when a client of the failed node has its stored message. Writes the table of docs/failures.md.
-// Environment: POSTGRES=postgres://user@host/database adds rows for PostgreSQL; the run leaves its schemas there.
+// `make bench WHAT=failures`: measures failures of a node and storms of reconnects, in clusters of three nodes with a
+// PostgreSQL of their own. The exit code is 1 if a figure is above its limit. A complete run writes into docs/failures.md.
+// Environment: BASE is the executable that the storm is compared with. ONLY=waits,adoption,storm, SESSIONS and RUNS.
 import * as fs from "node:fs"
-import * as http from "node:http"
-import { text } from "node:stream/consumers"
 import * as os from "node:os"
-import { setTimeout as pause } from "node:timers/promises"
-import { withSchema } from "../../src/config/storeUrl.ts"
-import { freePort, type RunningBroker, scratchFolder, startEmqttd } from "./brokers.ts"
-import { millisOf } from "./millisOf.ts"
-import { ProbeClient } from "./ProbeClient.ts"
+import { missingPgBouncer, PgBouncer } from "../../test/support/PgBouncer.ts"
+import { missingPostgres, PostgresServer } from "../../test/support/PostgresServer.ts"
+import { earlyClients, measureAdoption } from "./failures/measureAdoption.ts"
+import { measureStorm, stormWidth } from "./failures/measureStorm.ts"
+import { awaySeconds, measureWaits } from "./failures/measureWaits.ts"
+import { grouped, numberFrom } from "./figures.ts"
 import { writeSection } from "./writtenSection.ts"
 
-/** With SQLite the node returns after this time. With PostgreSQL it never returns, and this is `adopt_after`. */
-const awaySeconds = 5
+const { BASE: base = "", ONLY, SESSIONS } = process.env
+const sessions = numberFrom("SESSIONS", 10_000)
+const runs = numberFrom("RUNS", 3)
 
-const subscriberAt = async ({ port }: RunningBroker, clientId: string, topic: string): Promise<ProbeClient> => {
-  const { client } = await ProbeClient.connect(port, clientId, 1_000)
-  client.send({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic, qos: 1 }] })
-  await client.next("suback")
-  return client
+const failures = [
+  { signal: "SIGKILL", title: "killed", limitMillis: 5_000 },
+  { signal: "SIGSTOP", title: "frozen", limitMillis: 15_000 }
+] as const
+/** The limit for the clients of healthy nodes. */
+const healthyMillis = 500
+const stormRatio = 1.5
+/** The default of PgBouncer. */
+const poolSize = 20
+
+const row = (...cells: ReadonlyArray<string>): string => `| ${cells.join(" | ")} |`
+const seconds = (millis: number): string => millis === 0 ? "never" : `${(millis / 1000).toFixed(2)} s`
+
+const demand = (what: string, figure: number, limit: number): void => {
+  if (figure <= limit) return
+  console.error(`bench: ${what} is ${figure.toFixed(2)}, and its limit is ${limit}`)
+  process.exitCode = 1
 }
 
-const publish = (client: ProbeClient, topic: string) => {
-  client.send({ cmd: "publish", topic, payload: "x", qos: 1, messageId: 1, dup: false, retain: false })
-  return client.next("puback")
-}
-
-const receive = async (client: ProbeClient): Promise<void> =>
-  client.send({ cmd: "puback", messageId: (await client.next("publish")).messageId ?? 0 })
-
-/** The run fails if a client of a healthy node waits longer, in ms. */
-const goalMillis = 500
-
-const seesDeadMember = async (data: string): Promise<boolean> => {
-  const answer = await new Promise<http.IncomingMessage>((resolve, reject) =>
-    http.get({ socketPath: `${data}/emqttd.sock`, path: "/api/v1/cluster/", agent: false }, resolve).on("error", reject)
-  )
-  const { members } = JSON.parse(await text(answer)) as { members: ReadonlyArray<{ status: string }> }
-  return members.some(({ status }) => status === "dead")
-}
-
-const measure = async (signal: "SIGKILL" | "SIGSTOP", postgres: string | undefined): Promise<string> => {
-  const folder = scratchFolder()
-  const addresses = [await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`)
-  const nodes: Array<RunningBroker> = []
-  const start = async (index: number) => {
-    const store = postgres === undefined
-      ? []
-      : ["[store]", 'engine = "postgres"', `url = "${withSchema(postgres, `bench_${Date.now()}`)}"`]
-    const cluster = [`listen = "${addresses[index]}"`, `peers = ${JSON.stringify(addresses)}`]
-    const more = [...store, "[cluster]", ...cluster, `adopt_after = "${awaySeconds}s"`]
-    const node = await startEmqttd({ data: `${folder}/${index}`, more })
-    nodes.push(node)
-    return node
-  }
+const withPostgres = async <A>(measure: (server: PostgresServer) => Promise<A>): Promise<A> => {
+  const server = PostgresServer.start(undefined, "on")
   try {
-    const [first, second, failing] = [await start(0), await start(1), await start(2)]
-    const { client: publisher } = await ProbeClient.connect(first.port, "publisher", 0)
-    const subscriber = await subscriberAt(second, "subscriber", "live")
-    // Each message has to go to the failing node too.
-    for (const topic of ["live", "stored"]) (await subscriberAt(failing, topic, topic)).socket.destroy()
-    // The first request loads the code of the API.
-    await seesDeadMember(`${folder}/0`)
-    await pause(2_000)
-    await publish(publisher, "stored")
-
-    process.kill(failing.pid, signal)
-    const failedAt = performance.now()
-    const returned = pause(awaySeconds * 1_000).then(async () => {
-      if (postgres !== undefined) return
-      if (signal === "SIGSTOP") process.kill(failing.pid, "SIGCONT")
-      else await start(2)
-    })
-    const longest = { dead: 0, connack: 0, puback: 0, delivery: 0, session: 0 }
-    const roaming = ProbeClient.connect(second.port, "stored", 1_000).then(({ client, millis }) => {
-      longest.connack = millis
-      return receive(client)
-    })
-    void millisOf(() => roaming).then((millis) => (longest.session = millis))
-    for (const deadline = performance.now() + 90_000; longest.session === 0; await pause(10)) {
-      if (performance.now() > deadline) throw new Error("the stored message did not arrive")
-      const [puback, delivery] = await Promise.all([
-        millisOf(() => publish(publisher, "live")),
-        millisOf(() => receive(subscriber))
-      ])
-      longest.puback = Math.max(longest.puback, puback)
-      longest.delivery = Math.max(longest.delivery, delivery)
-      if (longest.dead === 0 && await seesDeadMember(`${folder}/0`)) longest.dead = performance.now() - failedAt
-    }
-    await returned
-    // A frozen process would not react to SIGTERM.
-    if (signal === "SIGSTOP") process.kill(failing.pid, "SIGKILL")
-    if (Math.max(longest.puback, longest.delivery) > goalMillis) process.exitCode = 1
-    const times = [longest.dead, longest.puback, longest.delivery, longest.connack, longest.session]
-    const cells = [postgres === undefined ? "SQLite" : "PostgreSQL", signal === "SIGKILL" ? "killed" : "frozen"]
-    return `| ${
-      [...cells, ...times.map((millis) => millis === 0 ? "never" : `${(millis / 1000).toFixed(2)} s`)].join(" | ")
-    } |`
+    return await measure(server)
   } finally {
-    await Promise.all(nodes.map((node) => node.stop()))
-    fs.rmSync(folder, { recursive: true, force: true })
+    server.stop()
   }
 }
 
-const postgres = process.env["POSTGRES"]
-const lines = [
-  `${
-    os.cpus()[0]?.model
-  }, ${os.cpus().length} cores; \`POSTGRES=… make bench WHAT=failures\`. One of three nodes on loopback fails, and one of its clients connects to another node at once.`,
-  `With SQLite the node returns after ${awaySeconds} s. With PostgreSQL it never returns, and \`adopt_after\` is ${awaySeconds} s.`,
-  "",
-  "| store | the node is | counts as dead | healthy nodes: longest PUBACK | longest delivery | its client: CONNACK | stored messages |",
-  "|---|---|---:|---:|---:|---:|---:|"
-]
-for (const url of postgres === undefined ? [undefined] : [undefined, postgres]) {
-  for (const signal of ["SIGKILL", "SIGSTOP"] as const) lines.push(await measure(signal, url))
+async function* waits(server: PostgresServer): AsyncGenerator<string> {
+  yield "With ownership by gossip, one node fails, and one of its clients connects to another node at once."
+  yield `With SQLite the node returns after ${awaySeconds} s. With PostgreSQL it never returns, and \`adopt_after\` is ${awaySeconds} s.`
+  yield ""
+  yield "| store | the node is | counts as dead | healthy nodes: longest PUBACK | longest delivery | its client: CONNACK | stored messages |"
+  yield "|---|---|---:|---:|---:|---:|---:|"
+  for (const store of ["SQLite", "PostgreSQL"]) {
+    for (const { signal, title } of failures) {
+      const storeUrl = (node: number) => server.url(`${title}_${node}`)
+      const { connack, dead, delivery, puback, session } = await measureWaits(
+        signal,
+        store === "SQLite" ? {} : { storeUrl }
+      )
+      yield row(store, title, ...[dead, puback, delivery, connack, session].map(seconds))
+      demand("the wait at a healthy node in ms", Math.max(puback, delivery), healthyMillis)
+    }
+  }
 }
-console.log(lines.join("\n"))
-if (postgres !== undefined) writeSection("failures.md", "bench WHAT=failures", lines.join("\n"))
+
+async function* adoption(server: PostgresServer): AsyncGenerator<string> {
+  yield `With ownership in the database, a node with ${grouped(sessions)} sessions fails and never returns. ` +
+    `${earlyClients} of its clients connect to the other nodes at once, and the rest when these are served.`
+  yield "The times end when the last of these clients has its session and its messages."
+  yield ""
+  yield `| PostgreSQL | the node is | the first ${earlyClients} clients | all clients |`
+  yield "|---|---|---:|---:|"
+  const pooler = await PgBouncer.start(server.url(""), poolSize)
+  try {
+    for (const [way, database] of [["directly", server], ["behind PgBouncer", pooler]] as const) {
+      for (const { limitMillis, signal, title } of failures) {
+        const url = database.url(`${title}_${database === server ? "direct" : "pooled"}`)
+        const { all, early } = await measureAdoption(signal, url, sessions)
+        yield row(way, title, seconds(early), seconds(all))
+        if (database === server) demand(`the wait for a ${title} node in ms`, early, limitMillis)
+      }
+    }
+  } finally {
+    await pooler.stop()
+  }
+}
+
+async function* storm(server: PostgresServer): AsyncGenerator<string> {
+  yield `In a storm, ${grouped(sessions)} clients resume their sessions, ${stormWidth} at a time. ` +
+    "The former release has a schema for each node. The CPU time includes that of PostgreSQL."
+  yield ""
+  yield "| clients return to | time: former release | ownership in the database | ratio | CPU: former release | ownership in the database | ratio |"
+  yield "|---|---:|---:|---:|---:|---:|---:|"
+  const storms = await withPostgres((other) => measureStorm({ base, servers: [other, server], sessions, runs }))
+  for (const { base: before, database, to } of storms) {
+    const cells = (["millis", "cpuMillis"] as const).flatMap((key) => {
+      const ratio = database[key] / before[key]
+      demand(`the ratio of ${key === "millis" ? "time" : "CPU time"} in a storm to ${to}`, ratio, stormRatio)
+      return [seconds(before[key]), seconds(database[key]), ratio.toFixed(2)]
+    })
+    yield row(to, ...cells)
+  }
+}
+
+const parts = new Map([["waits", waits], ["adoption", adoption], ["storm", storm]])
+const chosen = ONLY ? ONLY.split(",") : [...parts.keys()]
+const obstacle = missingPostgres ??
+  (chosen.every((name) => parts.has(name))
+    ? undefined
+    : `ONLY=${ONLY}: the parts are ${[...parts.keys()].join(", ")}`) ??
+  (chosen.includes("adoption") ? missingPgBouncer : undefined) ??
+  (chosen.includes("storm") && !fs.existsSync(base) ? "the storm needs BASE=/path/to/released/emqttd" : undefined)
+if (obstacle !== undefined) {
+  console.error(`bench: ${obstacle}`)
+  process.exit(2)
+}
+
+const lines = [
+  `${os.cpus()[0]?.model}, ${os.cpus().length} cores; \`BASE=… make bench WHAT=failures\`. ` +
+  "Three nodes, their clients and PostgreSQL share this machine."
+]
+for (const [name, part] of parts) {
+  if (!chosen.includes(name)) continue
+  lines.push("")
+  await withPostgres(async (server) => {
+    for await (const line of part(server)) {
+      console.log(line)
+      lines.push(line)
+    }
+  })
+}
+if (!ONLY && !SESSIONS) writeSection("failures.md", "bench WHAT=failures", lines.join("\n"))

@@ -14,6 +14,8 @@ export interface MiniOptions {
   readonly onPacket: (packet: Packet, client: MiniClient) => void
   /** Called with Session Present of CONNACK, before any other packet is handled. */
   readonly onSession?: (present: boolean) => void
+  /** Closes the connection, also while it waits for CONNACK. */
+  readonly signal?: AbortSignal | undefined
 }
 
 const patience = 60_000
@@ -21,6 +23,8 @@ const patience = 60_000
 export class MiniClient {
   sessionPresent = false
   closed = false
+  /** When the broker last sent something, on the monotonic clock. */
+  heardAt = performance.now()
   /** If true, the answers to one chunk go in one write. That saves much time under load. */
   gathers = false
   readonly ended: Promise<void>
@@ -32,6 +36,7 @@ export class MiniClient {
     const incoming = parser({ protocolVersion: 5 })
     incoming.on("packet", onPacket)
     socket.on("data", (chunk) => {
+      this.heardAt = performance.now()
       const answers: Array<Buffer> = []
       if (this.gathers) this.answers = answers
       incoming.parse(Buffer.from(chunk))
@@ -46,14 +51,18 @@ export class MiniClient {
     )
   }
 
-  static connect(door: Door, { clientId, expiry, onPacket, onSession }: MiniOptions): Promise<MiniClient> {
+  static connect(door: Door, { clientId, expiry, onPacket, onSession, signal }: MiniOptions): Promise<MiniClient> {
     return new Promise((resolve, reject) => {
       const late = setTimeout(() => reject(new Error(`${clientId}: no CONNACK`)), patience)
       const socket = connect(
         typeof door === "number" ? { host: "127.0.0.1", port: door, noDelay: true } : { path: door }
       )
       socket.on("error", reject)
-      socket.on("close", () => reject(new Error(`${clientId}: closed`)))
+      socket.on("close", () => {
+        clearTimeout(late)
+        reject(new Error(`${clientId}: closed`))
+      })
+      signal?.addEventListener("abort", () => socket.destroy())
       let accepted = false
       const client = new MiniClient(socket, (packet) => {
         if (accepted) return onPacket(packet, client)

@@ -129,14 +129,14 @@ export class Subscriber {
     this.name = name
   }
 
-  async connect(door: Door): Promise<void> {
+  async connect(door: Door, signal?: AbortSignal): Promise<void> {
     const expected = this.client !== undefined
     this.answers.clear()
     const onPacket = (packet: Packet, from: MiniClient) => this.onPacket(packet, from)
     const onSession = (present: boolean) => {
       if (expected && !present) this.forget()
     }
-    this.client = await MiniClient.connect(door, { clientId: this.name, expiry: day, onPacket, onSession })
+    this.client = await MiniClient.connect(door, { clientId: this.name, expiry: day, onPacket, onSession, signal })
   }
 
   /** [MQTT5-3.2.2-5] */

@@ -20,7 +20,7 @@ export class PgBouncer {
   }
 
   /** `url` is the address of a PostgresServer. */
-  static async start(url: string): Promise<PgBouncer> {
+  static async start(url: string, poolSize = 4): Promise<PgBouncer> {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-pgbouncer-"))
     const serverFolder = new URL(url).searchParams.get("host") ?? ""
     const settings = path.join(directory, "pgbouncer.ini")
@@ -36,7 +36,7 @@ unix_socket_dir = ${directory}
 auth_type = trust
 auth_file = ${directory}/users
 pool_mode = transaction
-default_pool_size = 4
+default_pool_size = ${poolSize}
 `
     )
     // PgBouncer refuses to run as root, and only the server's user may use the server's socket.

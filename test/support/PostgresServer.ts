@@ -8,36 +8,47 @@ import type { ServerCertificates } from "./serverProcess.ts"
 
 const installed = "/usr/lib/postgresql"
 const versions = fs.existsSync(installed) ? fs.readdirSync(installed).sort((a, b) => Number(b) - Number(a)) : []
-const binaries = versions.map((version) => path.join(installed, version, "bin"))
+export const postgresBinaries = versions.map((version) => path.join(installed, version, "bin"))
   .find((folder) => fs.existsSync(path.join(folder, "initdb")))
 const isRoot = process.getuid?.() === 0
 /** PostgreSQL refuses to run as root. */
-const unprivileged = isRoot ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"] : []
+export const unprivileged = isRoot ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"] : []
 const hasUser = !isRoot || spawnSync("id", ["postgres"]).status === 0
 
 /** The reason to skip the tests, if PostgreSQL cannot be run. */
-export const missingPostgres = binaries === undefined || !hasUser
+export const missingPostgres = postgresBinaries === undefined || !hasUser
   ? "PostgreSQL is missing: apt-get install postgresql"
   : undefined
+
+/** Makes a temporary folder in which the server may write. */
+export const folderForPostgres = (): string => {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-pg-"))
+  if (isRoot) {
+    const [uid = "0", gid = "0"] = ["-u", "-g"].map((flag) => spawnSync("id", [flag, "postgres"]).stdout.toString())
+    fs.chownSync(directory, Number(uid), Number(gid))
+  }
+  return directory
+}
+
+export const postmasterIn = (data: string): number =>
+  Number.parseInt(fs.readFileSync(path.join(data, "postmaster.pid"), "utf8"))
 
 export class PostgresServer {
   private readonly directory: string
   private readonly data: string
   private network = "-c listen_addresses="
+  private readonly fsync: "on" | "off"
 
-  private constructor(directory: string) {
+  private constructor(directory: string, fsync: "on" | "off") {
     this.directory = directory
+    this.fsync = fsync
     this.data = path.join(directory, "data")
   }
 
-  /** With `tls`, the server also listens on the given port. */
-  static start(tls?: ServerCertificates & { readonly port: number }): PostgresServer {
-    const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-pg-"))
-    if (isRoot) {
-      const [uid = "0", gid = "0"] = ["-u", "-g"].map((flag) => spawnSync("id", [flag, "postgres"]).stdout.toString())
-      fs.chownSync(directory, Number(uid), Number(gid))
-    }
-    const server = new PostgresServer(directory)
+  /** With `tls`, the server also listens on the given port. Only measurements need `fsync`. */
+  static start(tls?: ServerCertificates & { readonly port: number }, fsync: "on" | "off" = "off"): PostgresServer {
+    const directory = folderForPostgres()
+    const server = new PostgresServer(directory, fsync)
     server.run("initdb", ["-D", server.data, "-U", "emqttd", "-A", "trust", "-E", "UTF8", "--no-sync"])
     if (tls !== undefined) {
       const { gid, uid } = fs.statSync(directory)
@@ -56,6 +67,11 @@ export class PostgresServer {
     return server
   }
 
+  /** The process that has started all others of the server. */
+  get pid(): number {
+    return postmasterIn(this.data)
+  }
+
   /** Each schema is a separate store. */
   url(schema: string): string {
     return `postgres://emqttd@localhost/postgres?host=${encodeURIComponent(this.directory)}&schema=${schema}`
@@ -63,7 +79,7 @@ export class PostgresServer {
 
   /** Starts the server again after `pause`. It keeps its data. */
   resume(): void {
-    const options = `-k ${this.directory} ${this.network} -c fsync=off -c max_connections=50`
+    const options = `-k ${this.directory} ${this.network} -c fsync=${this.fsync} -c max_connections=50`
     this.run("pg_ctl", [
       "start",
       "-w",
@@ -107,7 +123,7 @@ export class PostgresServer {
   }
 
   private run(program: string, args: ReadonlyArray<string>): string {
-    const [command = "", ...before] = [...unprivileged, path.join(binaries ?? "", program)]
+    const [command = "", ...before] = [...unprivileged, path.join(postgresBinaries ?? "", program)]
     // pg_ctl leaves the server running, and the server would keep inherited output open.
     const detached = program === "pg_ctl"
     const { status, stderr, stdout } = spawnSync(command, [...before, ...args], {

@@ -38,6 +38,10 @@ export const ended = async (server: ChildProcess | undefined, signal: NodeJS.Sig
   await exit
 }
 
+/** The processes that this one has started. Linux only. */
+export const childrenOf = (pid: number): ReadonlyArray<number> =>
+  fs.readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g)?.map(Number) ?? []
+
 /** The certificate of a server, its key and its authority. */
 export interface ServerCertificates {
   readonly ca: string

@@ -1,0 +1,181 @@
+// The clients of a run. Devices subscribe once and never again. Some stay connected, some take short naps all the time,
+// and some sleep when the test says so. Publishers send to single devices and to all of them, also from the bridge's peer.
+import { setTimeout as delay } from "node:timers/promises"
+import { Subscriber } from "../../crash/clients.ts"
+import type { Door } from "../../crash/MiniClient.ts"
+import { eventually } from "../../support/eventually.ts"
+import type { Receiver } from "./judge.ts"
+import { type Client, Line } from "./Line.ts"
+import { Sender, type Sent } from "./Sender.ts"
+
+export interface FleetParts {
+  /** The port of the proxy, and that of the bridge's peer. */
+  readonly cluster: Door
+  readonly peer: Door
+  readonly random: (below: number) => number
+  readonly tell: (event: string) => void
+}
+
+interface Device {
+  readonly subscriber: Subscriber
+  readonly line: Line
+  readonly qos: 1 | 2
+  readonly filters: ReadonlyArray<string>
+  readonly wants: (topic: string) => boolean
+}
+
+const devicesOfEachKind = 6
+const tickMillis = 10
+/** A move goes on for a moment after its CONNACK. */
+const moveMillis = 1_000
+
+export class Fleet {
+  /** The messages from before the subscriptions were known on all nodes. */
+  early: ReadonlySet<Sent> = new Set()
+  private readonly parts: FleetParts
+  private readonly local = [
+    new Sender("durable-2a", 2, "durable"),
+    new Sender("durable-2b", 2, "durable"),
+    new Sender("durable-2c", 2, "durable"),
+    new Sender("durable-1a", 1, "durable"),
+    new Sender("durable-1b", 1, "durable"),
+    new Sender("clean-1", 1, "clean")
+  ]
+  private readonly remote = new Sender("remote-2", 2, "durable")
+  private readonly senders = [...this.local, this.remote]
+  private readonly senderLines: ReadonlyArray<Line>
+  private readonly steady: ReadonlyArray<Device>
+  private readonly nappers: ReadonlyArray<Device>
+  private readonly sleepers: ReadonlyArray<Device>
+  private readonly devices: ReadonlyArray<Device>
+  private readonly atPeer: Device
+  private ticks: ReturnType<typeof setInterval> | undefined
+  private isNapping = false
+
+  constructor(parts: FleetParts) {
+    this.parts = parts
+    const lineOf = (client: Client, door: Door) => new Line(client, door, parts.tell)
+    const device = (name: string, qos: 1 | 2, door: Door, filters: ReadonlyArray<string>): Device => {
+      const subscriber = new Subscriber(name)
+      const pattern = new RegExp(`^(?:${filters.join("|").replaceAll("+", "[^/]+")})$`)
+      return { subscriber, line: lineOf(subscriber, door), qos, filters, wants: (topic) => pattern.test(topic) }
+    }
+    const devices = (kind: string) =>
+      Array.from({ length: devicesOfEachKind }, (_, index) => {
+        const name = `${kind}-${index}`
+        return device(name, index < 4 ? 2 : 1, parts.cluster, [`+/${name}`, "+/all"])
+      })
+    this.senderLines = this.senders.map((one) => lineOf(one, one === this.remote ? parts.peer : parts.cluster))
+    this.steady = devices("steady")
+    this.nappers = devices("napper")
+    this.sleepers = devices("sleeper")
+    this.devices = [...this.steady, ...this.nappers, ...this.sleepers]
+    this.atPeer = device("at-peer", 2, parts.peer, ["local/+"])
+  }
+
+  /** Clients connect one after the other, so the proxy gives each node some of each kind. */
+  async begin(): Promise<void> {
+    const connect = (line: Line) => {
+      line.wake()
+      return eventually(`${line.device.name} is connected`, () => line.device.client !== undefined)
+    }
+    for (const line of this.senderLines) await connect(line)
+    for (const { filters, line, qos, subscriber } of [this.atPeer, ...this.devices]) {
+      await connect(line)
+      for (const filter of filters) await subscriber.subscribe(filter, qos)
+    }
+    this.ticks = setInterval(() => this.publish(), tickMillis)
+    await this.served()
+    this.early = new Set(this.sent)
+    this.isNapping = true
+    for (const { line } of this.nappers) void this.nap(line)
+  }
+
+  get sent(): ReadonlyArray<Sent> {
+    return this.senders.flatMap(({ sent }) => sent)
+  }
+
+  /** The clients that have got session present 0 for a durable session. */
+  get withoutSession(): ReadonlyArray<string> {
+    return [...this.senders, ...this.devices.map(({ subscriber }) => subscriber)]
+      .filter(({ losses }) => losses > 0).map(({ name }) => name)
+  }
+
+  /** The clients that never sleep, and whose connection the other side has closed. */
+  get disconnected(): ReadonlyArray<string> {
+    return [...this.senderLines, ...this.steady.map(({ line }) => line)]
+      .filter(({ disconnections }) => disconnections > 0).map(({ device }) => device.name)
+  }
+
+  /** `failures` has the times at which a node was killed or frozen. They excuse the order of a move that they met. */
+  receivers(failures: ReadonlyArray<number>): ReadonlyArray<Receiver> {
+    return [this.atPeer, ...this.devices].map(({ line, qos, subscriber, wants }) => ({
+      name: subscriber.name,
+      payloads: subscriber.order,
+      wants,
+      qos,
+      keepsOrder: !line.attempts.slice(1).some(({ from, to }) =>
+        failures.some((at) => from < at && at < to + moveMillis)
+      )
+    }))
+  }
+
+  sleep(): void {
+    for (const { line } of this.sleepers) line.sleep()
+  }
+
+  /** The sleepers wake within half a second. */
+  async wake(): Promise<void> {
+    await Promise.all(this.sleepers.map(({ line }) => delay(this.parts.random(500)).then(() => line.wake())))
+  }
+
+  /** Waits until each device that stays awake has got a new message of each publisher, or has lost its session. */
+  async served(): Promise<void> {
+    const marks = this.senders.map(({ name, sent }) => ({ name, sent, from: sent.length }))
+    const awake = [this.atPeer, ...this.steady, ...this.sleepers.filter(({ line }) => line.isAwake)]
+    for (const { subscriber, wants } of this.isNapping ? awake : [this.atPeer, ...this.devices]) {
+      for (const { from, name, sent } of marks) {
+        if (name === this.remote.name && !wants("remote/all")) continue
+        const hasCome = ({ payload, topic }: Sent) => topic.endsWith("/all") && subscriber.received.has(payload)
+        await eventually(
+          `${subscriber.name} gets a new message of ${name}`,
+          () => subscriber.sessionLost || sent.slice(from).some(hasCome)
+        )
+      }
+    }
+  }
+
+  /** All devices wake, and the publishers finish their exchanges. */
+  async settle(): Promise<void> {
+    this.isNapping = false
+    for (const { line } of this.devices) line.wake()
+    await this.served()
+    clearInterval(this.ticks)
+    for (const sender of this.senders) await eventually(`${sender.name} has its answers`, () => sender.isIdle)
+  }
+
+  close(): void {
+    this.isNapping = false
+    clearInterval(this.ticks)
+    for (const line of [...this.senderLines, this.atPeer.line, ...this.devices.map(({ line }) => line)]) line.sleep()
+  }
+
+  /** One publisher sends a few messages at once, so some are always on their way. */
+  private publish(): void {
+    const { random } = this.parts
+    const sender = this.senders[random(this.senders.length)]
+    for (let left = 1 + random(3); left > 0; left--) {
+      const target = random(5) === 0 ? "all" : this.devices[random(this.devices.length)]?.subscriber.name
+      sender?.publish(`${sender === this.remote ? "remote" : "local"}/${target}`)
+    }
+  }
+
+  private async nap(line: Line): Promise<void> {
+    for (;;) {
+      await delay(line.isAwake ? 500 + this.parts.random(3_000) : this.parts.random(1_500))
+      if (!this.isNapping) return
+      if (line.isAwake) line.sleep()
+      else line.wake()
+    }
+  }
+}

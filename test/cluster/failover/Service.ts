@@ -1,0 +1,113 @@
+// One node as a service manager runs it: on fixed ports, with a settings file, and with the default time-outs.
+// Invariant: a node that ends with exit code 74, because another one has its store, is started again.
+import * as fs from "node:fs"
+import * as path from "node:path"
+import { EmqttdProcess, run } from "../../cli/EmqttdProcess.ts"
+
+/** The things that an operator changes from one start to the next. */
+export interface Setup {
+  /** Another build of the broker. */
+  readonly executable?: string
+  /** The PostgreSQL of a node. Without it the store is SQLite. */
+  readonly storeUrl?: (node: string) => string
+  readonly ownership?: "database"
+}
+
+const storeIsInUse = 74
+
+export class Service {
+  readonly name: string
+  readonly port: number
+  readonly httpPort: number
+  readonly clusterAddress: string
+  readonly data: string
+  /** Each start has a process. The last one is the present one. */
+  readonly processes: Array<EmqttdProcess> = []
+  /** The exit codes that the test has not caused. */
+  readonly crashes: Array<number | null> = []
+  isWanted = false
+  private setup: Setup = {}
+
+  /** The node uses three ports from `port` on. */
+  constructor(directory: string, name: string, port: number) {
+    this.name = name
+    this.port = port
+    this.httpPort = port + 1
+    this.clusterAddress = `127.0.0.1:${port + 2}`
+    this.data = path.join(directory, name)
+  }
+
+  /** `tables` has the settings that all nodes share. */
+  start(setup: Setup, peers: ReadonlyArray<Service>, tables: string): void {
+    const { ownership, storeUrl } = this.setup = setup
+    fs.writeFileSync(
+      `${this.data}.toml`,
+      `[node]
+name = "${this.name}@test"
+data_dir = "${this.data}"
+shutdown_delay = "700ms"
+[log]
+format = "logfmt"
+[listeners.tcp]
+address = "127.0.0.1"
+port = ${this.port}
+proxy_protocol = true
+[http]
+port = ${this.httpPort}
+[store]
+${storeUrl === undefined ? "" : `engine = "postgres"\nurl = "${storeUrl(this.name)}"`}
+[cluster]
+listen = "${this.clusterAddress}"
+peers = ${JSON.stringify(peers.map(({ clusterAddress }) => clusterAddress))}
+${ownership === undefined ? "" : `ownership = "${ownership}"`}
+${tables}`
+    )
+    this.isWanted = true
+    this.spawn()
+  }
+
+  /** The log since the last start. */
+  get log(): string {
+    return this.processes.at(-1)?.stderr ?? ""
+  }
+
+  /** Counts the lines of the node itself, and not those of its stand-ins. */
+  count(message: string, fields = ""): number {
+    const isWanted = (line: string) => line.includes(`msg="${message}"`) && line.includes(fields)
+    return this.log.split("\n").filter((line) => isWanted(line) && !line.includes("stand_in_for=")).length
+  }
+
+  hasLinkTo({ name }: Service): boolean {
+    return this.count("cluster: link up", `node=${name}@`) > this.count("cluster: link down", `node=${name}@`)
+  }
+
+  signal(signal: "SIGSTOP" | "SIGCONT"): void {
+    this.processes.at(-1)?.signal(signal)
+  }
+
+  /** Returns the exit code. */
+  async stop(signal: "SIGTERM" | "SIGKILL"): Promise<number | null | undefined> {
+    const process = this.processes.at(-1)
+    this.isWanted = false
+    process?.signal(signal)
+    return (await process?.ended)?.code
+  }
+
+  async leave(): Promise<void> {
+    const { code, stderr } = await run(["ctl", "cluster", "leave", "--data", this.data], this.setup)
+    if (code !== 0) throw new Error(`${this.name} cannot leave: ${stderr}`)
+  }
+
+  private spawn(): void {
+    const process = new EmqttdProcess(["--config", `${this.data}.toml`], {
+      ...this.setup,
+      environment: { EMQTTD_HTTP__ENABLED: "true" }
+    })
+    this.processes.push(process)
+    void process.ended.then(({ code }) => {
+      if (!this.isWanted) return
+      if (code === storeIsInUse) this.spawn()
+      else this.crashes.push(code)
+    })
+  }
+}

@@ -1,0 +1,191 @@
+// One run: three nodes behind HAProxy, their clients, a bridge and message rules. It has the steps of an operator and
+// the faults, and gives the verdict. The seed decides the choices of the test, but not the timing of the processes.
+import * as fs from "node:fs"
+import * as os from "node:os"
+import * as path from "node:path"
+import { setTimeout as delay } from "node:timers/promises"
+import { seeded } from "../../otp/turns.ts"
+import { eventually } from "../../support/eventually.ts"
+import { freePort } from "../../support/freePort.ts"
+import { HaProxy } from "../../support/HaProxy.ts"
+import { Fleet } from "./Fleet.ts"
+import { judge, type Verdict } from "./judge.ts"
+import { Outside } from "./Outside.ts"
+import { Service, type Setup } from "./Service.ts"
+
+export interface Outcome extends Verdict {
+  readonly withoutSession: ReadonlyArray<string>
+  /** Nodes that have ended by themselves, and defects in the logs. */
+  readonly crashes: ReadonlyArray<string>
+}
+
+interface SiteParts {
+  readonly directory: string
+  readonly nodes: ReadonlyArray<Service>
+  readonly proxy: HaProxy
+  readonly outside: Outside
+}
+
+/** Messages count as lost if none of the missing ones has come for this time. */
+const patienceMillis = 20_000
+
+export class Site {
+  readonly nodes: ReadonlyArray<Service>
+  readonly fleet: Fleet
+  private readonly directory: string
+  private readonly proxy: HaProxy
+  private readonly outside: Outside
+  private readonly random: (below: number) => number
+  /** The times at which a node was killed or frozen. */
+  private readonly failures: Array<number> = []
+  private readonly events: Array<string> = []
+
+  private constructor(seed: number, parts: SiteParts) {
+    this.directory = parts.directory
+    this.nodes = parts.nodes
+    this.outside = parts.outside
+    this.proxy = parts.proxy
+    this.random = seeded(seed)
+    const tell = (event: string) => this.tell(event)
+    this.fleet = new Fleet({ cluster: this.proxy.port, peer: this.outside.peerPort, random: seeded(~seed), tell })
+  }
+
+  static async make(seed: number): Promise<Site> {
+    const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-failover-"))
+    const nodes: Array<Service> = []
+    for (const name of ["a", "b", "c"]) nodes.push(new Service(directory, name, await freePort(3)))
+    const proxy = await HaProxy.start({ check: "/readyz", options: "send-proxy-v2", servers: nodes })
+    return new Site(seed, { directory, nodes, proxy, outside: await Outside.start() })
+  }
+
+  /** Starts all nodes and clients. The nappers have begun to move when this returns. */
+  async begin(setup: Setup): Promise<void> {
+    for (const node of this.nodes) this.start(node, setup)
+    await this.healthy()
+    await this.fleet.begin()
+    await delay(1_000 + this.random(1_000))
+  }
+
+  // --- the operator ------------------------------------------------------------------------------------------------
+
+  /** Restarts each node in turn with this setup. The sleepers wake while a node is down. */
+  async roll(setup: Setup, { leavesFirst = false } = {}): Promise<void> {
+    const first = this.random(this.nodes.length)
+    for (const node of [...this.nodes.slice(first), ...this.nodes.slice(0, first)]) {
+      this.fleet.sleep()
+      this.tell(`STEP ${node.name} ${leavesFirst ? "leaves and stops" : "stops"}`)
+      if (leavesFirst) await node.leave()
+      const code = await node.stop("SIGTERM")
+      if (code !== 0) node.crashes.push(code ?? null)
+      await this.fleet.wake()
+      this.start(node, setup)
+      await this.healthy()
+      await this.fleet.served()
+    }
+  }
+
+  /** Waits until all nodes that should run have links to each other, and get clients from the proxy. */
+  async healthy(): Promise<void> {
+    const running = this.nodes.filter(({ isWanted }) => isWanted)
+    await eventually("all nodes are linked and ready", async () => {
+      for (const { crashes, log, name } of running) if (crashes.length > 0) throw new Error(`${name} ended: ${log}`)
+      const up = await this.proxy.serversUp()
+      return running.every((node) => up.includes(node.name) && running.every((to) => to === node || node.hasLinkTo(to)))
+    })
+    this.tell("STEP the cluster is healthy")
+  }
+
+  // --- faults ------------------------------------------------------------------------------------------------------
+
+  get bridgeNode(): Service {
+    const named = [...this.nodes[0]?.log.matchAll(/"bridge: a node runs it".* node=(\w+)@/g) ?? []].at(-1)?.[1]
+    const node = this.nodes.find(({ name }) => name === named)
+    if (node === undefined) throw new Error("no node runs the bridge")
+    return node
+  }
+
+  /** The sleepers fall asleep before the fault, and wake right after it. */
+  async fail(node: Service, signal: "SIGKILL" | "SIGSTOP"): Promise<void> {
+    this.fleet.sleep()
+    await this.fleet.served()
+    this.tell(`STEP ${node.name} gets ${signal}`)
+    this.failures.push(performance.now())
+    if (signal === "SIGKILL") await node.stop(signal)
+    else node.signal(signal)
+    await this.fleet.wake()
+  }
+
+  thaw(node: Service): void {
+    this.tell(`STEP ${node.name} thaws`)
+    node.signal("SIGCONT")
+  }
+
+  /** Waits until another node has logged this about the node. */
+  noticed(node: Service, message: string): Promise<void> {
+    return eventually(message, () => this.nodes.some((other) => other.count(message, `node=${node.name}@`) > 0))
+  }
+
+  // --- the end -----------------------------------------------------------------------------------------------------
+
+  async outcome(patience = patienceMillis): Promise<Outcome> {
+    this.tell("STEP the clients settle")
+    await this.fleet.settle()
+    let verdict = this.verdict()
+    for (let progressAt = performance.now(); verdict.lost.length > 0 && performance.now() - progressAt < patience;) {
+      const missing = verdict.lost.length
+      await delay(200)
+      verdict = this.verdict()
+      if (verdict.lost.length < missing) progressAt = performance.now()
+    }
+    const crashes = [
+      ...this.nodes.flatMap(({ crashes, name }) => crashes.map((code) => `${name} ended with ${code}`)),
+      ...this.logLines.filter((line) => /\bdefect\b/.test(line))
+    ]
+    return { ...verdict, withoutSession: this.fleet.withoutSession, crashes }
+  }
+
+  get summary(): string {
+    const acknowledged = this.fleet.sent.filter(({ isAcknowledged }) => isAcknowledged).length
+    const excused = this.fleet.receivers(this.failures).filter(({ keepsOrder }) => !keepsOrder).length
+    return `${acknowledged} messages acknowledged, ${excused} moves met a failure`
+  }
+
+  tell(event: string): void {
+    this.events.push(`ts=${new Date().toISOString()} ${event}`)
+  }
+
+  /** Writes the events of the clients and the logs of the nodes, in the order of their times. */
+  writeLog(file: string, findings: object): void {
+    fs.mkdirSync(path.dirname(file), { recursive: true })
+    fs.writeFileSync(file, [...[...this.events, ...this.logLines].sort(), JSON.stringify(findings, null, 1)].join("\n"))
+  }
+
+  async close(): Promise<void> {
+    this.fleet.close()
+    await Promise.all([...this.nodes.map((node) => node.stop("SIGKILL")), this.proxy.stop(), this.outside.stop()])
+    fs.rmSync(this.directory, { recursive: true, force: true })
+  }
+
+  private start(node: Service, setup: Setup): void {
+    this.tell(`STEP ${node.name} starts`)
+    node.start(setup, this.nodes, `[queue]\ncapacity = 1000000\n${this.outside.tables}\n`)
+  }
+
+  private get logLines(): ReadonlyArray<string> {
+    return this.nodes.flatMap(({ name, processes }) =>
+      processes.flatMap(({ stderr }) => stderr.split("\n")).filter((line) => line !== "")
+        .map((line) => line.replace(/^(ts=\S+ )?/, `$1[${name}] `))
+    )
+  }
+
+  /** A sink may get a result twice. Each node writes a file of its own, so the files have no common order. */
+  private verdict(): Verdict {
+    const sink = { wants: () => true, qos: 1 } as const
+    const files = this.outside.written(this.nodes.map(({ data }) => data))
+    return judge(this.fleet.sent, this.fleet.early, [
+      ...this.fleet.receivers(this.failures),
+      { ...sink, name: "web service", payloads: this.outside.posted, keepsOrder: true },
+      { ...sink, name: "files", payloads: files, keepsOrder: false }
+    ])
+  }
+}

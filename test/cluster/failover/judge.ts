@@ -1,0 +1,50 @@
+// Compares the messages of the publishers with those that each receiver got. It is a pure function, and it knows only
+// what the clients have seen.
+import { check, type Findings, type Published } from "../History.ts"
+import type { Sent } from "./Sender.ts"
+
+export interface Receiver {
+  readonly name: string
+  /** In the order of arrival, with repetitions. */
+  readonly payloads: ReadonlyArray<string>
+  readonly wants: (topic: string) => boolean
+  /** With 1, any message may come twice. */
+  readonly qos: 1 | 2
+  readonly keepsOrder: boolean
+}
+
+export interface Verdict extends Findings {
+  /** Nobody has published this payload for this receiver. */
+  readonly stray: ReadonlyArray<string>
+}
+
+const streamsOf = (sent: ReadonlyArray<Sent>): ReadonlyArray<Published> =>
+  [...Map.groupBy(sent, ({ stream }) => stream)].map(([name, messages]) => ({
+    name,
+    qos: messages[0]?.qos ?? 1,
+    acknowledged: new Set(messages.filter(({ isAcknowledged }) => isAcknowledged).map(({ payload }) => payload))
+  }))
+
+/** The bridge publishes the messages of its peer, and it moves from node to node. */
+const hasOneWay = ({ isResent, topic }: Sent): boolean => !isResent && topic.startsWith("local/")
+
+/** `early` has the messages that were published before the subscriptions were known everywhere. They may be missing. */
+export const judge = (
+  sent: ReadonlyArray<Sent>,
+  early: ReadonlySet<Sent>,
+  receivers: ReadonlyArray<Receiver>
+): Verdict => {
+  const verdicts = receivers.map(({ keepsOrder, name, payloads, qos, wants }): Verdict => {
+    const wanted = sent.filter(({ topic }) => wants(topic))
+    const owed = wanted.filter((message) => !early.has(message))
+    const known = new Set(wanted.map(({ payload }) => payload))
+    const received = [{ name, payloads, grantedQoS: qos }]
+    return {
+      ...check(streamsOf(owed), received),
+      disordered: keepsOrder ? check(streamsOf(owed.filter(hasOneWay)), received).disordered : [],
+      stray: payloads.filter((payload) => !known.has(payload)).map((payload) => `${name}: ${payload}`)
+    }
+  })
+  const all = (kind: keyof Verdict) => verdicts.flatMap((verdict) => verdict[kind])
+  return { lost: all("lost"), doubled: all("doubled"), disordered: all("disordered"), stray: all("stray") }
+}
