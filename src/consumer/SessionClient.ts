@@ -16,7 +16,7 @@ import {
 import { Actor } from "../otp/Actor.ts"
 import type { ClientConnection, ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
 import type { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
-import type { Outlet } from "../session/outgoing/Outlet.ts"
+import type { Outlet, OutletSocket } from "../session/outgoing/Outlet.ts"
 import type { Session } from "../session/Session.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import type { Translation } from "../session/Translation.ts"
@@ -38,6 +38,9 @@ export interface RefusedFilter {
   readonly topicFilter: string
   readonly reasonCode: number
 }
+
+/** The socket of a client to which its session writes no packets. */
+export const nowhere: OutletSocket = { write: () => true, bufferedBytes: 0 }
 
 const subscribeIdentifier = 1
 const unsubscribeIdentifier = 2

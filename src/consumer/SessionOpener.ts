@@ -2,11 +2,7 @@
 // session keeps messages as soon as the broker starts. The opener ends once the session is ready.
 import { outletFor } from "../connection/ConnectionServices.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
-import type { OutletSocket } from "../session/outgoing/Outlet.ts"
-import { type ConsumerParts, type RefusedFilter, SessionClient } from "./SessionClient.ts"
-
-/** Nothing is ever written to it, because the opener detaches before it accepts packets. */
-const nowhere: OutletSocket = { write: () => true, bufferedBytes: 0 }
+import { type ConsumerParts, nowhere, type RefusedFilter, SessionClient } from "./SessionClient.ts"
 
 export interface Opened {
   readonly refused: ReadonlyArray<RefusedFilter>

@@ -3,6 +3,7 @@
 // the connection's outlet, and calls `detached`.
 import type { Permissions } from "../access/rules/Permissions.ts"
 import type { Subject } from "../access/rules/Rule.ts"
+import type { Message } from "../mqtt/Message.ts"
 import type { Connect, ProtocolVersion, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"
 import type { Subscription } from "../router/Subscriber.ts"
 import type { AwaitingPubrel } from "./AwaitingPubrel.ts"
@@ -61,6 +62,8 @@ export interface ClientConnection {
   readonly maximumPacketSize: number
   /** Undefined: the client takes no aliases. */
   readonly aliases: OutgoingAliases | undefined
+  /** A client within the broker may take each message as it is. The session then writes no PUBLISH to the outlet. */
+  takeMessage?(message: Message, packetIdentifier: number): void
   /** The session is no longer behind, so the connection may continue reading. */
   wake(): void
   /** Adds an event to the connection's mailbox. */

@@ -37,7 +37,8 @@ export class PacketWriter {
   writeQos0(connection: ClientConnection, message: Message, route: Route, retain: boolean): void {
     if (
       !retain && message.expiresAt === 0 && connection.aliases === undefined &&
-      route.subscriptionIdentifiers === undefined && connection.translation === undefined
+      route.subscriptionIdentifiers === undefined && connection.translation === undefined &&
+      connection.takeMessage === undefined
     ) {
       // [MQTT-4.3.1-1] [MQTT5-4.3.1-1] QoS 0, DUP 0
       const frame = message.frame(connection.version)
@@ -71,6 +72,10 @@ export class PacketWriter {
   }
 
   private write(connection: ClientConnection, whole: Message, route: Route): boolean {
+    if (connection.takeMessage !== undefined) {
+      connection.takeMessage(whole, hop.packetIdentifier)
+      return true
+    }
     const { aliases, outlet, translation, version } = connection
     const { counters, scheduler } = this.services
     const message = translation === undefined ? whole : translation.toClient(whole)
