@@ -2,6 +2,7 @@
 // session gets. So it is stored, ordered and limited like any other message.
 import { Buffer, isUtf8 } from "node:buffer"
 import { createHash } from "node:crypto"
+import type { WithPayload } from "../mqtt/hashPayload.ts"
 import { Message } from "../mqtt/Message.ts"
 import { TopicName } from "../mqtt/TopicTable.ts"
 import { hasBytes, withSequences } from "./bytesIn.ts"
@@ -66,16 +67,10 @@ export const templateFields = ({ fields, id }: Envelope): ValueMap =>
 /** No client can subscribe to it, because the message is never routed. */
 const resultTopic = new TopicName("rule/result", 2)
 
-const scratch = Buffer.allocUnsafeSlow(16 * 1024)
-
-/** The bytes are valid until the next call. A message copies them anyway, and FOREACH makes thousands. */
-const briefBytes = (text: string): Buffer =>
-  text.length * 3 > scratch.length ? Buffer.from(text) : scratch.subarray(0, scratch.write(text))
-
 export const sealed = (result: Envelope, now: number, maxAgeMillis: number): Message =>
   Message.make({
     topic: resultTopic,
-    payload: briefBytes(storedJson(storedForm(result))),
+    payload: storedJson(storedForm(result)),
     qos: 1,
     retain: false,
     publisher: result.clientId,
@@ -84,7 +79,8 @@ export const sealed = (result: Envelope, now: number, maxAgeMillis: number): Mes
   })
 
 /** Returns undefined if the stored result is damaged. */
-export const opened = (payload: Buffer): Envelope | undefined => envelopeOf(storedRecord(payload) ?? null)
+export const opened = ({ buffer, end, payloadLength }: WithPayload): Envelope | undefined =>
+  envelopeOf(storedRecord(buffer, end - payloadLength, end) ?? null)
 
 export const envelopeOf = (value: Value): Envelope | undefined => {
   if (!isMap(value)) return undefined

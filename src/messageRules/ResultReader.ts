@@ -81,7 +81,7 @@ export class ResultReader extends SessionClient {
     for (const { message, packetIdentifier } of arrived) {
       const done = () => this.session?.acknowledge(packetIdentifier | PacketType.Puback << 24)
       const { expiresAt, payloadLength: bytes } = message
-      const result = opened(message.payload)
+      const result = opened(message)
       if (result === undefined) {
         // A damaged result must not block the others.
         this.reader.damaged(bytes)

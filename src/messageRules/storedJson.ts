@@ -24,8 +24,10 @@ const parsed = (text: string): Value | JsonFault => {
   }
 }
 
-/** Returns undefined if the bytes are damaged. */
-export const storedRecord = (bytes: Uint8Array): ValueMap | undefined => {
-  const value = isUtf8(bytes) ? parsed(bytesOf(bytes).toString("utf8")) : null
+/** Reads bytes[start..end). Returns undefined if they are damaged. */
+export const storedRecord = (bytes: Uint8Array, start = 0, end = bytes.length): ValueMap | undefined => {
+  const text = bytesOf(bytes).toString("utf8", start, end)
+  // A view of a small buffer is expensive, and bytes that are not UTF-8 always leave this character.
+  const value = !text.includes("\ufffd") || isUtf8(bytes.subarray(start, end)) ? parsed(text) : null
   return !(value instanceof JsonFault) && isMap(value) ? value : undefined
 }

@@ -107,7 +107,8 @@ export class Message implements Frame, PublishBytes {
   /** For wills, $SYS and HTTP. Copies the payload. Throws ProtocolError if the topic is not a valid topic name. */
   static make(options: {
     readonly topic: TopicName | string
-    readonly payload: Uint8Array
+    /** A text is written as UTF-8. */
+    readonly payload: Uint8Array | string
     readonly qos: QoS
     readonly retain: boolean
     readonly publisher: Origin
@@ -116,9 +117,10 @@ export class Message implements Frame, PublishBytes {
   }): Message {
     const { payload, properties, qos, retain } = options
     const topicName = typeof options.topic === "string" ? nameOf(options.topic) : options.topic
+    const payloadLength = typeof payload === "string" ? Buffer.byteLength(payload) : payload.length
     const propertiesLength = publishPropertiesSize(properties)
     const remaining = 2 + Buffer.byteLength(topicName.text) + (qos === 0 ? 0 : 2) +
-      variableByteIntegerSize(propertiesLength) + propertiesLength + payload.length
+      variableByteIntegerSize(propertiesLength) + propertiesLength + payloadLength
     const size = 1 + variableByteIntegerSize(remaining) + remaining
     if (size > noMaximumPacketSize) {
       throw new ProtocolError(ReasonCode.PacketTooLarge, "MQTT5-2.1.4", "a message too large for any packet")
@@ -132,9 +134,10 @@ export class Message implements Frame, PublishBytes {
     // Room for the packet identifier, which differs for each subscriber.
     if (qos !== 0) at = bytes.writeUInt16BE(1, at)
     at = writePublishProperties(properties, bytes, writeVariableByteInteger(bytes, at, propertiesLength))
-    bytes.set(payload, at)
+    if (typeof payload === "string") bytes.write(payload, at)
+    else bytes.set(payload, at)
     const expiresAt = expiryInterval === undefined ? 0 : Math.max(1, options.now + expiryInterval * 1000)
-    return new Message(topicName, options.publisher, bytes, 0, size, payload.length, shape, options.now, expiresAt)
+    return new Message(topicName, options.publisher, bytes, 0, size, payloadLength, shape, options.now, expiresAt)
   }
 
   private get ownExtras(): Extras {

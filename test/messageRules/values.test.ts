@@ -154,15 +154,24 @@ describe("a stored result", () => {
       deleteRecord: () => {}
     }
     const [before, after] = [new SetAside(journal), new SetAside(journal)]
-    const queued = opened(sealed({ ...result, fields }, 0, Infinity).payload) ?? assert.fail("it is damaged")
+    const queued = opened(sealed({ ...result, fields }, 0, Infinity)) ?? assert.fail("it is damaged")
     before.add({ ...messageRuleDefaults, name: "r" }, { result: queued, reason: "no", at: 0 })
     after.restore("r/1", record)
     assert.deepEqual({ ...after.of("r")[0]?.result.fields }, fields)
   })
 
+  const withPayload = (buffer: Buffer) => ({ buffer, end: buffer.length, payloadLength: buffer.length })
+
+  it("keeps the replacement character, and is damaged if it has a byte that is not UTF-8", () => {
+    const { payload } = sealed({ ...result, fields: { text: "\ufffd" } }, 0, Infinity)
+    assert.strictEqual(opened(withPayload(payload))?.fields["text"], "\ufffd")
+    payload[payload.indexOf("\ufffd")] = 0xff
+    assert.isUndefined(opened(withPayload(payload)))
+  })
+
   it("of the first release is still read", () => {
     const stored = `{"id":"1","clientId":"c","topic":"t","hops":0,"fields":{"p":"AQMCAPq4","bytes":[0],"n":1e+21}}`
-    const { fields, ...rest } = opened(Buffer.from(stored)) ?? assert.fail("it is damaged")
+    const { fields, ...rest } = opened(withPayload(Buffer.from(stored))) ?? assert.fail("it is damaged")
     assert.deepInclude(rest, result)
     assert.strictEqual(jsonOf(fields), `{"p":"AQMCAPq4","bytes":[0],"n":1e+21}`)
   })
