@@ -4,7 +4,7 @@ import { isOfClient, kindOf, sessionIdOf, shownId } from "../config/sessionIds.t
 import type { EventFollower, FollowedClientFacts } from "../metrics/EventFollower.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { EventName } from "./eventSources.ts"
-import { connectFields } from "./messageColumns.ts"
+import { connectFields } from "./MessageColumns.ts"
 import { type Columns, columnsOf } from "./sql/Scope.ts"
 import { type Value, type ValueMap } from "./sql/Value.ts"
 

@@ -7,7 +7,7 @@ import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { SlicedWork, type Work } from "../otp/inSlices.ts"
 import type { MessagePreparer } from "../publish/MessageHooks.ts"
-import { messageColumns } from "./messageColumns.ts"
+import { MessageColumns } from "./MessageColumns.ts"
 import { RuleSession } from "./RuleSession.ts"
 import { newMessageId, type Outcome, type RunningRule } from "./RunningRule.ts"
 import { JsonMemo } from "./sql/JsonMemo.ts"
@@ -66,7 +66,7 @@ export class RuleRunner implements MessagePreparer {
   readingOf(message: Message): Reading {
     if (this.last?.message === message) return this.last
     const { scheduler, settings } = this.services
-    const columns = messageColumns(message, {
+    const columns = new MessageColumns(message, {
       id: newMessageId(),
       node: settings.node.name,
       timestamp: Math.round(scheduler.clock.toSystemTime(message.receivedAt))

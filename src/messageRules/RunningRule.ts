@@ -38,11 +38,16 @@ const digestOf = (text: string): string => text.length < 64 ? text : createHash(
 
 let process = ""
 let number = 0
+/** The digits that 256 consecutive ids share. */
+let idPrefix = ""
+const idEndings = Array.from({ length: 256 }, (_, last) => last.toString(16).padStart(2, "0"))
 
 /** Unique in the cluster and over restarts. */
 export const newMessageId = (): string => {
   if (process === "") process = Date.now().toString(16).padStart(12, "0") + randomBytes(4).toString("hex")
-  return process + (++number).toString(16).padStart(12, "0")
+  const last = number++ % 256
+  if (last === 0) idPrefix = process + Math.floor(number / 256).toString(16).padStart(10, "0")
+  return idPrefix + idEndings[last]
 }
 
 /**
@@ -124,7 +129,12 @@ export class RunningRule {
     try {
       const begun = this.rule.begin(scope, this.settings.maxElements)
       const results = "next" in begun ? yield* begun : begun
-      const messages = results.length === 0 ? none : yield* this.seal(results, scope, hops, now)
+      const [first] = results
+      const messages = first === undefined
+        ? none
+        : results.length === 1
+        ? [this.sealOne(first, scope, hops, now)]
+        : yield* this.sealAll(results, scope, hops, now)
       return { scope, results, messages, limit: undefined }
     } catch (error) {
       // The runtime throws RangeError for a text or a list that is too long for it.
@@ -148,32 +158,45 @@ export class RunningRule {
     return none
   }
 
-  /** Throws RuleLimit if the results are too large. */
-  private *seal(results: ReadonlyArray<ValueMap>, scope: Scope, hops: number, now: number): Work<Array<Message>> {
-    const { maxAgeMillis, maxResultBytes, sql } = this.settings
+  /** Throws RuleLimit if the result is too large. */
+  private sealOne(result: ValueMap, scope: Scope, hops: number, now: number): Message {
+    const { clientId, topic } = messageLabelOf(scope.columns)
+    const id = textOf(scope.get("id"))
+    const fields = this.rule.forTemplates(result, this.paths, scope)
+    const message = sealed({ id, clientId: labelOf(clientId), topic, hops, fields }, now, this.settings.maxAgeMillis)
+    this.limitResults(message.payloadLength)
+    return message
+  }
+
+  /** For the results of FOREACH. Throws RuleLimit if they are too large. */
+  private *sealAll(results: ReadonlyArray<ValueMap>, scope: Scope, hops: number, now: number): Work<Array<Message>> {
+    const { maxAgeMillis, sql } = this.settings
     const label = messageLabelOf(scope.columns)
     const id = textOf(scope.get("id"))
-    const isSingle = results.length === 1
-    const topic = isSingle ? label.topic : labelOf(label.topic)
+    const topic = labelOf(label.topic)
     const clientId = labelOf(label.clientId)
-    const proportional = isSingle
-      ? Infinity
-      : proportionalBytes(messageSize(scope.columns), results.length, sql.length + topic.length + clientId.length)
+    const labelBytes = sql.length + topic.length + clientId.length
+    const proportional = proportionalBytes(messageSize(scope.columns), results.length, labelBytes)
     let bytes = 0
     const messages: Array<Message> = []
     for (const result of results) {
       const selected = this.rule.forTemplates(result, this.paths, scope)
-      const own = isSingle ? id : `${id}-${messages.length + 1}`
-      // Each result of FOREACH needs its own id. Otherwise a sink would treat the results as duplicates.
-      const fields = own !== id && partOf(selected, "id") === id ? { ...selected, id: own } : selected
+      // Each result needs its own id. Otherwise a sink would treat the results as duplicates.
+      const own = `${id}-${messages.length + 1}`
+      const fields = partOf(selected, "id") === id ? { ...selected, id: own } : selected
       const message = sealed({ id: own, clientId, topic, hops, fields }, now, maxAgeMillis)
       bytes += message.payloadLength
-      if (bytes > maxResultBytes) throw new RuleLimit(`the results are larger than max_result_bytes, ${maxResultBytes}`)
+      this.limitResults(bytes)
       if (bytes > proportional) throw new RuleLimit("each result of FOREACH repeats a large part of the message")
       messages.push(message)
-      if (!isSingle) yield 8 + (message.payloadLength >> 6)
+      yield 8 + (message.payloadLength >> 6)
     }
     return messages
+  }
+
+  private limitResults(bytes: number): void {
+    const { maxResultBytes } = this.settings
+    if (bytes > maxResultBytes) throw new RuleLimit(`the results are larger than max_result_bytes, ${maxResultBytes}`)
   }
 
   /** The results of one message are judged together. */

@@ -8,7 +8,7 @@ import { isSequence, sizeOf, type Value, type ValueMap } from "./Value.ts"
 /** The fields of a message or an event. All rules share one object for a message, so its payload is decoded once. */
 export interface Columns {
   /** Undefined: there is no such field. */
-  readonly get: (name: string) => Value | undefined
+  get(name: string): Value | undefined
   /** The fields that `*` selects. */
   readonly names: ReadonlyArray<string>
   /** The size of the message in bytes. Undefined: it is the sum of the fields. */
@@ -20,8 +20,8 @@ export const columnsOf = (fields: ValueMap): Columns => ({
   names: Object.keys(fields)
 })
 
-export const messageSize = ({ get, names, size }: Columns): number =>
-  size ?? names.reduce((sum, name) => sum + sizeOf(get(name)), 0)
+export const messageSize = (columns: Columns): number =>
+  columns.size ?? columns.names.reduce((sum, name) => sum + sizeOf(columns.get(name)), 0)
 
 /** A text or bytes that the rule has tried to read as JSON. */
 export interface Unreadable {

@@ -1,5 +1,5 @@
 // The fields of a message for the SQL of message rules, with the names that EMQX gives them. A field is computed when
-// the first rule reads it. The other rules reuse it.
+// a rule reads it, and all rules share the decoded payload.
 import { kindOf, shownId } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Connect, UserProperties } from "../mqtt/Packet.ts"
@@ -67,51 +67,63 @@ const propertiesOf = ({ properties }: Message): Value => {
   )
 }
 
-const fieldOf = (message: Message, facts: MessageFacts, name: string): Value | undefined => {
-  switch (name) {
-    case "id":
-      return facts.id
-    case "clientid":
-      return shownId(message.publisher)
-    case "username":
-      return message.userName ?? null
-    case "payload":
-      return textOrBytes(message.payload)
-    case "topic":
-      return message.topic
-    case "qos":
-      return message.qos
-    case "flags":
-      return newMap({ retain: message.retain, dup: isDuplicate(message) })
-    case "retain":
-      return message.retain
-    case "dup":
-      return isDuplicate(message)
-    case "event":
-      return "message.publish"
-    case "peerhost":
-      return message.address ?? null
-    case "timestamp":
-    case "publish_received_at":
-    case "message_received_at":
-      return facts.timestamp
-    case "pub_props":
-      return propertiesOf(message)
-    case "node":
-      return facts.node
-    default:
-      return undefined
-  }
-}
+export class MessageColumns implements Columns {
+  private readonly message: Message
+  private readonly facts: MessageFacts
+  /** The fields that take work to make. Most rules read none of them, or only the payload. */
+  private payload: Value | undefined = undefined
+  private flags: Value | undefined = undefined
+  private properties: Value | undefined = undefined
 
-export const messageColumns = (message: Message, facts: MessageFacts): Columns => {
-  const known = new Map<string, Value | undefined>()
-  return {
-    names: kindOf(message.publisher) === "bridge" ? namesOfBridge : names,
-    size: message.end - message.start + message.publisher.length,
-    get: (name) => {
-      if (!known.has(name)) known.set(name, fieldOf(message, facts, name))
-      return known.get(name)
+  constructor(message: Message, facts: MessageFacts) {
+    this.message = message
+    this.facts = facts
+  }
+
+  get names(): ReadonlyArray<string> {
+    return kindOf(this.message.publisher) === "bridge" ? namesOfBridge : names
+  }
+
+  get size(): number {
+    const { end, publisher, start } = this.message
+    return end - start + publisher.length
+  }
+
+  get(name: string): Value | undefined {
+    const { facts, message } = this
+    switch (name) {
+      case "id":
+        return facts.id
+      case "clientid":
+        return shownId(message.publisher)
+      case "username":
+        return message.userName ?? null
+      case "payload":
+        return this.payload ??= textOrBytes(message.payload)
+      case "topic":
+        return message.topic
+      case "qos":
+        return message.qos
+      case "flags":
+        return this.flags ??= newMap({ retain: message.retain, dup: isDuplicate(message) })
+      case "retain":
+        return message.retain
+      case "dup":
+        return isDuplicate(message)
+      case "event":
+        return "message.publish"
+      case "peerhost":
+        return message.address ?? null
+      case "timestamp":
+      case "publish_received_at":
+      case "message_received_at":
+        return facts.timestamp
+      case "pub_props":
+        return this.properties ??= propertiesOf(message)
+      case "node":
+        return facts.node
+      default:
+        return undefined
     }
   }
 }
