@@ -241,8 +241,11 @@ export class MessageRules implements Extension {
         log.about(`${one.name}.${mistake}`, "warning", "message rule has a mistake", { rule: one.name, mistake })
       }
       if (present !== undefined) yield* this.endWriter(present)
+      const batching = sink ?? sinkOfRepublish
+      const { batchSize, poolSize } = batching
+      const window = Math.min(mostOut, batchSize * poolSize * batchesOut, Math.ceil(one.queueMessages * partOut))
       active.writer = new ResultWriter(
-        sink ?? sinkOfRepublish,
+        { ...batching, window },
         encodingBytes(writer, one, rule.notices),
         this.parts.run,
         {
@@ -271,13 +274,12 @@ export class MessageRules implements Extension {
           }
         }
       )
-      const { batchSize, poolSize } = active.writer.settings
       active.readers = new RuleReaders({
         ...this.parts,
         services: zonedConnectionServices(this.parts.services, settings, ruleZone(one.name)),
         rule: one,
         topicFilters,
-        window: Math.min(mostOut, batchSize * poolSize * batchesOut, Math.ceil(one.queueMessages * partOut)),
+        window,
         damaged: (bytes) => reportDamaged(this.parts.services, one.name, bytes),
         take: (taken) => active.writer?.push(taken)
       }, present?.readers)

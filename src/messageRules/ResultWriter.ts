@@ -27,10 +27,12 @@ export type RunWrite = (
   done: (result: void | SinkFailed) => void
 ) => Fiber.Fiber<unknown, unknown>
 
-type WriterSettings = Pick<
-  SinkSettings,
-  "batchBytes" | "batchMillis" | "batchSize" | "poolSize" | "retryMaxMillis" | "retryMinMillis"
->
+interface WriterSettings
+  extends
+    Pick<SinkSettings, "batchBytes" | "batchMillis" | "batchSize" | "poolSize" | "retryMaxMillis" | "retryMinMillis"> {
+  /** The writer never has more results than this at a time. Default: no limit. */
+  readonly window?: number
+}
 
 type Refusals = ReadonlyMap<number, Refusal>
 
@@ -55,6 +57,8 @@ class Partition {
   /** The parts of split batches. They are written before the waiting results. */
   private cut: Array<ReadonlyArray<Taken>> = []
   private waiting: Array<Taken> = []
+  /** This many of the waiting results do not wait for a full batch any longer. */
+  private overdue = 0
   private timer: ReturnType<typeof setTimeout> | undefined
   private fiber: Fiber.Fiber<unknown, unknown> | undefined
 
@@ -73,15 +77,29 @@ class Partition {
   push(taken: Taken): void {
     this.waiting.push(taken)
     this.isHeldDue = true
-    const { batchMillis, batchSize } = this.parent.settings
-    if (this.waiting.length >= batchSize || batchMillis === 0) this.go()
-    else this.timer ??= setTimeout(() => this.go(), batchMillis)
+    if (this.parent.settings.batchMillis === 0) this.go()
+    else if (this.waiting.length >= this.parent.fullBatch) this.goOn()
+    else this.startTimer()
   }
 
-  /** Writes the next batch, unless one is under way or the writer pauses after a failure. */
+  /** The results that are here now stop waiting for others. */
   go(): void {
+    this.stopTimer()
+    this.overdue = this.waiting.length
+    this.goOn()
+  }
+
+  private startTimer(): void {
+    this.timer ??= setTimeout(() => this.go(), this.parent.settings.batchMillis)
+  }
+
+  private stopTimer(): void {
     clearTimeout(this.timer)
     this.timer = undefined
+  }
+
+  /** Writes the next batch that is due, unless one is under way or the writer pauses after a failure. */
+  private goOn(): void {
     while (this.fiber === undefined && this.parent.mayWrite(this)) {
       const isHeld = this.hasDue
       const next = isHeld ? this.held.splice(0, 1) : this.cut.shift() ?? this.nextBatch()
@@ -106,7 +124,8 @@ class Partition {
   }
 
   private nextBatch(): ReadonlyArray<Taken> {
-    const { settings: { batchBytes, batchSize }, writer } = this.parent
+    const { fullBatch, settings: { batchBytes, batchSize }, writer } = this.parent
+    if (this.overdue === 0 && this.waiting.length < fullBatch) return []
     let count = 0
     let bytes = 0
     for (const taken of this.waiting) {
@@ -114,7 +133,11 @@ class Partition {
       if (count === batchSize || (count > 0 && bytes > batchBytes)) break
       count++
     }
-    return count === 0 ? [] : this.waiting.splice(0, writer.fitting?.(count) ?? count)
+    const batch = this.waiting.splice(0, writer.fitting?.(count) ?? count)
+    this.overdue = Math.max(0, this.overdue - batch.length)
+    this.stopTimer()
+    if (this.waiting.length > this.overdue) this.startTimer()
+    return batch
   }
 
   private finished(attempt: Attempt, result: void | SinkFailed): void {
@@ -131,7 +154,7 @@ class Partition {
       this.cut.unshift(batch.slice(0, middle), batch.slice(middle))
     } else this.settle(attempt, result.refused ?? new Map([[0, result]]))
     this.parent.answered()
-    this.go()
+    this.goOn()
   }
 
   private settle(attempt: Attempt, refused: Refusals = new Map()): void {
@@ -148,6 +171,7 @@ class Partition {
   releaseHeld(): void {
     if (this.held.length === 0) return
     this.waiting = [...this.held, ...this.cut.flat(), ...this.waiting]
+    this.overdue = this.waiting.length
     this.held = []
     this.cut = []
   }
@@ -158,10 +182,11 @@ class Partition {
   }
 
   stop(): void {
-    clearTimeout(this.timer)
+    this.stopTimer()
     this.held = []
     this.cut = []
     this.waiting = []
+    this.overdue = 0
     this.fiber?.interruptUnsafe()
   }
 }
@@ -171,6 +196,8 @@ export class ResultWriter {
   readonly writer: Writer
   readonly run: RunWrite
   readonly owner: WriterOwner
+  /** A partition with this many results does not wait for more. With a small window, more might never come. */
+  readonly fullBatch: number
   /** The number of attempts in which the target has taken a result. */
   writes = 0
   private readonly partitions: ReadonlyArray<Partition>
@@ -194,6 +221,7 @@ export class ResultWriter {
     this.writer = writer
     this.run = run
     this.owner = owner
+    this.fullBatch = Math.min(settings.batchSize, Math.ceil((settings.window ?? Infinity) / settings.poolSize))
     this.partitions = Array.from({ length: settings.poolSize }, () => new Partition(this))
   }
 

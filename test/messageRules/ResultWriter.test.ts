@@ -92,6 +92,41 @@ describe("the writer of a rule", () => {
     writer.stop()
   })
 
+  /** Pushes a result each ms into a sink that needs 5 ms for a batch. Returns the sizes of the batches. */
+  const batchesOf = (results: number, settings: Partial<ResultWriter["settings"]>): ReadonlyArray<number> => {
+    const sizes: Array<number> = []
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] })
+    try {
+      const run: RunWrite = (_, done) => {
+        setTimeout(done, 5)
+        return Effect.runFork(Effect.void)
+      }
+      const writer = new ResultWriter({ ...sinkDefaults, ...settings }, { write: () => Effect.void }, run, {
+        written: (all) => sizes.push(all.length),
+        refused: () => {},
+        expired: () => {},
+        troubled: () => {}
+      })
+      for (const one of taken(results)) {
+        writer.push([one])
+        vi.advanceTimersByTime(1)
+      }
+      vi.advanceTimersByTime(sinkDefaults.batchMillis + 5)
+    } finally {
+      vi.useRealTimers()
+    }
+    return sizes
+  }
+
+  it("lets results that come during a write wait for a full batch, or for batch_time", () => {
+    assert.deepEqual(batchesOf(130, { batchSize: 40 }), [40, 40, 40, 10])
+    assert.deepEqual(batchesOf(230, {}), [100, 100, 30])
+  })
+
+  it("does not wait for more results than its window allows", () => {
+    assert.deepEqual(batchesOf(30, { window: 40, poolSize: 4 }), [10, 10, 10])
+  })
+
   it("tries one batch a minute during an outage of three days, and then writes all in order", () => {
     const minutes = 3 * 24 * 60
     const written: Array<string> = []
