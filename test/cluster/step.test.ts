@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs"
 import { describe, expect, it } from "vitest"
 import { step, transitions } from "../../src/cluster/sessions/step.ts"
-import { limits } from "./simulator/check.ts"
+import { limits } from "./simulator/modes.ts"
 
 const manual = ["cluster", "cluster-internals"].map((page) => readFileSync(`docs/${page}.md`, "utf8")).join("\n")
 

@@ -5,12 +5,25 @@ import type { Changes, Engine } from "../../../src/store/Engine.ts"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
 import type { World } from "./World.ts"
 
+/** The committed rows of a store, on a disk or in the shared database. */
+export class StoreContent {
+  readonly engine = Effect.runSync(Effect.scoped(openMemory))
+  readonly highest = { session: 0, message: 0, committedAt: 0 }
+
+  write(changes: Changes, now: number) {
+    const { highest } = this
+    highest.committedAt = now
+    for (const { session } of changes.sessions) highest.session = Math.max(highest.session, session)
+    for (const { message } of changes.messages) highest.message = Math.max(highest.message, message)
+    return this.engine.commit(changes, now)
+  }
+}
+
 export class Disk {
   /** Added to each access, in ms. */
   slowness = 0
   private readonly world: World
-  private readonly content = Effect.runSync(Effect.scoped(openMemory))
-  private readonly highest = { session: 0, message: 0, committedAt: 0 }
+  private readonly content = new StoreContent()
   private readonly usualMillis: number
 
   constructor(world: World) {
@@ -20,21 +33,13 @@ export class Disk {
 
   open(): Engine {
     const { content, wait } = this
-    return Object.assign(Object.create(content), {
-      highest: { ...this.highest },
+    return Object.assign(Object.create(content.engine), {
+      highest: { ...content.highest },
       commit: (changes: Changes, now: number) =>
-        Effect.flatMap(wait, () => Effect.flatMap(this.write(changes, now), () => wait)),
+        Effect.flatMap(wait, () => Effect.flatMap(content.write(changes, now), () => wait)),
       readDeliveries: (session: number, after: number, limit: number) =>
-        Effect.tap(content.readDeliveries(session, after, limit), wait)
+        Effect.tap(content.engine.readDeliveries(session, after, limit), wait)
     })
-  }
-
-  private write(changes: Changes, now: number) {
-    const { highest } = this
-    highest.committedAt = now
-    for (const { session } of changes.sessions) highest.session = Math.max(highest.session, session)
-    for (const { message } of changes.messages) highest.message = Math.max(highest.message, message)
-    return this.content.commit(changes, now)
   }
 
   private readonly wait = Effect.callback<void>((resume) => {

@@ -1,76 +1,74 @@
 // The faults of a run. Each one begins at once and ends by itself.
-import type { Machine } from "./Machine.ts"
-import type { Network } from "./Network.ts"
-import type { Cause, RunHistory } from "./RunHistory.ts"
-
-export const passingFaults = [
-  "crash",
-  "crash after return",
-  "power failure",
-  "crash during moves",
-  "stop",
-  "rolling restart",
-  "two stop",
-  "all stop",
-  "freeze",
-  "split",
-  "one-way cut",
-  "slow disk",
-  "clock error"
-] as const
-
-/** The cluster has fewer nodes after these. So a run has at most one of them, at its end. */
-export const finalFaults = ["lost machine", "leave", "two leave", "return and leave"] as const
-
-export type Fault = (typeof passingFaults)[number] | (typeof finalFaults)[number]
+import { databaseHost } from "./DatabaseServer.ts"
+import type { Machine, Site } from "./Machine.ts"
+import type { Fault } from "./modes.ts"
+import type { Cause } from "./RunHistory.ts"
+import type { World } from "./World.ts"
 
 /** A fault lasts this long at most. */
 const longestMillis = 30_000
 
+/** These can meet a node while it adopts another one. */
+const faultsOfAnAdopter: ReadonlyArray<Fault> = [
+  "crash",
+  "power failure",
+  "stop",
+  "freeze",
+  "split",
+  "isolation",
+  "database restart",
+  "lost machine"
+]
+
 export class Faults {
   /** The number of faults that have not ended. */
   active = 0
-  private readonly network: Network
-  private readonly machines: ReadonlyArray<Machine>
-  private readonly history: RunHistory
+  /** The machines that are not lost. */
+  machines: ReadonlyArray<Machine>
+  private readonly site: Site
+  private readonly world: World
   /** Machines that are down, frozen or stopping. */
   private readonly halted = new Set<Machine>()
 
-  constructor(network: Network, machines: ReadonlyArray<Machine>, history: RunHistory) {
-    this.network = network
+  constructor(site: Site, machines: ReadonlyArray<Machine>) {
+    this.site = site
+    this.world = site.network.world
     this.machines = machines
-    this.history = history
   }
 
   begin(fault: Fault, machine: Machine): void {
-    const { world } = this.network
+    const { site: { history }, world } = this
+    const done = () => {
+      world.trace?.(`FAULT ${fault} of ${machine.name} is over`)
+      this.active--
+    }
     this.active++
-    this.whenRunning(machine, () => {
+    this.whenRunning(machine, done, () => {
       world.trace?.(`FAULT ${fault} of ${machine.name}`)
-      this.history.count("fault", fault)
-      this.history.faults.push(world.now)
-      this.cause(fault, machine, () => {
-        world.trace?.(`FAULT ${fault} of ${machine.name} is over`)
-        this.active--
-      })
+      history.count("fault", fault)
+      history.faults.push(world.now)
+      this.cause(fault, machine, done)
     })
   }
 
-  private whenRunning(machine: Machine, run: () => void): void {
-    const { world } = this.network
-    if (this.halted.has(machine)) world.after(world.spread(50, 1_000), () => this.whenRunning(machine, run))
-    else run()
+  private whenRunning(machine: Machine, ifLost: () => void, run: () => void): void {
+    const { world } = this
+    if (!this.machines.includes(machine)) ifLost()
+    else if (!this.halted.has(machine) && machine.broker !== undefined) run()
+    else world.after(world.spread(50, 1_000), () => this.whenRunning(machine, ifLost, run))
   }
 
   private cause(fault: Fault, machine: Machine, done: () => void): void {
-    const { history, network: { world } } = this
+    const { site: { database, history }, world } = this
     const { name } = machine
     const others = this.machines.map((other) => other.name).filter((other) => other !== name)
     const later = (run: () => void) => void world.after(world.spread(200, longestMillis), run)
+    const muchLater = (run: () => void) => void world.after(world.spread(2_000, longestMillis), run)
     const restart = (then: () => void) => {
       machine.kill()
       later(() => machine.start(then))
     }
+    const side = () => others.length > 2 && world.chance(0.5) ? [name, others.pop()] : [name]
     switch (fault) {
       case "crash":
         return restart(this.halt(machine, done))
@@ -105,10 +103,8 @@ export class Faults {
           back()
         })
       }
-      case "split": {
-        const side = others.length > 2 && world.chance(0.5) ? [name, others.pop()] : [name]
-        return later(this.cut(side.flatMap((one) => others.flatMap((other) => [[one, other], [other, one]])), done))
-      }
+      case "split":
+        return later(this.cut(apart(side(), others), done))
       case "one-way cut":
         return later(this.cut([[name, world.pick(others)]], done))
       case "slow disk":
@@ -121,12 +117,28 @@ export class Faults {
         machine.process.clockError = world.spread(100, 180_000) * world.pick([-1, 1])
         history.clockChanges.push(world.now)
         return done()
+      case "database restart":
+        return void world.after(world.spread(50, 2_000), both(database.server.stop(), done))
+      case "database outage":
+        return muchLater(both(database.server.stop(), done))
+      case "slow database": {
+        const { slowness } = database.server
+        const millis = world.spread(20, 1_000)
+        for (const slow of world.chance(0.5) ? [name] : [name, ...others]) slowness.set(slow, millis)
+        return later(both(() => slowness.clear(), done))
+      }
+      case "broken queries":
+        database.server.breakingShare = world.spread(0.02, 0.5)
+        return later(both(() => (database.server.breakingShare = 0), done))
+      case "database cut":
+        return muchLater(this.cut(apart(side(), [databaseHost]), done))
+      case "isolation":
+        return muchLater(this.cut(apart(side(), [...others, databaseHost]), done))
+      case "failed adoption":
+        this.strikeAdopter()
+        return this.cause("lost machine", machine, done)
       case "lost machine":
-        history.outage(name)
-        history.lost.set(name, world.now)
-        machine.losePower()
-        // The other nodes need this time to notice it and to publish the wills.
-        return void world.after(30_000, done)
+        return this.lose(machine, done)
       case "leave":
         return this.leave([machine], done)
       case "two leave":
@@ -142,8 +154,8 @@ export class Faults {
 
   /** Stops the machine as SIGTERM does, and starts it again. */
   private stop(machine: Machine, done: () => void): void {
-    const { world } = this.network
-    this.whenRunning(machine, () => {
+    const { world } = this
+    this.whenRunning(machine, done, () => {
       world.trace?.(`FAULT ${machine.name} stops`)
       this.halted.add(machine)
       machine.stop(() => {
@@ -155,36 +167,60 @@ export class Faults {
 
   /** Some operators stop the next machine as soon as the former one listens. */
   private roll([machine, ...rest]: ReadonlyArray<Machine>, done: () => void): void {
-    const { world } = this.network
+    const { world } = this
     if (machine === undefined) return done()
     this.stop(machine, () => world.after(world.spread(10, 5_000), () => this.roll(rest, done)))
   }
 
   private stopTogether(machines: ReadonlyArray<Machine>, done: () => void): void {
-    const { world } = this.network
+    const { world } = this
     let back = 0
     for (const machine of machines) {
       world.after(world.spread(0.1, 3_000), () => this.stop(machine, () => ++back === machines.length && done()))
     }
   }
 
-  /** The machines leave at about the same time, as the workers of one node do. */
-  private leave(machines: ReadonlyArray<Machine>, done: () => void): void {
-    const { world } = this.network
+  /** The last two machines are not lost. They come back after the other one had time to adopt them. */
+  private lose(machine: Machine, done: () => void): void {
+    const { site: { database, history }, world } = this
+    if (database === undefined || world.chance(0.5)) machine.losePower()
+    else machine.kill()
+    if (this.machines.length <= 2) {
+      const back = this.halt(machine, done)
+      return void world.after(longestMillis, () => machine.start(back))
+    }
+    this.machines = this.machines.filter((other) => other !== machine)
+    history.outage(machine.name)
+    history.lost.set(machine.name, world.now)
+    // The other nodes need this time to notice it and to publish the wills.
+    world.after(database === undefined ? 30_000 : 12_000, done)
+  }
+
+  /** The next node that starts a stand-in gets a fault. */
+  private strikeAdopter(): void {
+    const { machines, world } = this
+    for (const machine of machines) {
+      machine.onStandIn = () => {
+        for (const other of machines) other.onStandIn = () => {}
+        world.after(world.spread(1, 1_000), () => this.begin(world.pick(faultsOfAnAdopter), machine))
+      }
+    }
+  }
+
+  /** The machines leave at about the same time, as the workers of one node do. At least one machine stays. */
+  private leave(chosen: ReadonlyArray<Machine>, done: () => void): void {
+    const { world } = this
+    const machines = chosen.slice(0, this.machines.length - 1)
     const names = machines.map(({ name }) => name)
     let left = 0
     for (const machine of machines) {
-      world.after(world.spread(0.1, 50), () =>
-        machine.run(machine.broker.clusteredNode.leave(names), () => {
-          machine.kill()
-          if (++left === machines.length) done()
-        }))
+      world.after(world.spread(0.1, 50), () => machine.leave(names, () => ++left === machines.length && done()))
     }
   }
 
   /** Returns the function to call when the machine runs again. */
   private halt(machine: Machine, done: () => void, cause?: Cause): () => void {
-    const end = this.history.outage(machine.name, "*", cause)
+    const end = this.site.history.outage(machine.name, "*", cause)
     this.halted.add(machine)
     return () => {
       this.halted.delete(machine)
@@ -195,7 +231,17 @@ export class Faults {
 
   /** Returns the function that heals the cuts. */
   private cut(cuts: ReadonlyArray<[string, string]>, done: () => void): () => void {
-    const ends = [this.network.cut(cuts), ...cuts.map(([from, to]) => this.history.outage(from, to, "cut")), done]
+    const { history, network } = this.site
+    const ends = [network.cut(cuts), ...cuts.map(([from, to]) => history.outage(from, to, "cut")), done]
     return () => ends.forEach((end) => end())
   }
+}
+
+/** The cuts in both directions between two sides. */
+const apart = (side: ReadonlyArray<string>, others: ReadonlyArray<string>): ReadonlyArray<[string, string]> =>
+  side.flatMap((one) => others.flatMap((other) => [[one, other], [other, one]]))
+
+const both = (first: () => void, second: () => void) => () => {
+  first()
+  second()
 }

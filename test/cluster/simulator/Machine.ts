@@ -1,18 +1,31 @@
-// One simulated machine with a complete broker and its disk. The broker has the default time-outs.
-import { Cause, Effect, Logger, References, Scope } from "effect"
+// One simulated machine with a complete broker, and a service manager that starts the broker again if it exits.
+// The broker has the default time-outs. Its store is on the machine's disk, or in the shared database.
+import { Cause, Effect, Exit, Logger, References, Scope } from "effect"
 import { Broker } from "../../../src/app/Broker.ts"
-import { FrameKind } from "../../../src/cluster/Bus.ts"
+import { logSink } from "../../../src/app/makeFoundation.ts"
 import { defaultListener, defaultSettings, type Settings } from "../../../src/config/Settings.ts"
+import { openOwnStore } from "../../../src/store/shared/openMemberStore.ts"
+import type { Database } from "./Database.ts"
 import { Disk } from "./Disk.ts"
 import type { Network } from "./Network.ts"
+import { observe } from "./observe.ts"
 import type { RunHistory } from "./RunHistory.ts"
 import { Process } from "./World.ts"
 
 export const mqttPort = 1883
 
-const settingsOf = (name: string, names: ReadonlyArray<string>, isTraced: boolean): Settings => ({
+/** The parts that all machines of a run share. */
+export interface Site {
+  readonly names: ReadonlyArray<string>
+  readonly network: Network
+  readonly history: RunHistory
+  /** Undefined: gossip decides who owns a session. */
+  readonly database: Database | undefined
+}
+
+const settingsOf = (name: string, { database, names, network: { world } }: Site): Settings => ({
   ...defaultSettings,
-  log: { ...defaultSettings.log, level: isTraced ? "info" : "error" },
+  log: { ...defaultSettings.log, level: world.trace === null ? "error" : "info" },
   http: { ...defaultSettings.http, enabled: false },
   node: { ...defaultSettings.node, name, dataDir: `/nonexistent/${name}`, memoryHighWatermark: 0 },
   admin: { ...defaultSettings.admin, socket: "" },
@@ -21,6 +34,7 @@ const settingsOf = (name: string, names: ReadonlyArray<string>, isTraced: boolea
   listeners: [{ ...defaultListener, address: "127.0.0.1", port: mqttPort }],
   cluster: {
     ...defaultSettings.cluster,
+    ownership: database === undefined ? "gossip" : "database",
     secret: "the secret of the simulated cluster",
     listen: `${name}:4370`,
     advertise: `${name}:4370`,
@@ -28,9 +42,20 @@ const settingsOf = (name: string, names: ReadonlyArray<string>, isTraced: boolea
   }
 })
 
-const mostFramesAtOnce = 100_000
+/** A node is right to log these errors while it cannot use the database. */
+const errorsOfAnOutage = /^(store: takes no changes|cluster: the lease of this node has run out)/
 
-const frameNames = new Map<number, string>(Object.entries(FrameKind).map(([name, kind]) => [kind, name]))
+const machines = new Map<string, Machine>()
+
+// The broker's own code starts the stand-ins. So this is the only place that sees them.
+const startBroker = Broker.start
+Object.assign(Broker, {
+  start: (settings: Settings, ...more) =>
+    Effect.tap(
+      startBroker(settings, ...more),
+      (broker) => machines.get(settings.node.dataDir.split("/")[2]).host(broker)
+    )
+})
 
 export class Machine {
   readonly name: string
@@ -38,112 +63,156 @@ export class Machine {
   process: Process
   /** Undefined while the broker does not run. */
   broker: Broker | undefined
-  private readonly network: Network
-  private readonly history: RunHistory
-  private readonly settings: Settings
+  /** The broker and the stand-ins of the process, each with the function to call at its end. */
+  readonly brokers = new Map<Broker, () => void>()
+  onStandIn: () => void = () => {}
+  private readonly site: Site
+  private scope: Scope.Closeable
+  /** Runs when the process has exited by itself. */
+  private exited: () => void
+  private cancelRestart = () => {}
 
-  constructor(name: string, names: ReadonlyArray<string>, network: Network, history: RunHistory) {
+  constructor(name: string, site: Site) {
     this.name = name
-    this.network = network
-    this.history = history
-    this.disk = new Disk(network.world)
+    this.site = site
+    this.disk = new Disk(site.network.world)
     this.process = new Process(name)
-    this.settings = settingsOf(name, names, network.world.trace !== null)
+    machines.set(name, this)
   }
 
   start(started: () => void = () => {}): void {
-    const { history, name, network, network: { world } } = this
+    const { name, site: { network, network: { world } } } = this
     network.silent.delete(name)
     // The other ends of its former connections get a reset when they send the next time.
     for (const socket of network.socketsOf(this.process)) world.after(world.spread(10, 2_000), () => socket.destroy())
     this.process = Object.assign(new Process(name), { clockError: this.process.clockError })
-    const logger = Logger.make(({ fiber, logLevel, message }) => {
-      const line = `${name}: ${[message].flat()[0]} ${JSON.stringify(fiber.getRef(References.CurrentLogAnnotations))}`
-      world.trace?.(line)
-      if (logLevel === "Error") history.errors.push(line)
-    })
-    this.run(
-      Broker.start(this.settings, Effect.sync(() => this.disk.open())).pipe(
-        Effect.provideService(Scope.Scope, Scope.makeUnsafe()),
-        Effect.provideService(Logger.CurrentLoggers, new Set([logger])),
-        Effect.withTracerEnabled(false),
-        Effect.map((broker) => this.observe(this.broker = broker))
-      ),
-      started
+    this.scope = Scope.makeUnsafe()
+    this.exited = () => this.startLater(started)
+    const starting = this.startNode.pipe(
+      Effect.provideService(Scope.Scope, this.scope),
+      Effect.provideService(Logger.CurrentLoggers, new Set([this.logger])),
+      Effect.withTracerEnabled(false)
     )
+    this.run(starting, () => {
+      this.exited = () => this.startLater()
+      started()
+    })
   }
 
   /** Like SIGTERM. */
   stop(stopped: () => void): void {
-    this.run(this.broker.shutdown, () => {
-      this.kill()
-      stopped()
-    })
+    const { broker: { currentSettings: { node }, shutdown }, scope } = this
+    this.exited = stopped
+    const closed = Effect.andThen(
+      Effect.timeoutOption(shutdown, node.shutdownTimeoutMillis),
+      Scope.close(scope, Exit.void)
+    )
+    this.run(Effect.andThen(closed, this.exit("stopped")), () => {})
+  }
+
+  /** Like `emqttd ctl cluster leave`, and then SIGTERM. */
+  leave(notTo: ReadonlyArray<string>, stopped: () => void): void {
+    this.exited = stopped
+    this.run(this.broker.clusteredNode.leave(notTo), () => this.stop(stopped))
   }
 
   /** Like kill -9: the kernel closes the sockets. */
   kill(): void {
     this.end()
-    for (const socket of this.network.socketsOf(this.process)) socket.destroy()
+    for (const socket of this.site.network.socketsOf(this.process)) socket.destroy()
   }
 
   losePower(): void {
+    const { network } = this.site
     this.end()
-    this.network.silent.add(this.name)
-    for (const socket of this.network.socketsOf(this.process)) socket.other.loseIncoming()
+    this.process.hasVanished = true
+    network.silent.add(this.name)
+    for (const socket of network.socketsOf(this.process)) socket.other.loseIncoming()
   }
 
   /** Runs the effect in the broker's process, and then `done` outside of it. */
   run(effect: Effect.Effect<unknown, unknown>, done: () => void): void {
-    const { world } = this.network
+    const { process, site: { history, network: { world } } } = this
     const fork = () =>
       Effect.runFork(effect).addObserver((exit) => {
-        if (exit._tag === "Failure") this.history.errors.push(`${this.name}: ${Cause.pretty(exit.cause)}`)
-        else world.after(0.01, done)
+        if (exit._tag === "Failure") history.errors.push(`${this.name}: ${Cause.pretty(exit.cause)}`)
+        else world.after(0.01, () => process.isDead || done())
       })
-    world.after(0, fork, this.process)
+    world.after(0, fork, process)
   }
+
+  /** Observes a broker of this process until its scope ends. */
+  host(broker: Broker): Effect.Effect<void, never, Scope.Scope> {
+    const { history, network: { world } } = this.site
+    this.brokers.set(broker, observe(broker, history, world))
+    if (broker.currentSettings.node.name !== this.name) {
+      history.count("load", "stand-ins")
+      world.after(0, () => this.onStandIn())
+    }
+    return Effect.addFinalizer(() => Effect.sync(() => this.forget(broker)))
+  }
+
+  private forget(broker: Broker): void {
+    this.brokers.get(broker)?.()
+    this.brokers.delete(broker)
+    if (broker === this.broker) this.broker = undefined
+  }
+
+  /** Does what app/startNode.ts and cli/start.ts do. */
+  private readonly startNode = Effect.gen({ self: this }, function* () {
+    const { name, site, site: { database } } = this
+    const settings = settingsOf(name, site)
+    if (database === undefined) {
+      this.broker = yield* Broker.start(settings, Effect.sync(() => this.disk.open()))
+      return
+    }
+    const access = { database: database.connect(), now: () => performance.now(), log: yield* logSink }
+    const exit = ({ message }: { readonly message: string }) => this.exit(message)
+    const broker = this.broker = yield* Effect.catch(Broker.start(settings, openOwnStore(access, name)), exit)
+    yield* Effect.forkScoped(Effect.catch(broker.engine.whenLost, exit))
+    const { adoptLostMembers } = yield* Effect.promise(() =>
+      import("../../../src/app/cluster/adoption/adoptLostMembers.ts")
+    )
+    yield* Effect.forkScoped(adoptLostMembers(broker, broker.clusteredNode, broker.engine.lease))
+  })
+
+  private exit(reason: string): Effect.Effect<never> {
+    const { world } = this.site.network
+    return Effect.callback(() => {
+      const { process } = this
+      world.after(0, () => {
+        if (process.isDead) return
+        world.trace?.(`${this.name} exits: ${reason}`)
+        this.kill()
+        this.exited()
+      })
+    })
+  }
+
+  private startLater(started = () => {}): void {
+    const { history, network: { world } } = this.site
+    const end = history.outage(this.name)
+    const restart = world.after(world.spread(100, 5_000), () => {
+      end()
+      this.start(started)
+    })
+    this.cancelRestart = () => {
+      end()
+      restart.run = null
+    }
+  }
+
+  private readonly logger = Logger.make(({ fiber, logLevel, message }) => {
+    const { database, history, network: { world } } = this.site
+    const [text] = [message].flat()
+    const line = `${this.name}: ${text} ${JSON.stringify(fiber.getRef(References.CurrentLogAnnotations))}`
+    world.trace?.(line)
+    if (logLevel === "Error" && !(database !== undefined && errorsOfAnOutage.test(text))) history.errors.push(line)
+  })
 
   private end(): void {
-    for (const peer of this.broker?.clusteredNode.links.peers.keys() ?? []) this.history.linkDown(this.name, peer)
-    const { arrivals, departures } = this.broker?.clusteredNode.later.takeover ?? {}
-    for (const { clientId } of [...arrivals?.moves.all ?? [], ...departures?.moves.all ?? []]) {
-      this.history.failedMoves.push({ clientId, at: this.network.world.now })
-    }
-    this.process.isDead = true
-    this.broker = undefined
-  }
-
-  private observe({ clusteredNode: { cluster, later, links } }: Broker): void {
-    const { history, name, network: { world } } = this
-    cluster.add({
-      kinds: [],
-      receive: () => {},
-      linkUp: (peer) => history.linkUp(name, peer.name),
-      linkDown: (peer) => history.linkDown(name, peer.name)
-    })
-    later.takeover.onTransition = (clientId, from, event) => {
-      const transition = `${from}, ${event}`
-      world.trace?.(`${name}: move of ${clientId}: ${transition}`)
-      history.count("transition", transition)
-      if (event === "failed") history.failedMoves.push({ clientId, at: world.now })
-      if (event === "complete") history.arrivals.push({ clientId, node: name, at: world.now })
-      if (event !== "fence missing") return
-      for (const node of later.takeover.departures.moves.of(clientId).flatMap(({ unfenced }) => [...unfenced])) {
-        if (links.peers.has(node)) history.missedFences.push({ clientId, node, at: world.now })
-      }
-    }
-    const send = links.send.bind(links)
-    let [event, frames] = [0, 0]
-    links.send = (peer, kind, body) => {
-      frames = event === world.events ? frames + 1 : 0
-      event = world.events
-      if (frames > mostFramesAtOnce) throw new Error(`${name} sends frames in an endless loop`)
-      if (world.trace !== null && kind >= FrameKind.RoutesDelta) {
-        const texts = Buffer.from(body).toString("latin1").match(/[a-z]{3,}\d(#\d+)?|online|offline/g) ?? []
-        world.trace(`${name}>${peer} ${frameNames.get(kind)} ${[...new Set(texts)].join(" ")}`)
-      }
-      return send(peer, kind, body)
-    }
+    for (const broker of this.brokers.keys()) this.forget(broker)
+    this.cancelRestart()
+    this.process.endedAt = Math.min(this.process.endedAt, this.site.network.world.now)
   }
 }

@@ -103,6 +103,7 @@ export class Network {
   readonly silent = new Set<string>()
   private readonly listeners = new Map<string, { process: Process; handlers: TcpHandlers<unknown> }>()
   private cuts: ReadonlyArray<readonly [from: string, to: string]> = []
+  private freePort = 40_000
   private readonly usualDelay: number
 
   constructor(world: World) {
@@ -127,10 +128,12 @@ export class Network {
     }
   }
 
-  listen(port: number, handlers: TcpHandlers<unknown>): () => void {
+  /** Port 0 asks for a free one. */
+  listen(wanted: number, handlers: TcpHandlers<unknown>): { readonly port: number; readonly stop: () => void } {
     const process = this.world.current
+    const port = wanted || this.freePort++
     this.listeners.set(`${process.name}:${port}`, { process, handlers })
-    return () => this.listeners.delete(`${process.name}:${port}`)
+    return { port, stop: () => this.listeners.delete(`${process.name}:${port}`) }
   }
 
   /** Like `connect` of the platform. */

@@ -1,10 +1,11 @@
 // One simulated run: nodes start, clients publish and roam while faults happen, everything heals, and the clients look at
 // the result. Messages and moves crowd around the faults, because that is where a cluster goes wrong.
 import { Client } from "./Client.ts"
-import { type Fault, Faults, finalFaults, passingFaults } from "./Faults.ts"
+import { Database } from "./Database.ts"
+import { Faults } from "./Faults.ts"
 import { checkCluster, checkNode } from "./invariants.ts"
 import { Machine } from "./Machine.ts"
-import type { Mode } from "./modes.ts"
+import type { Fault, Mode } from "./modes.ts"
 import { Network } from "./Network.ts"
 import { simulated } from "./platform.ts"
 import { RunHistory } from "./RunHistory.ts"
@@ -18,6 +19,7 @@ export class Run {
   readonly mode: Mode
   readonly world: World
   readonly history: RunHistory
+  readonly database: Database | undefined
   readonly machines: ReadonlyArray<Machine>
   readonly publishers: ReadonlyArray<Client>
   readonly subscribers: ReadonlyArray<Client>
@@ -41,8 +43,10 @@ export class Run {
     simulated.epochs.clear()
     this.history = new RunHistory(world)
     const names = ["a", "b", "c", "d"].slice(0, world.chance(0.25) ? 4 : 3)
-    this.machines = names.map((name) => new Machine(name, names, network, this.history))
-    this.faults = new Faults(network, this.machines, this.history)
+    this.database = mode.hasDatabase ? new Database(network) : undefined
+    const site = { names, network, history: this.history, database: this.database }
+    this.machines = names.map((name) => new Machine(name, site))
+    this.faults = new Faults(site, this.machines)
     const clients = (role: string, length: number) =>
       Array.from({ length }, (_, index) => new Client(`${role}${index}`, network, names))
     this.publishers = clients("pub", 6)
@@ -68,22 +72,20 @@ export class Run {
   }
 
   async play(): Promise<void> {
-    const { mode: { faults: kinds }, world } = this
+    const { mode: { faults, finalFaults }, world } = this
     for (const machine of this.machines) world.after(world.between(0, 100), () => machine.start())
     await world.advance(1_000)
     for (const client of this.clients) client.connect()
     await this.rest()
-    const passing = passingFaults.filter((fault) => kinds.includes(fault))
     const overlaps = world.chance(0.6)
-    for (let count = passing.length === 0 ? 0 : 3; count > 0; count--) {
-      await this.strike(world.pick(passing))
+    for (let count = faults.length === 0 ? 0 : 3; count > 0; count--) {
+      await this.strike(world.pick(faults))
       if (overlaps) await this.keepBusy(world.spread(50, 8_000))
       else await this.heal()
     }
     await this.heal()
-    const final = finalFaults.filter((fault) => kinds.includes(fault))
-    if (final.length > 0 && (passing.length === 0 || world.chance(0.2))) {
-      await this.strike(world.pick(final))
+    if (finalFaults.length > 0 && (faults.length === 0 || world.chance(0.2))) {
+      await this.strike(world.pick(finalFaults))
       await this.heal()
     }
     this.publishWithin(10, Math.max(12, leastMessages - this.published))
@@ -94,6 +96,10 @@ export class Run {
   /** Why the cluster is not at rest, or undefined. */
   get unrest(): string | undefined {
     const { running } = this
+    if (running.some(({ brokers }) => brokers.size > 1)) return "a stand-in runs"
+    for (const { row: { name } } of this.database?.members.values() ?? []) {
+      if (this.history.lost.has(name)) return `${name} is not adopted`
+    }
     for (const { broker: { clusteredNode: { later, links, routes }, sessions }, name } of running) {
       if (links.peers.size !== running.length - 1) return `${name} has ${links.peers.size} links`
       if (later.takeover.moving > 0) return `sessions are moving on ${name}`
@@ -124,7 +130,7 @@ export class Run {
       this.stir(5, 12, 30)
       await world.advance(world.spread(2, 20))
     }
-    const machine = world.pick(this.machines)
+    const machine = world.pick(this.faults.machines)
     if (fault === "lost machine") this.loseDeviceWith(machine)
     this.faults.begin(fault, machine)
   }

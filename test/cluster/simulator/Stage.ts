@@ -1,6 +1,7 @@
 // Three simulated nodes for a scripted run (scenarios.ts). Its clients connect only where the script sends them.
 import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
 import { Client } from "./Client.ts"
+import { Database } from "./Database.ts"
 import { Machine } from "./Machine.ts"
 import { Network } from "./Network.ts"
 import { simulated } from "./platform.ts"
@@ -13,17 +14,20 @@ export class Stage {
   readonly world: World
   readonly network: Network
   readonly history: RunHistory
+  readonly database: Database | undefined
   readonly machines: ReadonlyArray<Machine>
   readonly a: Machine
   readonly b: Machine
   readonly c: Machine
 
-  constructor(world: World) {
+  constructor(world: World, hasDatabase: boolean) {
     this.world = world
     this.network = simulated.network = new Network(world)
     simulated.epochs.clear()
+    this.database = hasDatabase ? new Database(this.network) : undefined
     this.history = new RunHistory(world)
-    this.machines = names.map((name) => new Machine(name, names, this.network, this.history))
+    const site = { names, network: this.network, history: this.history, database: this.database }
+    this.machines = names.map((name) => new Machine(name, site))
     ;[this.a, this.b, this.c] = this.machines
   }
 
@@ -78,10 +82,10 @@ export class Stage {
   }
 }
 
-export const openStage = async (seed: number, print?: (line: string) => void): Promise<Stage> => {
+export const openStage = async (seed: number, hasDatabase: boolean, print?: (line: string) => void): Promise<Stage> => {
   // A module may draw random numbers when it is loaded. So all are loaded before the first run.
   await import("../../../src/app/cluster/joinCluster.ts")
-  const stage = new Stage(new World(seed, print))
+  const stage = new Stage(new World(seed, print), hasDatabase)
   for (const machine of stage.machines) machine.start()
   await stage.world.advance(3_000)
   return stage

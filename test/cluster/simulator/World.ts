@@ -6,12 +6,18 @@ export class Process {
   readonly name: string
   /** How far the system clock of its machine is ahead, in ms. */
   clockError = 0
-  isDead = false
+  endedAt = Infinity
+  /** True if its machine has lost its power, so that no connection was closed. */
+  hasVanished = false
   /** The events that wait for the end of a freeze. Null: the process runs. */
   frozen: Array<WorldEvent> | null = null
 
   constructor(name: string) {
     this.name = name
+  }
+
+  get isDead(): boolean {
+    return this.endedAt < Infinity
   }
 }
 

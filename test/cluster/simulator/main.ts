@@ -20,9 +20,12 @@ const first = numberIn("SEED", 1)
 const seeds = numberIn("SEEDS", SEED ? 1 : 300)
 const modeName = process.env.MODE || "gossip"
 if (!Object.hasOwn(modes, modeName)) refuse(`MODE must be one of: ${Object.keys(modes).join(", ")}`)
-const allFaults = modes[modeName].faults
-const faults = FAULTS ? FAULTS.split(",") : allFaults
-if (faults.some((fault) => !allFaults.includes(fault))) refuse(`FAULTS must be some of: ${allFaults.join(",")}`)
+const { faults, finalFaults } = modes[modeName]
+const allFaults = [...faults, ...finalFaults]
+const chosen = FAULTS ? FAULTS.split(",") : allFaults
+if (chosen.some((fault) => !allFaults.includes(fault))) refuse(`FAULTS must be some of: ${allFaults.join(",")}`)
+const isChosen = (fault: string) => chosen.includes(fault)
+const mode = { ...modes[modeName], faults: faults.filter(isChosen), finalFaults: finalFaults.filter(isChosen) }
 if (SABOTAGE && !Object.hasOwn(sabotages, SABOTAGE)) {
   refuse(`SABOTAGE must be one of: ${Object.keys(sabotages).join(", ")}`)
 }
@@ -33,7 +36,7 @@ const { check } = await import("./check.ts")
 // A module may draw random numbers when it is loaded. So all are loaded before the first run.
 await import("../../../src/app/cluster/joinCluster.ts")
 
-const totals = new Map(faults.map((fault) => [`fault: ${fault}`, 0]))
+const totals = new Map(chosen.map((fault) => [`fault: ${fault}`, 0]))
 for (const [phase, event] of transitions) totals.set(`transition: ${phase}, ${event}`, 0)
 const began = realMillis()
 let played = 0
@@ -41,7 +44,7 @@ let failed = 0
 // One violation is enough to show a deliberate fault.
 while (played < seeds && !(SABOTAGE && failed > 0)) {
   const seed = first + played++
-  const run = new Run({ ...modes[modeName], faults }, seed, TRACE ? console.log : undefined)
+  const run = new Run(mode, seed, TRACE ? console.log : undefined)
   const { history, publishers, subscribers, world } = run
   await run.play().catch((defect) => history.errors.push(String(defect.stack)))
   const findings = check(run)

@@ -20,7 +20,8 @@ const replacements: Record<string, (source: string) => string> = {
   "otp/Scheduler.ts": (source) => source.replace(/^import .* from "node:timers"$/m, ""),
   "platform/runtimeTcp.ts": () =>
     `${imports} export const tcp = { listen: ({ address, port }, handlers) =>
-      Effect.sync(() => ({ address, port, stop: Effect.sync(simulated.network.listen(port, handlers)) })) }`,
+      Effect.acquireRelease(Effect.sync(() => simulated.network.listen(port, handlers)), ({ stop }) => Effect.sync(stop))
+        .pipe(Effect.map(({ port, stop }) => ({ address, port, stop: Effect.sync(stop) }))) }`,
   "platform/connect.ts": (source) =>
     `${imports} ${source.replace("export const connect =", "const realConnect =")}
     export const connect = (...given) => simulated.network.connect(...given)`,

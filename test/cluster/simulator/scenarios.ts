@@ -378,7 +378,7 @@ for (const [name, play] of Object.entries(scenarios)) {
   const before = failed
   for (const seed of seeds) {
     try {
-      const stage = await openStage(seed, TRACE ? console.log : undefined)
+      const stage = await openStage(seed, false, TRACE ? console.log : undefined)
       await play(stage)
       assert.deepEqual(stage.history.errors, [])
     } catch (error) {

@@ -1,0 +1,180 @@
+// The tables of the shared database: the members with their leases and stores, and the owners of the sessions.
+// It keeps the contracts of SharedDatabase and OwnerTable, and promises no more than they do.
+import { Effect } from "effect"
+import { type Changes, type Engine, storeFailure } from "../../../src/store/Engine.ts"
+import {
+  changedRow,
+  type OwnerChange,
+  type OwnerRow,
+  type OwnerTable,
+  Stage
+} from "../../../src/store/shared/OwnerTable.ts"
+import type {
+  LeaseRequest,
+  MemberRow,
+  Roster,
+  SharedDatabase,
+  Tenure
+} from "../../../src/store/shared/SharedDatabase.ts"
+import { type Answer, DatabaseConnection, DatabaseServer } from "./DatabaseServer.ts"
+import { StoreContent } from "./Disk.ts"
+import type { Network } from "./Network.ts"
+
+interface Member {
+  row: Omit<MemberRow, "holder">
+  /** The connection of the holder. Null: it has released the lease. */
+  holder: DatabaseConnection | null
+  /** The token of the lease under which the store was opened. */
+  writer: number
+  readonly content: StoreContent
+}
+
+const queryMillis = 5_000
+const commitMillis = 30_000
+
+const takenOver = Effect.fail(storeFailure("locked", "another emqttd has taken over this store"))
+
+export class Database {
+  readonly server: DatabaseServer
+  readonly members = new Map<string, Member>()
+  readonly owners = new Map<string, OwnerRow>()
+  private lastLease = 0
+  private lastToken = 0
+
+  constructor(network: Network) {
+    this.server = new DatabaseServer(network)
+  }
+
+  /** The database as the running process sees it. */
+  connect(): SharedDatabase {
+    const connection = new DatabaseConnection(this.server, queryMillis)
+    return {
+      call: (name) =>
+        connection.query(() => {
+          const member = this.members.get(name)
+          if (member !== undefined) member.row = { ...member.row, calls: member.row.calls + 1 }
+          return Effect.succeed(this.roster(connection))
+        }),
+      take: (request) => Effect.suspend(() => this.take(request))
+    }
+  }
+
+  private roster({ contact }: DatabaseConnection): Roster {
+    const stateOf = (holder: DatabaseConnection | null) =>
+      holder === null ? "released" : this.server.isPooled ? "unknown" : holder.looksOpen ? "connected" : "disconnected"
+    return {
+      contact,
+      members: Array.from(this.members.values(), ({ holder, row }) => ({ ...row, holder: stateOf(holder) }))
+    }
+  }
+
+  private take({ epoch, host, name, seen }: LeaseRequest): ReturnType<SharedDatabase["take"]> {
+    const connection = new DatabaseConnection(this.server, queryMillis)
+    const taken = connection.query(() => {
+      const before = this.members.get(name)
+      if (before?.row.token !== seen?.token || before?.row.beats !== seen?.beats) return Effect.undefined
+      const row = {
+        calls: 0,
+        stage: Stage.Registered,
+        ...before?.row,
+        name,
+        host,
+        epoch,
+        beats: 0,
+        token: ++this.lastLease
+      }
+      this.members.set(name, {
+        writer: 0,
+        content: before?.content ?? new StoreContent(),
+        ...before,
+        row,
+        holder: connection
+      })
+      this.trace(`${host || name} takes the lease of ${name}`)
+      return Effect.succeed(this.tenure(connection, row))
+    })
+    const release = () =>
+      connection.query(() => {
+        const member = this.members.get(name)
+        if (member?.holder === connection) member.holder = null
+        return Effect.void
+      })
+    return Effect.tap(taken, () => Effect.addFinalizer(() => Effect.ignore(release())))
+  }
+
+  private tenure(connection: DatabaseConnection, { name, token }: Member["row"]): Tenure {
+    const withLease = <A>(run: (member: Member) => A, otherwise: Answer<A> = takenOver): Answer<A> =>
+      connection.query(() => {
+        const member = this.members.get(name)
+        return member?.row.token === token ? Effect.succeed(run(member)) : otherwise
+      })
+    const owners: OwnerTable = {
+      change: (changes, leastToken) => withLease(() => this.change(name, changes, leastToken)),
+      readOwn: (after, limit) =>
+        withLease(() =>
+          [...this.owners.keys()].filter((clientId) => this.owners.get(clientId).node === name && clientId > after)
+            .sort().slice(0, limit).map((clientId) => ({ clientId, token: this.owners.get(clientId).token }))
+        ),
+      reach: (stage) =>
+        withLease((member) => {
+          member.row = { ...member.row, stage: Math.max(member.row.stage, stage) as Stage }
+          return new Map(Array.from(this.members.values(), ({ row }) => [row.name, row.stage]))
+        })
+    }
+    return {
+      schema: `member_${name}`,
+      owners,
+      renew: withLease((member) => {
+        member.row = { ...member.row, beats: member.row.beats + 1 }
+        return this.roster(connection)
+      }, Effect.undefined),
+      openStore: Effect.map(
+        withLease((member) => Object.assign(member, { writer: token }).content),
+        (content) => this.engine(name, token, content)
+      ),
+      remove: withLease(() => this.remove(name), Effect.void)
+    }
+  }
+
+  private change(name: string, changes: ReadonlyArray<OwnerChange>, leastToken: number) {
+    const fresh = this.lastToken = Math.max(this.lastToken + 1, leastToken)
+    return changes.map((change) => {
+      const { _tag, clientId } = change
+      const row = changedRow(this.owners.get(clientId), change, name, fresh)
+      if (row === undefined) this.owners.delete(clientId)
+      else this.owners.set(clientId, row)
+      this.trace(`${_tag} of ${clientId} by ${name}: ${JSON.stringify(row)}`)
+      return row
+    })
+  }
+
+  private remove(name: string): void {
+    this.trace(`${name} is removed`)
+    this.members.delete(name)
+    for (const [clientId, { node }] of this.owners) if (node === name) this.owners.delete(clientId)
+  }
+
+  private engine(name: string, token: number, content: StoreContent): Engine {
+    const [writer, reader] = [commitMillis, commitMillis].map((millis) => new DatabaseConnection(this.server, millis))
+    const read = (method: string) => (...given: ReadonlyArray<unknown>) =>
+      reader.query(() => content.engine[method](...given))
+    const reads = ["readSessions", "readDeliveries", "nextDelivery", "readRetained", "readRecords"]
+    let [sent, written] = [0, 0]
+    const commit = (changes: Changes, now: number) => {
+      const attempt = ++sent
+      return writer.query(() => {
+        if (this.members.get(name)?.writer !== token) return takenOver
+        // A new connection of a writer ends the former one. So an attempt does not take effect after a later one.
+        if (attempt < written) return Effect.void
+        written = attempt
+        return content.write(changes, now)
+      })
+    }
+    const methods = Object.fromEntries(reads.map((method) => [method, read(method)]))
+    return Object.assign(Object.create(content.engine), methods, { highest: { ...content.highest }, commit })
+  }
+
+  private trace(line: string): void {
+    this.server.network.world.trace?.(`database: ${line}`)
+  }
+}

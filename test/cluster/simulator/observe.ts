@@ -1,0 +1,50 @@
+// Records in the history of a run what one broker does: its links, and the steps of its moves. It changes nothing.
+import type { Broker } from "../../../src/app/Broker.ts"
+import { FrameKind } from "../../../src/cluster/Bus.ts"
+import type { RunHistory } from "./RunHistory.ts"
+import type { World } from "./World.ts"
+
+const mostFramesAtOnce = 100_000
+
+const frameNames = new Map<number, string>(Object.entries(FrameKind).map(([name, kind]) => [kind, name]))
+
+/** Returns the function to call when the broker has ended. */
+export const observe = ({ clusteredNode }: Broker, history: RunHistory, world: World): () => void => {
+  const { cluster, later: { takeover }, links } = clusteredNode
+  const { name } = links.self
+  cluster.add({
+    kinds: [],
+    receive: () => {},
+    linkUp: (peer) => history.linkUp(name, peer.name),
+    linkDown: (peer) => history.linkDown(name, peer.name)
+  })
+  takeover.onTransition = (clientId, from, event) => {
+    const transition = `${from}, ${event}`
+    world.trace?.(`${name}: move of ${clientId}: ${transition}`)
+    history.count("transition", transition)
+    if (event === "failed") history.failedMoves.push({ clientId, at: world.now })
+    if (event === "complete") history.arrivals.push({ clientId, node: name, at: world.now })
+    if (event !== "fence missing") return
+    for (const node of takeover.departures.moves.of(clientId).flatMap(({ unfenced }) => [...unfenced])) {
+      if (links.peers.has(node)) history.missedFences.push({ clientId, node, at: world.now })
+    }
+  }
+  const send = links.send.bind(links)
+  let [event, frames] = [0, 0]
+  links.send = (peer, kind, body) => {
+    frames = event === world.events ? frames + 1 : 0
+    event = world.events
+    if (frames > mostFramesAtOnce) throw new Error(`${name} sends frames in an endless loop`)
+    if (world.trace !== null && kind >= FrameKind.RoutesDelta) {
+      const texts = Buffer.from(body).toString("latin1").match(/[a-z]{3,}\d(#\d+)?|online|offline/g) ?? []
+      world.trace(`${name}>${peer} ${frameNames.get(kind)} ${[...new Set(texts)].join(" ")}`)
+    }
+    return send(peer, kind, body)
+  }
+  return () => {
+    for (const peer of links.peers.keys()) history.linkDown(name, peer)
+    for (const { clientId } of [...takeover.arrivals.moves.all, ...takeover.departures.moves.all]) {
+      history.failedMoves.push({ clientId, at: world.now })
+    }
+  }
+}
