@@ -89,7 +89,12 @@ export const FrameKind = {
   ApiAnswer: 0x72,
   ApiCancel: 0x73,
   /** BridgePlaces.ts: the bridges of a node */
-  Bridges: 0x74
+  Bridges: 0x74,
+  /** Ownership by the database. 0x80 to 0x87 */
+  OwnerOrder: 0x80,
+  OwnerRefused: 0x81,
+  /** The receiver checks the rows of these client ids. */
+  OwnerChanged: 0x82
 } as const
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind]
 

@@ -5,7 +5,7 @@ import type { BusPart, FrameKind, Peer } from "./Bus.ts"
 
 export class Parts implements BusPart {
   readonly kinds: ReadonlyArray<FrameKind> = []
-  private readonly all: Array<BusPart> = []
+  private all: Array<BusPart> = []
   private readonly byKind: Array<BusPart | undefined> = []
 
   /** Parts get changes of links and ticks in the order in which they were added. */
@@ -15,6 +15,11 @@ export class Parts implements BusPart {
       this.byKind[kind] = part
     }
     this.all.push(part)
+  }
+
+  remove(part: BusPart): void {
+    for (const kind of part.kinds) this.byKind[kind] = undefined
+    this.all = this.all.filter((other) => other !== part)
   }
 
   linkUp(peer: Peer): void {

@@ -252,6 +252,9 @@ export class Counters {
    * Internal messages about sessions, dropped because a node did not accept them and more than 100,000 were waiting.
    */
   cluster_words_dropped_total = 0
+  /** With cluster.ownership = "database": calls to the table of owners, and the rows that they have read or changed. */
+  cluster_owner_batches_total = 0
+  cluster_owner_changes_total = 0
   /** Dropped because of cluster.max_facts and cluster.max_receipt_blocks. */
   cluster_facts_dropped_total = 0
   cluster_receipts_dropped_total = 0

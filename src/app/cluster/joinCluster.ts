@@ -23,13 +23,14 @@ import { startTakeover } from "./startTakeover.ts"
 /** When the scope ends, the node stops listening and connecting. */
 export const joinCluster = Effect.fn("joinCluster")(function* (
   clusteredNode: ClusteredNode,
-  { root, services, sessions }: Core,
+  core: Core,
   builtIn: BuiltInAccess,
   engine: Engine | undefined
 ): Effect.fn.Return<void, ClusterFailed | StoreFailure, Scope.Scope> {
   const { cluster, links, membership, routes, transport } = clusteredNode
+  const { root, services, sessions } = core
   const { log, scheduler, settings, wheel } = services
-  startTakeover(clusteredNode, services, sessions)
+  yield* startTakeover(clusteredNode, core, engine?.owners)
   yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, engine)
   if (engine !== undefined) yield* restoreClusterRoutes(engine, routes, log)
   warnOfProtocol1(settings.cluster, log)

@@ -1,23 +1,26 @@
-// Starts the directory of sessions and the take-over. They let sessions follow their clients between the nodes of a
-// cluster. Their records are read from the store before the first link is up.
+// Starts the parts that let sessions follow their clients between the nodes of a cluster. Their records are read from
+// the store before the first link is up.
+import { Effect } from "effect"
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
-import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.ts"
 import { Takeover } from "../../cluster/sessions/Takeover.ts"
-import type { SessionServices } from "../../session/SessionServices.ts"
-import type { Sessions } from "../../session/Sessions.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import type { OwnerTable } from "../../store/shared/OwnerTable.ts"
+import type { Core } from "../startCore.ts"
+import { prepareOwnership } from "./prepareOwnership.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { prepareStopping } from "./prepareLeaving.ts"
 import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 
 /** Called once the store has been read. */
-export const startTakeover = (
+export const startTakeover = Effect.fnUntraced(function* (
   clusteredNode: ClusteredNode,
-  services: SessionServices,
-  sessions: Sessions
-): Takeover => {
+  core: Core,
+  owners: OwnerTable | undefined
+): Effect.fn.Return<void, StoreFailure> {
+  const { services, sessions } = core
   const { cluster, later, links, membership, routes, tokens } = clusteredNode
   const { journal, scheduler, settings } = services
-  const { claimTimeoutMillis, discovery, peers, takeoverTimeoutMillis } = settings.cluster
+  const { discovery, peers, takeoverTimeoutMillis } = settings.cluster
   const now = () => scheduler.now
   const expectsPeers = () => peers.length > 0 || discovery !== "" || routes.expectsPeers
   const reconciler = services.cluster.reconciler = later.reconciler = new ClusterReconciler({
@@ -38,6 +41,7 @@ export const startTakeover = (
   })
   cluster.add(...reconciler.parts)
   membership.listen(reconciler.absences)
+  const ownership = yield* prepareOwnership({ clusteredNode, core, reconciler, owners, expectsPeers })
   const takeover: Takeover = new Takeover(
     {
       // The session's subscriptions and waiting messages must reach the other node before anything else is sent.
@@ -58,20 +62,7 @@ export const startTakeover = (
       post: (task) => cluster.post(task),
       isFull: () => sessions.clientCount >= settings.session.maxSessions
     },
-    (takeover) =>
-      new GossipOwnership(takeover, {
-        bus: links,
-        members: membership,
-        sessions,
-        reconciler,
-        clock: tokens,
-        now,
-        claimMillis: claimTimeoutMillis,
-        moveMillis: takeoverTimeoutMillis,
-        expectsPeers,
-        post: (task) => cluster.post(task),
-        counts: services.counters
-      })
+    ownership.make
   )
   const earlyCopies = new EarlyCopies({
     topics: services.topics,
@@ -80,12 +71,9 @@ export const startTakeover = (
     renewReceipts: (clientId) => sessions.get(clientId)?.move.renewReceipts() === true,
     deliver: (message, clientIds, place) => routes.fillGap(message, clientIds, place)
   })
-  cluster.add(takeover.ownership, takeover, earlyCopies)
-  membership.listen(takeover.ownership)
-  takeover.ownership.begin()
+  ownership.start(takeover)
+  cluster.add(takeover, earlyCopies)
   prepareStopping(clusteredNode, takeover, sessions, services)
-  sessions.remote = takeover.ownership
   services.pendingEnds.peers = (done) => takeover.roundTrips.begin(done)
   later.takeover = takeover
-  return takeover
-}
+})

@@ -171,11 +171,22 @@ export class Arrivals {
     }
   }
 
-  /** The session that came from this node with this token is on disk. */
-  installed(name: MoveName): void {
+  /** The session of this move is on disk. Returns false if the move has failed meanwhile. */
+  installed(name: MoveName): boolean {
     const move = this.of(name).find(({ phase }) => phase === "installing")
     if (move !== undefined) this.moves.fire(move, "stored")
     else this.options.signals.refuse(name)
+    return move !== undefined
+  }
+
+  /** The claim has failed, so the other node keeps its session. */
+  cancel(name: MoveName): void {
+    for (const move of this.of(name)) {
+      if (move.phase === "receiving") this.moves.fire(move, "no session")
+      if (move.phase !== "installing") continue
+      this.options.signals.refuse(name)
+      this.moves.fire(move, "failed")
+    }
   }
 
   /** The member confirms that this node gets all messages for the session from now on. */
@@ -199,12 +210,17 @@ export class Arrivals {
 
   /** Takes a session for which no client has connected. */
   adopt(state: SessionState, token: number): void {
-    const { journal, ownership, post, sessions } = this.options
-    const { clientId } = state.row
-    const sessionId = sessionIdOfRow(state.row)
-    sessions.adopt({ ...state, row: { ...state.row, clientId: sessionId } }, (batch) => {
-      post(() => ownership().keeps(sessionId))
-      whenCommitted(journal, batch, () => post(() => this.installed({ clientId, token, peer: state.from.node })))
+    const { from, row } = state
+    const installed = () => this.installed({ clientId: row.clientId, token, peer: from.node })
+    this.store(state, installed, () => this.options.ownership().keeps(sessionIdOfRow(row)))
+  }
+
+  /** Gives the session to the registry. `onStored` is called when it is on disk. */
+  store(state: SessionState, onStored: () => void, onEntered?: () => void): void {
+    const { journal, post, sessions } = this.options
+    sessions.adopt({ ...state, row: { ...state.row, clientId: sessionIdOfRow(state.row) } }, (batch) => {
+      if (onEntered !== undefined) post(onEntered)
+      whenCommitted(journal, batch, () => post(onStored))
     })
   }
 
@@ -319,7 +335,7 @@ export class Arrivals {
       settle: (move) => {
         // The registry has to open the session before the next claim can take it away.
         move.answer?.("none", move.token)
-        ownership().arrivalDone(move)
+        ownership().arrivalDone?.(move)
       }
     }
   }

@@ -24,9 +24,8 @@ export interface ArrivedSession extends MoveName {
   readonly waitedMillis: number
 }
 
-export interface Ownership extends RemoteSessions, BusPart, MembersListener {
-  /** Takes the sessions of the registry. Called once, before the first claim. */
-  begin(): void
+export interface Ownership extends RemoteSessions, BusPart, Partial<MembersListener> {
+  readonly name: "gossip" | "database"
   /** How many client ids this node holds, and of how many it knows the owner. */
   readonly counts: { readonly held: number; readonly known: number }
   /** A node that leaves the cluster offers a session. This node claims it, although no client waits for it. */
@@ -37,7 +36,7 @@ export interface Ownership extends RemoteSessions, BusPart, MembersListener {
   decideArrival(session: ArrivedSession): "wait" | "ended" | "complete"
   /** This node has carried out the order, or will not do so. */
   orderDone(order: Order): void
-  arrivalDone(move: MoveName): void
+  arrivalDone?(move: MoveName): void
   /** The session is on this node without a claim, because it has stayed or nobody waited for it. */
   keeps(clientId: string): void
 }

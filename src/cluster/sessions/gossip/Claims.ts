@@ -93,6 +93,10 @@ export class Claims {
     return request
   }
 
+  get size(): number {
+    return this.claims.size
+  }
+
   has(clientId: string): boolean {
     return this.counts.has(clientId)
   }

@@ -141,6 +141,10 @@ export class Directory implements BusPart, DirectoryOrders {
     })
   }
 
+  get hasClaims(): boolean {
+    return this.claims.size > 0
+  }
+
   get heldCount(): number {
     return this.held.size
   }

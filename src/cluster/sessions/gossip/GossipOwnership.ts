@@ -39,6 +39,7 @@ interface Search extends ClaimRequest {
 }
 
 export class GossipOwnership implements Ownership {
+  readonly name = "gossip"
   readonly kinds: ReadonlyArray<FrameKind>
   readonly directory: Directory
 
@@ -80,6 +81,7 @@ export class GossipOwnership implements Ownership {
     })
   }
 
+  /** Takes the sessions of the store, before the first link is up. */
   begin(): void {
     this.directory.restored(
       Array.from(this.options.sessions.all(), ({ clientId, rank }) => ({ clientId, token: rank }))

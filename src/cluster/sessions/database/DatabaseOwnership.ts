@@ -1,0 +1,230 @@
+// The ownership with `cluster.ownership = "database"`. A row in the shared database names the owner of each session
+// (store/shared/OwnerTable.ts), and each CONNECT claims that row (OwnerClaim.ts). The registry calls the methods of
+// RemoteSessions in its own turn, and they post their work. All other code runs in the cluster's turns.
+// Invariant: a durable client gets no session without the database, and no second one while its owner is out of reach.
+import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
+import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
+import type { Sessions } from "../../../session/Sessions.ts"
+import { type Bus, FrameKind, type Peer } from "../../Bus.ts"
+import { readNames, Wanted } from "../orderFrames.ts"
+import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
+import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
+import type { Takeover } from "../Takeover.ts"
+import { OwnerBatches, type OwnerBatchesOptions } from "./OwnerBatches.ts"
+import { OwnerChecks } from "./OwnerChecks.ts"
+import { type ClaimCause, type ClaimParts, OwnerClaim } from "./OwnerClaim.ts"
+import { type OwnerOrder, readOwnerOrder, writeOwnerOrder } from "./ownerFrames.ts"
+
+export interface DatabaseOwnershipOptions extends Omit<OwnerBatchesOptions, "post"> {
+  readonly bus: Bus
+  readonly members: { readonly seesMajority: boolean }
+  readonly sessions: Sessions
+  readonly reconciler: Pick<ClusterReconciler, "absences" | "isSuperseded">
+  /** After this time a CONNECT gets "server unavailable". */
+  readonly claimMillis: number
+}
+
+/** A client with a clean session waits this long for the database, in ms. */
+const cleanPatienceMillis = 1_000
+
+export class DatabaseOwnership implements Ownership {
+  readonly name = "database"
+  readonly kinds = [FrameKind.OwnerOrder, FrameKind.OwnerRefused, FrameKind.OwnerChanged]
+  readonly batches: OwnerBatches
+  readonly checks: OwnerChecks
+
+  private readonly takeover: Takeover
+  private readonly options: DatabaseOwnershipOptions
+  private readonly parts: ClaimParts
+  /** The open claims of each client id. Only the first one runs. */
+  private readonly claims = new Map<string, Array<OwnerClaim>>()
+  private hasBegun = false
+
+  constructor(takeover: Takeover, options: DatabaseOwnershipOptions) {
+    this.takeover = takeover
+    this.options = options
+    const batches = this.batches = new OwnerBatches({ ...options, post: takeover.post.bind(takeover) })
+    const checks = this.checks = new OwnerChecks({
+      ...options,
+      takeover,
+      batches,
+      isClaiming: this.isClaiming.bind(this)
+    })
+    const [trouble, onDone] = [this.trouble.bind(this), this.claimDone.bind(this)]
+    this.parts = { ...options, takeover, batches, checks, trouble, onDone }
+  }
+
+  /** The table has the sessions of all members. */
+  begin(): void {
+    this.hasBegun = true
+    this.checks.addAll()
+    for (const [first] of [...this.claims.values()]) first?.start()
+  }
+
+  get counts(): Ownership["counts"] {
+    return { held: this.checks.held.size, known: this.checks.held.size }
+  }
+
+  // --- the registry's side -----------------------------------------------------------------------------------------
+
+  /** Each node has its own sessions for message rules. Every other session needs the row. */
+  holds(clientId: string): boolean {
+    return kindOf(clientId) === "rule"
+  }
+
+  tokenOf(clientId: string): number {
+    return this.checks.held.get(clientId) ?? 0
+  }
+
+  /** Only the database gives tokens. */
+  attached(): number {
+    return 0
+  }
+
+  claim(request: ClaimRequest, answer: (claimed: Claimed) => void): void {
+    const { askedAt, clientId } = request
+    this.takeover.whenConsulted(clientId, () => {
+      // The CONNECT may have waited in its socket during a pause. Its claim would close the client's later connection.
+      if (this.options.reconciler.isSuperseded(clientId, askedAt)) answer({ _tag: "Superseded" })
+      else this.serveWithoutDatabase(this.open(clientId, { _tag: "Connect", request, answer }))
+    })
+  }
+
+  ended(clientId: string): void {
+    this.takeover.post(() => this.release(clientId))
+    this.takeover.sessionEnded(clientId)
+  }
+
+  /** The check deletes the row, unless the client id has a session here again. */
+  private release(clientId: string): void {
+    const { checks, options: { sessions } } = this
+    const isUnentered = sessions.get(clientId) === undefined && checks.unentered.delete(clientId)
+    if (isUnentered && !checks.held.has(clientId)) checks.cancel(clientId)
+    else checks.add(clientId)
+  }
+
+  // --- claims ------------------------------------------------------------------------------------------------------
+
+  claimOffered(clientId: string, from: string): void {
+    if (!this.claims.has(clientId)) this.open(clientId, { _tag: "Offer", from })
+  }
+
+  private open(clientId: string, cause: ClaimCause): OwnerClaim {
+    const claim = new OwnerClaim(this.parts, clientId, cause)
+    const earlier = this.claims.get(clientId) ?? []
+    this.claims.set(clientId, [...earlier, claim])
+    this.checks.cancel(clientId)
+    if (earlier.length === 0 && this.hasBegun) claim.start()
+    return claim
+  }
+
+  private claimDone(claim: OwnerClaim): void {
+    const { clientId } = claim
+    const [next, ...later] = (this.claims.get(clientId) ?? []).filter((other) => other !== claim)
+    if (next === undefined) this.claims.delete(clientId)
+    else this.claims.set(clientId, [next, ...later])
+    if (!claim.wasGranted && this.mayHaveLeftovers(clientId)) this.checks.add(clientId)
+    if (next?.phase === "queued" && this.hasBegun) next.start()
+    this.takeover.departures.unblock(clientId)
+  }
+
+  /** While the database is down, clients with ever new ids must not fill the memory with checks. */
+  private mayHaveLeftovers(clientId: string): boolean {
+    const { batches, checks, options: { sessions } } = this
+    return batches.silentMillis < cleanPatienceMillis || checks.held.has(clientId) || checks.unentered.has(clientId) ||
+      sessions.get(clientId) !== undefined
+  }
+
+  /**
+   * A clean session needs no store. So the node ends the client's other sessions by an order to all peers, and enters
+   * the new one when the database is back. A node that is cut off from most members cannot do that.
+   */
+  private serveWithoutDatabase(claim: OwnerClaim): void {
+    const { bus, clock, members } = this.options
+    const request = claim.connect?.request
+    if (request === undefined || request.resume || request.isDurable || !isOfClient(request.clientId)) return
+    if (this.batches.silentMillis < cleanPatienceMillis || !members.seesMajority) return
+    const order = { clientId: request.clientId, token: clock.next(), wanted: Wanted.End, mark: null }
+    this.trouble()
+    for (const peer of bus.peers.keys()) bus.send(peer, FrameKind.OwnerOrder, writeOwnerOrder(order))
+    this.checks.unentered.add(order.clientId)
+    claim.answer({ _tag: "Granted", token: order.token, state: null, isFinal: true })
+  }
+
+  private isClaiming(clientId: string): boolean {
+    return !this.hasBegun || this.claims.has(clientId)
+  }
+
+  private trouble(): void {
+    this.options.reconciler.absences.trouble()
+  }
+
+  // --- moves -------------------------------------------------------------------------------------------------------
+
+  decideOrder(order: Order): ReturnType<Ownership["decideOrder"]> {
+    const { clientId, wanted } = order
+    // The answer "no session" would be wrong, because the registry is about to open one.
+    if (this.claims.get(clientId)?.[0]?.mayOwn === true) return "blocked"
+    if (this.isOverruled(order)) return "overruled"
+    if (wanted !== Wanted.End) this.checks.held.delete(clientId)
+    return "ready"
+  }
+
+  private isOverruled({ clientId, peer, token, wanted }: Order): boolean {
+    const { checks: { held }, options: { bus, sessions }, takeover } = this
+    const session = sessions.get(clientId)
+    if (token < Math.max(held.get(clientId) ?? 0, session?.token ?? 0) && kindOf(clientId) !== "rule") return true
+    if (wanted === Wanted.End) return false
+    if (wanted === Wanted.Idle && session?.connected === true && session.isOfClient && !takeover.isOffering) return true
+    return !bus.peers.has(peer) || (wanted === Wanted.Merge && held.has(clientId))
+  }
+
+  /** A current session stays with its owner, unless a claim waits for it. */
+  decideArrival({ clientId, head, isAwaited }: ArrivedSession): "ended" | "complete" {
+    return isAwaited || head?.row.outdated === true || kindOf(clientId) === "bridge" ? "complete" : "ended"
+  }
+
+  /** After a clean start without the database, the row still names this node. */
+  orderDone({ clientId, wanted }: Order): void {
+    const { checks } = this
+    if (wanted === Wanted.End && (checks.held.has(clientId) || checks.unentered.has(clientId))) this.release(clientId)
+  }
+
+  keeps(clientId: string): void {
+    this.checks.add(clientId)
+  }
+
+  // --- frames ------------------------------------------------------------------------------------------------------
+
+  receive({ name }: Peer, kind: FrameKind, bytes: Buffer): void {
+    if (kind === FrameKind.OwnerChanged) return readNames(bytes).forEach((clientId) => this.checks.add(clientId))
+    const order = readOwnerOrder(bytes)
+    if (kind === FrameKind.OwnerOrder) this.onOrder(name, order)
+    else this.claims.get(order.clientId)?.[0]?.refused(name, order.token)
+  }
+
+  private onOrder(to: string, order: OwnerOrder): void {
+    const { options: { bus, clock, sessions }, takeover } = this
+    clock.observe(order.token)
+    const answer = (may: boolean) =>
+      may ? takeover.departures.order({ ...order, to }) : bus.send(to, FrameKind.OwnerRefused, writeOwnerOrder(order))
+    if (order.mark === null) answer(true)
+    else sessions.judge(order.clientId, order.mark, (may) => takeover.post(() => answer(may)))
+  }
+
+  /** A move between the two nodes may have broken off, or a clean start may have ended a session here. */
+  linkUp({ name }: Peer): void {
+    if (this.hasBegun) this.checks.addAll()
+    for (const [first] of this.claims.values()) first?.linkUp(name)
+  }
+
+  linkDown(): void {}
+
+  tick(now: number): void {
+    for (const claim of [...this.claims.values()].flat()) {
+      this.serveWithoutDatabase(claim)
+      claim.tick(now)
+    }
+    this.checks.tick()
+  }
+}

@@ -1,0 +1,132 @@
+// Compares the sessions of this node with their rows in the table of owners. A session is checked if a move has left it
+// here, and when it ends. All sessions are checked after the start and with each new link. Plain code in the cluster's
+// turns. Owned by DatabaseOwnership.
+// Invariant: a client id is not checked while this node claims it or its session moves.
+import { kindOf } from "../../../config/sessionIds.ts"
+import type { Sessions } from "../../../session/Sessions.ts"
+import type { OwnerChange, OwnerRow } from "../../../store/shared/OwnerTable.ts"
+import type { Bus } from "../../Bus.ts"
+import { Wanted } from "../orderFrames.ts"
+import type { Takeover } from "../Takeover.ts"
+import { mostChanges, type OwnerBatches } from "./OwnerBatches.ts"
+
+export interface OwnerChecksOptions {
+  readonly bus: Bus
+  readonly sessions: Pick<Sessions, "all" | "clientIds" | "get" | "isClaiming" | "reconcile">
+  readonly takeover: Pick<Takeover, "departures" | "isMoving">
+  readonly batches: OwnerBatches
+  readonly isClaiming: (clientId: string) => boolean
+}
+
+export class OwnerChecks {
+  /** The client ids whose rows name this node, with the tokens that it has seen last. */
+  readonly held = new Map<string, number>()
+  /** Sessions that need a row: clean ones that have begun without the database, and those of bridges. */
+  readonly unentered = new Set<string>()
+
+  private readonly options: OwnerChecksOptions
+  private readonly due = new Set<string>()
+  /** The checks that wait for the database. A claim cancels the check of its client id. */
+  private readonly open = new Map<string, OwnerChange>()
+  private sweep: Iterator<string> | null = null
+
+  constructor(options: OwnerChecksOptions) {
+    this.options = options
+  }
+
+  /** True if all checks are done. */
+  get isIdle(): boolean {
+    return this.due.size === 0 && this.open.size === 0 && this.sweep === null
+  }
+
+  /** The sessions of message rules have no rows, because each node has its own. */
+  add(clientId: string): void {
+    if (kindOf(clientId) === "rule" || this.start(clientId)) return
+    this.due.add(clientId)
+  }
+
+  /** Sessions that have moved lately come first, because they may have messages for a newer session. */
+  addAll(): void {
+    const { sessions } = this.options
+    this.sweep = (function* () {
+      for (const session of sessions.all()) if (session.isOutdated || session.mayHaveCopies) yield session.clientId
+      yield* sessions.clientIds()
+    })()
+  }
+
+  cancel(clientId: string): void {
+    this.open.delete(clientId)
+    this.due.delete(clientId)
+  }
+
+  tick(): void {
+    for (const clientId of this.due) {
+      if (this.open.size >= mostChanges) return
+      if (this.start(clientId)) this.due.delete(clientId)
+    }
+    for (let left = mostChanges - this.open.size; this.sweep !== null && left > 0; left--) {
+      const { done, value } = this.sweep.next()
+      if (done === true) this.sweep = null
+      else this.add(value)
+    }
+  }
+
+  /** Tells the registry if the row shows that the session here is outdated or has ended. */
+  judge(clientId: string, row: OwnerRow | undefined): "current" | "outdated" | "ended" {
+    const { bus, sessions } = this.options
+    const isOwned = row?.node === bus.self.name
+    if (isOwned) this.held.set(clientId, row.token)
+    else this.held.delete(clientId)
+    const session = sessions.get(clientId)
+    if (session === undefined) return "ended"
+    // The messages of a bridge are never dropped, and no CONNECT resumes a session without an expiry.
+    const mayEnd = session.isOfClient && !(isOwned && session.expiryMillis === 0)
+    if (mayEnd && session.token < (row?.began ?? Infinity)) {
+      const endedBefore = row?.began ?? session.token + 1
+      sessions.reconcile(clientId, { node: "", token: row?.began ?? 0, endedBefore, willsBefore: 0 })
+      return "ended"
+    }
+    if (row === undefined || isOwned) return "current"
+    sessions.reconcile(clientId, { node: row.node, token: row.token + 1, endedBefore: 0, willsBefore: 0 })
+    return "outdated"
+  }
+
+  private isBusy(clientId: string): boolean {
+    const { isClaiming, sessions, takeover } = this.options
+    return isClaiming(clientId) || sessions.isClaiming(clientId) || takeover.isMoving(clientId)
+  }
+
+  /** Returns false if the check has to wait. */
+  private start(clientId: string): boolean {
+    const { open, options: { batches } } = this
+    if (open.has(clientId) || this.isBusy(clientId)) return false
+    const change = this.changeFor(clientId)
+    open.set(clientId, change)
+    batches.add(change, (row) => this.answered(change, row), () => open.get(clientId) !== change)
+    return true
+  }
+
+  private changeFor(clientId: string): OwnerChange {
+    const session = this.options.sessions.get(clientId)
+    if (session === undefined) {
+      const token = this.held.get(clientId)
+      return token === undefined ? { _tag: "Read", clientId } : { _tag: "Release", clientId, token }
+    }
+    if (!this.unentered.has(clientId)) return { _tag: "Read", clientId }
+    return { _tag: "Enter", clientId, token: session.token, begins: true }
+  }
+
+  private answered({ _tag, clientId }: OwnerChange, row: OwnerRow | undefined): void {
+    const { bus, sessions, takeover } = this.options
+    this.open.delete(clientId)
+    if (_tag === "Enter") this.unentered.delete(clientId)
+    if (this.isBusy(clientId)) return this.add(clientId)
+    const verdict = this.judge(clientId, row)
+    const needsRow = verdict === "current" && row === undefined
+    if (needsRow) this.unentered.add(clientId)
+    if (needsRow || (sessions.get(clientId) === undefined && this.held.has(clientId))) return this.add(clientId)
+    // Without a link the messages stay here. The next link brings another check.
+    if (verdict !== "outdated" || row === undefined || !bus.peers.has(row.node)) return
+    takeover.departures.order({ clientId, token: row.token, to: row.node, wanted: Wanted.Merge })
+  }
+}

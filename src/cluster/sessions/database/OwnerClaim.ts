@@ -1,0 +1,257 @@
+// One claim of a client id in the table of owners, from top to bottom: get a token, fetch the session from its owner,
+// store it, take the row. Plain code in the cluster's turns. Owned by DatabaseOwnership.
+// Invariants: a claim is granted only if the row names this node and has the claim's token. The former owner may delete
+// its copy only after the row names this node.
+import { kindOf } from "../../../config/sessionIds.ts"
+import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
+import type { OwnerRow } from "../../../store/shared/OwnerTable.ts"
+import { type Bus, FrameKind } from "../../Bus.ts"
+import type { OnArrival } from "../Arrivals.ts"
+import { Wanted, writeNames } from "../orderFrames.ts"
+import type { MoveName } from "../step.ts"
+import type { Takeover } from "../Takeover.ts"
+import type { OwnerBatches } from "./OwnerBatches.ts"
+import type { OwnerChecks } from "./OwnerChecks.ts"
+import { writeOwnerOrder } from "./ownerFrames.ts"
+
+export interface ClaimParts {
+  readonly bus: Bus
+  readonly now: () => number
+  readonly claimMillis: number
+  readonly takeover: Pick<Takeover, "arrivals" | "departures">
+  readonly batches: OwnerBatches
+  readonly checks: Pick<OwnerChecks, "held" | "judge">
+  /** The client may still have a connection on another node, so the nodes have to keep facts. */
+  readonly trouble: () => void
+  /** The claim has nothing more to do. */
+  readonly onDone: (claim: OwnerClaim) => void
+}
+
+/** A CONNECT that waits, or a session that a leaving node offers. */
+export type ClaimCause =
+  | { readonly _tag: "Connect"; readonly request: ClaimRequest; readonly answer: (claimed: Claimed) => void }
+  | { readonly _tag: "Offer"; readonly from: string }
+
+type Phase =
+  /** An earlier claim of the client id is still open. */
+  | "queued"
+  /** The database has not answered yet. */
+  | "asking"
+  /** The owner has no link to this node, or this node is still sending the session to a former claimant. */
+  | "waiting"
+  /** The owner sends the session. */
+  | "fetching"
+  | "storing"
+  | "taking"
+  /** After a clean start, the former owner closes its connection. */
+  | "ending"
+  | "done"
+
+/** While the owner has no link, the row is read again after this time, in ms. */
+const rereadMillis = 1_000
+/** A clean start waits this long until the former owner has closed its connection, in ms. */
+const endMillis = 1_000
+
+export class OwnerClaim {
+  readonly clientId: string
+  phase: Phase = "queued"
+  /** True if the session on this node is known to be the current one. */
+  wasGranted = false
+  /** The CONNECT that has not been answered yet. */
+  connect: Extract<ClaimCause, { _tag: "Connect" }> | undefined
+
+  private readonly parts: ClaimParts
+  private readonly cause: ClaimCause
+  private readonly deadline: number
+  private token = 0
+  /** The node that the row has named last. */
+  private owner = ""
+  private nextStepAt = 0
+
+  constructor(parts: ClaimParts, clientId: string, cause: ClaimCause) {
+    this.parts = parts
+    this.clientId = clientId
+    this.cause = cause
+    this.connect = cause._tag === "Connect" ? cause : undefined
+    this.deadline = parts.now() + parts.claimMillis
+  }
+
+  /** True if the row may name this node, although the registry has not opened the session yet. */
+  get mayOwn(): boolean {
+    return ["asking", "storing", "taking", "ending"].includes(this.phase)
+  }
+
+  // --- the steps ---------------------------------------------------------------------------------------------------
+
+  /** An offer takes no new token, so it does not supersede a client that waits on another node. */
+  start(): void {
+    if (this.cause._tag === "Connect") return this.ask("Claim")
+    if (kindOf(this.clientId) !== "rule") return this.ask("Read")
+    this.owner = this.cause.from
+    this.fetch()
+  }
+
+  private ask(_tag: "Claim" | "Read"): void {
+    if (_tag === "Claim") this.token = 0
+    this.phase = "asking"
+    this.parts.batches.add({ _tag, clientId: this.clientId }, (row) => this.follow(row), () => this.phase === "done")
+  }
+
+  /** Decides the next step from the latest row. */
+  private follow(row: OwnerRow | undefined): void {
+    const { cause, clientId, parts: { bus, checks, takeover } } = this
+    this.token ||= row?.token ?? 0
+    if (cause._tag === "Offer") {
+      if (row?.node !== cause.from || row.token !== this.token) return this.refuseOffer(cause.from)
+    } else {
+      if (this.connect === undefined) return this.finish()
+      // The owner has released the row, or has left the cluster.
+      if (row === undefined) return this.ask("Claim")
+      if (row.token !== this.token) return this.finish({ _tag: "Superseded" })
+    }
+    this.owner = row.node
+    if (cause._tag === "Connect" && !cause.request.resume) return this.startClean(row)
+    checks.judge(clientId, row)
+    if (row.node !== bus.self.name) this.fetch()
+    // The new token makes the former claimant fail, so the session comes back.
+    else if (takeover.departures.has(clientId)) this.wait()
+    else this.grant()
+  }
+
+  /** The row ends the stored session at once, so its node need not be in reach. */
+  private startClean(row: OwnerRow): void {
+    const { bus, now, trouble } = this.parts
+    if (row.node === bus.self.name && row.began === row.token) return this.grant()
+    this.take(true, () => {
+      if (row.node === bus.self.name) return this.grant()
+      this.phase = "ending"
+      this.nextStepAt = now() + endMillis
+      this.order(Wanted.End, (outcome) => {
+        if (outcome === "failed") trouble()
+        if (this.phase === "ending") this.grant()
+      })
+    })
+  }
+
+  private fetch(): void {
+    this.phase = "fetching"
+    this.order(this.cause._tag === "Offer" ? Wanted.Idle : Wanted.State, (outcome) => {
+      if (this.phase === "done") return
+      if (typeof outcome !== "string") this.store(outcome)
+      else if (this.cause._tag === "Offer") this.finish()
+      else if (outcome === "none") this.take(true, () => this.grant())
+      else this.wait()
+    })
+  }
+
+  private order(wanted: Wanted, onArrival: OnArrival): void {
+    const { clientId, connect, owner, parts: { bus, takeover }, token } = this
+    const order = { clientId, token, wanted, mark: connect?.request.mark ?? null }
+    if (!bus.send(owner, FrameKind.OwnerOrder, writeOwnerOrder(order))) return onArrival("failed", token)
+    takeover.arrivals.granted(clientId, token, owner, onArrival)
+  }
+
+  private wait(): void {
+    const { bus, now } = this.parts
+    this.phase = "waiting"
+    this.nextStepAt = now() + (this.owner === bus.self.name || bus.peers.has(this.owner) ? 0 : rereadMillis)
+  }
+
+  /** Until the row names this node, the stored session is only a copy. */
+  private store(state: SessionState): void {
+    const { bus, takeover: { arrivals } } = this.parts
+    const { move } = this
+    this.phase = "storing"
+    arrivals.store(state, () => {
+      if (this.phase !== "storing") return
+      const confirm = () => {
+        // The former owner has taken its copy back, and has to learn that it is outdated.
+        if (!arrivals.installed(move)) bus.send(move.peer, FrameKind.OwnerChanged, writeNames([move.clientId]))
+      }
+      if (kindOf(move.clientId) !== "rule") return this.take(false, () => this.grant(), confirm)
+      confirm()
+      this.finish()
+    })
+  }
+
+  /** The change is never withdrawn. Only its answer says which of two copies is the current one. */
+  private take(begins: boolean, onTaken: () => void, onOwned?: () => void): void {
+    const { clientId, move, parts: { batches, bus, checks, takeover }, token } = this
+    this.phase = "taking"
+    batches.add({ _tag: "Take", clientId, token, from: move.peer, begins }, (row) => {
+      const isOwned = row?.node === bus.self.name
+      if (!begins || this.connect?.request.resume === true) checks.judge(clientId, row)
+      if (isOwned) onOwned?.()
+      else takeover.arrivals.cancel(move)
+      if (isOwned && row.token === token) onTaken()
+      else this.follow(row)
+    })
+  }
+
+  private grant(): void {
+    const { cause, clientId, connect, parts: { checks, takeover }, token } = this
+    checks.held.set(clientId, token)
+    this.wasGranted = connect !== undefined || cause._tag === "Offer"
+    this.finish({ _tag: "Granted", token, state: null, isFinal: true })
+    takeover.departures.recall(clientId)
+  }
+
+  /** The leaving node checks its session, which is outdated or has ended. */
+  private refuseOffer(from: string): void {
+    this.parts.bus.send(from, FrameKind.OwnerChanged, writeNames([this.clientId]))
+    this.finish()
+  }
+
+  private finish(claimed?: Claimed): void {
+    if (claimed !== undefined) this.connect?.answer(claimed)
+    this.connect = undefined
+    if (this.phase === "done") return
+    this.phase = "done"
+    this.parts.onDone(this)
+  }
+
+  private get move(): MoveName {
+    return { clientId: this.clientId, token: this.token, peer: this.owner }
+  }
+
+  // --- events from outside -----------------------------------------------------------------------------------------
+
+  /** Answers the CONNECT ahead of the steps. A session that is on its way still arrives, and its row is taken. */
+  answer(claimed: Claimed): void {
+    if (!["fetching", "storing", "taking"].includes(this.phase)) return this.finish(claimed)
+    this.connect?.answer(claimed)
+    this.connect = undefined
+  }
+
+  /** The owner keeps the session, because it belongs to another user. */
+  refused(peer: string, token: number): void {
+    if (this.phase !== "fetching" || peer !== this.owner || token !== this.token) return
+    this.finish({ _tag: "Refused" })
+    this.parts.takeover.arrivals.cancel(this.move)
+  }
+
+  linkUp(peer: string): void {
+    if (this.phase === "waiting" && peer === this.owner) this.ask("Read")
+  }
+
+  tick(now: number): void {
+    const { clientId, connect, parts: { takeover, trouble }, phase } = this
+    if (phase === "ending") {
+      if (now < this.nextStepAt) return
+      trouble()
+      return this.grant()
+    }
+    if (phase === "storing" && !takeover.arrivals.has(clientId)) return this.finish(this.unavailable)
+    // A move has its own time limit for each step.
+    const isLate = now >= this.deadline && phase !== "fetching" && phase !== "storing"
+    if (isLate || connect?.request.isAbandoned() === true) this.answer(this.unavailable)
+    else if (phase === "waiting" && now >= this.nextStepAt) this.ask("Read")
+  }
+
+  private get unavailable(): Claimed {
+    const reason = this.parts.batches.silentMillis >= rereadMillis || this.owner === ""
+      ? "the database does not answer"
+      : `its session is on ${this.owner}, which is out of reach`
+    return { _tag: "Unavailable", reason }
+  }
+}
