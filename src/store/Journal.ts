@@ -19,6 +19,7 @@ import { FormingBatch } from "./FormingBatch.ts"
 import { GatheredRetained } from "./GatheredRetained.ts"
 import { DurableDelivery } from "./DurableDelivery.ts"
 import type { PlacedRecord } from "./messagePlace.ts"
+import { Outage } from "./Outage.ts"
 
 /**
  * An actor that waits for a batch, such as a connection with delayed acknowledgements. It is woken at every commit and
@@ -40,7 +41,11 @@ export interface JournalOptions {
   /** The highest numbers in the store. New sessions and messages continue above them. */
   readonly session?: number
   readonly message?: number
-  /** Called when the store stops accepting changes, and with undefined when it accepts them again. */
+  /** How long clients wait for a store that restarts or hangs, in ms. Then they are refused. Default: Infinity. */
+  readonly refuseAfterMillis?: number
+  /** Called at the first failure of a batch, if clients still wait for it. */
+  readonly onDelay?: (failure: StoreFailure) => void
+  /** Called when the store counts as down, and with undefined when it accepts changes after a delay or an alarm. */
   readonly onAlarm?: (failure: StoreFailure | undefined) => void
   /** Called if a message cannot be turned into a row because of a defect. The message is not stored. */
   readonly onUnstorable?: (topic: string, defect: unknown) => void
@@ -80,7 +85,7 @@ export class Journal implements Task {
    * deliver a message. If it is the same, the message needs no commit.
    */
   changes = 0
-  /** Why the store accepts no changes at the moment; null if it does. */
+  /** Why the store counts as down, so that clients are refused (Outage.ts). Null while they wait for it. */
   failing: StoreFailure | null = null
   /** True while the store exceeds store.max_size (Quota.ts). New messages must not be stored then. */
   isOverQuota = false
@@ -88,6 +93,8 @@ export class Journal implements Task {
   onRecord: ((kind: string, key: string, value: Uint8Array | null) => void) | null = null
   private readonly counters: Counters
   private readonly scheduler: Scheduler
+  private readonly outage: Outage
+  private readonly onDelay: (failure: StoreFailure) => void
   private readonly onAlarm: (failure: StoreFailure | undefined) => void
   private readonly onUnstorable: (topic: string, defect: unknown) => void
   private readonly maxPendingBytes: number
@@ -131,6 +138,8 @@ export class Journal implements Task {
     this.gatherMillis = options.gatherMillis ?? 0
     this.lastSession = options.session ?? 0
     this.lastMessage = options.message ?? 0
+    this.outage = new Outage(options.refuseAfterMillis ?? Infinity)
+    this.onDelay = options.onDelay ?? (() => {})
     this.onAlarm = options.onAlarm ?? (() => {})
     this.onUnstorable = options.onUnstorable ?? (() => {})
   }
@@ -321,6 +330,11 @@ export class Journal implements Task {
     return this.forming.bytes >= this.maxPendingBytes
   }
 
+  /** True if a commit has failed or takes unusually long. Work that needs no store must not wait behind it then. */
+  get isStalled(): boolean {
+    return this.outage.isStalled
+  }
+
   /** Approximate size in bytes of the changes that the writer has not got yet. */
   get pendingBytes(): number {
     return this.forming.bytes
@@ -345,6 +359,10 @@ export class Journal implements Task {
   /** Called by the broker's clock. Starts a commit of the changes that nobody waits for. */
   tick(): void {
     const { gatherMillis, scheduler: { now }, wentAt } = this
+    if (this.handed !== null && this.failing === null) {
+      this.outage.tick()
+      this.judgeOutage()
+    }
     if (!this.gathered.isEmpty && now - this.gatheredAt >= gatherMillis) this.barrier()
     this.beating = wentAt > 0 && now - wentAt >= beatMillis
     if (this.beating || (this.lazy > 0 && (gatherMillis === 0 || now - wentAt >= gatherMillis))) this.flushSoon()
@@ -405,17 +423,27 @@ export class Journal implements Task {
     this.handed = null
     this.linger(this.urgentBefore + this.urgent)
     this.advance(handed.batch)
-    if (this.failing === null) return
+    const wasReported = this.failing !== null || this.outage.failure !== null
+    this.outage.end()
     this.failing = null
-    this.onAlarm(undefined)
+    if (wasReported) this.onAlarm(undefined)
   }
 
   /** The writer will try the same batch again. */
   batchFailed(failure: StoreFailure): void {
     this.counters.store_failures_total++
-    const first = this.failing === null
-    this.failing = failure
-    if (first) this.onAlarm(failure)
+    const isFirst = this.outage.failure === null
+    this.outage.failure = failure
+    if (this.failing !== null) this.failing = failure
+    else this.judgeOutage()
+    if (isFirst && this.failing === null) this.onDelay(failure)
+    this.wakeAll()
+  }
+
+  private judgeOutage(): void {
+    this.failing = this.outage.verdict
+    if (this.failing === null) return
+    this.onAlarm(this.failing)
     this.wakeAll()
   }
 

@@ -9,7 +9,7 @@ import { timed } from "../metrics/timed.ts"
 import type { Journal } from "./Journal.ts"
 
 export interface WritingOptions {
-  /** The pause between two attempts. */
+  /** The pause between two attempts while the store counts as down. */
   readonly retryMillis: number
   /** Gets the time of each attempt. */
   readonly times?: Histogram
@@ -24,13 +24,19 @@ export interface WritingOptions {
  */
 const failuresOfAPart = 3
 
+/** The pause between two attempts while clients wait for the store. */
+const quickRetryMillis = 100
+
 /** Never ends. */
 export const writing = (journal: Journal, engine: Engine, options: WritingOptions): Effect.Effect<never> => {
   const { times = new Histogram() } = options
   const attempt = (changes: Changes) =>
     timed(caught(() => Effect.flatMap(Clock.currentTimeMillis, (now) => engine.commit(changes, now))), times)
   const failed = (failure: StoreFailure) =>
-    Effect.andThen(Effect.sync(() => journal.batchFailed(failure)), Effect.sleep(options.retryMillis))
+    Effect.suspend(() => {
+      journal.batchFailed(failure)
+      return Effect.sleep(journal.failing === null ? quickRetryMillis : options.retryMillis)
+    })
   const commit = (changes: Changes, failures: number): Effect.Effect<void> =>
     Effect.catch(attempt(changes), (failure) => {
       const lasting = isOfTheChange(failure) ? failures + 1 : 0

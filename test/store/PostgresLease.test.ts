@@ -62,7 +62,6 @@ describe("the lease of a schema", () => {
         // The heartbeat of the first one may take the lease back before the second one has it.
         const second = yield* Effect.retry(Effect.andThen(cut, open(server.url("taken"))), { times: 5 })
         yield* second.commit(batch(2), 2)
-        assert.strictEqual((yield* Effect.flip(first.commit(batch(3), 3))).kind, "unreachable", "its connection")
         assert.strictEqual((yield* Effect.flip(first.commit(batch(3), 3))).kind, "locked")
       }))
       const failure = yield* Effect.flip(first.commit(batch(3), 3))

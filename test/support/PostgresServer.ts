@@ -34,7 +34,7 @@ export const postmasterIn = (data: string): number =>
   Number.parseInt(fs.readFileSync(path.join(data, "postmaster.pid"), "utf8"))
 
 export class PostgresServer {
-  private readonly directory: string
+  readonly directory: string
   private readonly data: string
   private network = "-c listen_addresses="
   private readonly fsync: "on" | "off"
@@ -70,6 +70,14 @@ export class PostgresServer {
   /** The process that has started all others of the server. */
   get pid(): number {
     return postmasterIn(this.data)
+  }
+
+  /** Starts a server that follows this one until it is promoted. */
+  startStandby(): PostgresServer {
+    const standby = new PostgresServer(folderForPostgres(), this.fsync)
+    standby.run("pg_basebackup", ["-h", this.directory, "-U", "emqttd", "-D", standby.data, "-RN", "-c", "fast"])
+    standby.resume()
+    return standby
   }
 
   /** Each schema is a separate store. */
@@ -118,7 +126,7 @@ export class PostgresServer {
   }
 
   stop(): void {
-    this.pause()
+    if (fs.existsSync(path.join(this.data, "postmaster.pid"))) this.pause()
     fs.rmSync(this.directory, { recursive: true, force: true })
   }
 

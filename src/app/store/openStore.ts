@@ -27,7 +27,7 @@ export const openStore = Effect.fn("openStore")(function* (
   { clock, counters, log, scheduler, settings, sink }: Foundation,
   given: OpenEngine | undefined
 ): Effect.fn.Return<DurableStore, StoreFailure, Scope.Scope> {
-  const { durability, engine: kind, gatherMillis, maxPendingBytes } = settings.store
+  const { durability, engine: kind, gatherMillis, maxPendingBytes, refuseAfterMillis } = settings.store
   const reads = new StoreReads()
   if (given === undefined && (durability === "memory" || kind === "memory")) {
     const journal = new Journal({ scheduler, counters, enabled: false })
@@ -35,6 +35,12 @@ export const openStore = Effect.fn("openStore")(function* (
   }
   const engine = yield* given ?? openEngine(settings.store, settings.node.dataDir, sink)
   const { message, session } = engine.highest
+  const onDelay = ({ kind, message }: StoreFailure) =>
+    log.warning("store: a commit has failed, clients wait for up to store.refuse_after", {
+      store: engine.description,
+      kind,
+      reason: message
+    })
   const onAlarm = (failure: StoreFailure | undefined) => {
     if (failure === undefined) return log.warning("store: takes changes again", { store: engine.description })
     log.error("store: takes no changes, the broker retries every store.retry_interval", {
@@ -55,6 +61,8 @@ export const openStore = Effect.fn("openStore")(function* (
     gatherMillis,
     session,
     message,
+    refuseAfterMillis,
+    onDelay,
     onAlarm,
     onUnstorable
   })

@@ -5,6 +5,7 @@ import type { Supervisor } from "../../otp/Supervisor.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { markingAlive } from "../../store/aliveFile.ts"
 import { describePart, type Part } from "../../store/batchParts.ts"
+import { tickMillis } from "../../store/Outage.ts"
 import { Quota } from "../../store/Quota.ts"
 import { reading } from "../../store/StoreReads.ts"
 import { writing } from "../../store/StoreWriter.ts"
@@ -43,7 +44,7 @@ export const startStoreWorkers = (
       ...describePart(part)
     })
   }
-  const ticking = Effect.forever(Effect.andThen(Effect.sleep(100), Effect.sync(() => journal.tick())))
+  const ticking = Effect.forever(Effect.andThen(Effect.sleep(tickMillis), Effect.sync(() => journal.tick())))
   const children = {
     "store": writing(journal, engine, {
       retryMillis: retryIntervalMillis,

@@ -13,10 +13,14 @@ export const store = section({
     url: setting("url", addressText("the address of a PostgreSQL database"), "")`
       For postgres: "postgres://user:password@host:5432/database?schema=emqttd". Each node needs its own schema in the
       database (letters, digits, _; default "emqttd"). The broker creates it at the first start, unless an administrator
-      has created it (docs/store.md). This setting does not appear in logs or dumps.`,
+      has created it (docs/store.md). With "one:5432,two:5432" as the host, the broker uses the one that is the primary.
+      This setting does not appear in logs or dumps.`,
     ca: setting("ca", text("the path of a file"), "")`
       A PEM file with the authority that signed the certificate of that server. The connection must then be encrypted.
       "" = the authorities of the system, and TLS only with "sslmode=require" in url.`,
+    refuseAfterMillis: setting("refuse_after", duration("1s", "10m"), "10s")`
+      If the store hangs, is locked or cannot be reached, clients that need it wait for this time, {range}. Then they
+      are refused, and /readyz fails. Choose more than a restart or a failover of your database takes.`,
     retryIntervalMillis: setting("retry_interval", duration("100ms", "10m"), "1s")`
       If the store cannot save changes (full disk, unreachable database), the broker tries again after this time,
       {range}. Until it succeeds, QoS 1 and 2 messages that must be stored are rejected.`,

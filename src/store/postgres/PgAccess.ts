@@ -10,6 +10,7 @@ import { failureOf } from "./failures.ts"
 import { type Lease, silentSeconds } from "./Lease.ts"
 import type { PgConnector } from "./PgConnector.ts"
 import { synchronous } from "./prepareWriter.ts"
+import type { Progress } from "./Progress.ts"
 import { bigint, number, type PgStep, type Query } from "./sql.ts"
 
 /** Runs the work of the LogStore. */
@@ -25,6 +26,7 @@ export interface Connections {
   readonly writer: PgConnector
   readonly reader: PgConnector
   readonly lease: Lease
+  readonly progress: Progress
   readonly durability: "fsync" | "process"
 }
 
@@ -49,13 +51,19 @@ export class PgAccess {
   readonly isInTransaction = (): boolean => this.open !== undefined
 
   /** Locks the row of the lease until the transaction ends. */
-  readonly requireLease: PgStep = Effect.suspend(() => {
-    const { lease } = this.connections
-    const held = this.query(`SELECT 1 WHERE ${lease.condition("$1")}`, lease.token)
-    return Effect.flatMap(held, (rows) => rows.length === 1 ? Effect.void : lease.lost)
-  })
+  readonly requireLease: PgStep = Effect.suspend(() => this.requireWritable(this.query))
 
-  readonly commit: PgStep = Effect.asVoid(this.query("COMMIT"))
+  readonly commit: PgStep = Effect.suspend(() => this.connections.progress.commit(this.query))
+
+  /** Fails when another broker has taken the store, or when the database has lost commits of this one. */
+  get whenLost(): Effect.Effect<never, StoreFailure> {
+    const { lease, progress } = this.connections
+    const explain = (failure: StoreFailure) => this.reading(progress.explain(failure, this.query))
+    return Effect.raceFirst(
+      progress.whenLost,
+      Effect.catch(lease.whenLost, (failure) => Effect.flatMap(explain(failure), Effect.fail))
+    )
+  }
 
   reading<A>(work: Effect.Effect<A, StoreFailure>): Effect.Effect<A, StoreFailure> {
     return this.turn.withPermits(1)(work)
@@ -73,17 +81,25 @@ export class PgAccess {
 
   /** Needs one round trip, unless there is a pooler. Reads go on meanwhile. */
   append(schema: string, row: number, batch: Uint8Array): PgStep {
-    const { lease, writer } = this.connections
-    const insert = `INSERT INTO ${schema}.log SELECT ${bigint(1)}, $2::bytea WHERE ${lease.condition("$3")} ` +
-      "ON CONFLICT (batch) DO UPDATE SET body = excluded.body"
+    const { lease, progress, writer } = this.connections
     return writer.use((connection) =>
       Effect.gen({ self: this }, function* () {
+        const insert = `INSERT INTO ${schema}.log SELECT ${bigint(1)}, $2::bytea WHERE ${lease.condition("$3")} ` +
+          `AND ${progress.condition(4)} ON CONFLICT (batch) DO UPDATE SET body = excluded.body`
+        const parameters = [number(row), PgTypes.bytea(batch), lease.token, ...progress.parameters]
         if (writer.isPooled) yield* this.begin(connection)
-        const { rowCount } = yield* connection.query(insert, [number(row), PgTypes.bytea(batch), lease.token])
-        if (rowCount !== 1) return yield* lease.lost
+        const { rowCount } = yield* connection.query(insert, parameters)
+        if (rowCount !== 1) return yield* Effect.andThen(this.requireWritable(queryOn(connection)), lease.lost)
         if (writer.isPooled) yield* connection.query("COMMIT")
+        progress.appended(row)
       })
     )
+  }
+
+  private requireWritable(query: Query): PgStep {
+    const { lease, progress } = this.connections
+    const held = query(`SELECT 1 WHERE ${lease.condition("$1")}`, lease.token)
+    return Effect.flatMap(held, (rows) => rows.length === 1 ? progress.require(query) : lease.lost)
   }
 
   private begin(connection: PgConnection): PgStep {
@@ -91,6 +107,7 @@ export class PgAccess {
     // Behind a pooler, a setting for the whole connection would affect other clients of the pooler. The time-out keeps a
     // frozen broker from locking the row of its lease for ever.
     const settings = `SELECT set_config('synchronous_commit', '${synchronous(durability)}', true), ` +
+      "set_config('client_min_messages', 'warning', true), " +
       `set_config('idle_in_transaction_session_timeout', '${silentSeconds}s', true)`
     return Effect.forEach(writer.isPooled ? ["BEGIN", settings] : ["BEGIN"], (sql) => connection.query(sql), {
       discard: true

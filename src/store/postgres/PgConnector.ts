@@ -1,8 +1,8 @@
 // A connection to PostgreSQL that reconnects. It connects when it is needed, closes after a failure, and is prepared
-// again each time.
+// again each time. If the address has several hosts, it looks for the primary among them.
 // Invariant: each failure has one clear line, and a failed connection is never used again.
-import * as PgConnection from "@effect/sql-pg/PgConnection"
-import { type Duration, Effect, Exit, Redacted, Scope, Semaphore } from "effect"
+import type { PgConnection } from "@effect/sql-pg/PgConnection"
+import { Duration, Effect, Exit, Redacted, Scope, Semaphore } from "effect"
 import { readFile } from "node:fs/promises"
 import { decodePem } from "../../config/decodeText.ts"
 import { trustSystemForSslMode } from "../../platform/systemAuthorities.ts"
@@ -10,44 +10,58 @@ import type { SqlError } from "effect/sql/SqlError"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import type { PgAddress } from "./address.ts"
 import { failureOf } from "./failures.ts"
+import { PgSession, type ServerProcess } from "./PgSession.ts"
 
-export type Prepare = (
-  connection: PgConnection.PgConnection,
-  isPooled: boolean
-) => Effect.Effect<void, SqlError | StoreFailure>
+export type Prepare = (connection: PgConnection, isPooled: boolean) => Effect.Effect<void, SqlError | StoreFailure>
 
-/** A statement without an answer after this time counts as a lost connection. */
-const answerWithin = "30 seconds"
+/**
+ * A statement without an answer after this time counts as a lost connection. The time doubles with each such failure
+ * in a row, so that a server that is only slow gets its work done.
+ */
+const leastPatienceMillis = 5_000
+const mostPatienceMillis = 40_000
+
+/** A broker needs the primary. An export may read from a standby, and waits longer because it cannot try again. */
+type Purpose = "broker" | "export"
 
 export class PgConnector {
   /**
    * True if a pooler such as PgBouncer is between the broker and the server. Then a server connection belongs to one
-   * transaction only, and settings made with SET do not last. This is known after the first connect, because a pooler
-   * reports a process id of its own.
+   * transaction only, and settings made with SET do not last. This is known after the first connect.
    */
   isPooled = false
   private readonly address: PgAddress
   private readonly prepare: Prepare
+  private readonly purpose: Purpose
   private readonly turn = Semaphore.makeUnsafe(1)
-  private held: { readonly connection: PgConnection.PgConnection; readonly scope: Scope.Closeable } | undefined
+  private held: { readonly session: PgSession; readonly scope: Scope.Closeable } | undefined
+  /** The addresses in the order in which they are tried. One that fails goes to the end. */
+  private urls: ReadonlyArray<string>
+  private formerProcess: ServerProcess | undefined
+  private patienceMillis = leastPatienceMillis
 
-  constructor(address: PgAddress, prepare: Prepare) {
+  constructor(address: PgAddress, prepare: Prepare, purpose: Purpose = "broker") {
     this.address = address
     this.prepare = prepare
+    this.purpose = purpose
+    this.urls = address.urls
   }
 
-  /** Runs one piece of work at a time. */
+  /** Runs one piece of work at a time. `within` replaces the usual time for each of its statements. */
   use<A>(
-    work: (connection: PgConnection.PgConnection) => Effect.Effect<A, SqlError | StoreFailure>,
-    within: Duration.Input = answerWithin
+    work: (connection: PgConnection) => Effect.Effect<A, SqlError | StoreFailure>,
+    within?: Duration.Input
   ): Effect.Effect<A, StoreFailure> {
-    return this.connected().pipe(
-      Effect.flatMap(work),
-      Effect.timeoutOrElse({
-        duration: within,
-        orElse: () =>
-          Effect.fail(storeFailure("unreachable", `store ${this.address.name}: no answer in ${answerWithin}`))
-      }),
+    return Effect.gen({ self: this }, function* () {
+      const session = yield* this.connected()
+      const usual = this.purpose === "export" ? mostPatienceMillis : this.patienceMillis
+      session.patienceMillis = Duration.toMillis(within ?? usual)
+      const result = yield* work(session.connection).pipe(
+        Effect.tapError(() => Effect.sync(() => this.failed(session)))
+      )
+      this.patienceMillis = leastPatienceMillis
+      return result
+    }).pipe(
       // The failure may have left a transaction open. A new connection starts without one.
       Effect.onExit((exit) => Exit.isFailure(exit) ? this.drop() : Effect.void),
       Effect.mapError((error) => error._tag === "StoreFailure" ? error : failureOf(this.address.name, error)),
@@ -63,43 +77,77 @@ export class PgConnector {
     })
   }
 
-  private connected(): Effect.Effect<PgConnection.PgConnection, SqlError | StoreFailure> {
-    return Effect.suspend(() => {
-      if (this.held !== undefined) return Effect.succeed(this.held.connection)
-      const scope = Scope.makeUnsafe()
-      const before = this.isPooled
-      return Effect.gen({ self: this }, function* () {
-        const connection = yield* this.connect()
-        if (this.isPooled !== before) return undefined
-        yield* this.prepare(connection, this.isPooled)
-        this.held = { connection, scope }
-        return connection
-      }).pipe(
-        Scope.provide(scope),
-        Effect.onExit(() => this.held?.scope === scope ? Effect.void : Scope.close(scope, Exit.void)),
+  private failed({ hasTimedOut }: PgSession): void {
+    if (!hasTimedOut) return
+    this.patienceMillis = Math.min(2 * this.patienceMillis, mostPatienceMillis)
+    this.passOverHost()
+  }
+
+  private passOverHost(): void {
+    this.urls = [...this.urls.slice(1), ...this.urls.slice(0, 1)]
+  }
+
+  private connected(): Effect.Effect<PgSession, SqlError | StoreFailure> {
+    return Effect.suspend(() =>
+      this.held?.session.isClosed === false ? Effect.succeed(this.held.session) : this.reconnect()
+    )
+  }
+
+  private reconnect(): Effect.Effect<PgSession, SqlError | StoreFailure> {
+    return Effect.gen({ self: this }, function* () {
+      yield* this.drop()
+      const session = yield* this.findServer()
+      if (session.isPooled !== this.isPooled) {
         // The options assumed a direct server but there is a pooler, or the reverse. So this connects again.
-        Effect.flatMap((connection) => connection === undefined ? this.connected() : Effect.succeed(connection))
+        this.isPooled = session.isPooled
+        return yield* this.reconnect()
+      }
+      if (this.formerProcess !== undefined) yield* session.terminate(this.formerProcess)
+      this.formerProcess = session.process
+      yield* this.prepare(session.connection, this.isPooled)
+      return session
+    })
+  }
+
+  /** Tries each host once. The failure has the reasons of all hosts. */
+  private findServer(earlier: ReadonlyArray<string> = []): Effect.Effect<PgSession, StoreFailure> {
+    return Effect.catch(this.connect(), (error) => {
+      const { name } = this.address
+      const { kind, message } = error._tag === "StoreFailure" ? error : failureOf(name, error)
+      const reasons = [...earlier, earlier.length === 0 ? message : message.replace(`store ${name}: `, "")]
+      this.passOverHost()
+      return Effect.andThen(
+        this.drop(),
+        reasons.length < this.urls.length
+          ? this.findServer(reasons)
+          : Effect.fail(storeFailure(kind, reasons.join("; ")))
       )
     })
   }
 
-  private connect(): Effect.Effect<PgConnection.PgConnection, SqlError | StoreFailure, Scope.Scope> {
+  private connect(): Effect.Effect<PgSession, SqlError | StoreFailure> {
     const { address } = this
     return Effect.gen({ self: this }, function* () {
-      trustSystemForSslMode(address.url)
+      const [url = ""] = this.urls
+      trustSystemForSslMode(url)
       const ssl = address.ca === "" ? undefined : { ca: yield* authorityIn(address) }
-      const connection = yield* PgConnection.make({
-        url: Redacted.make(address.url),
+      const config = {
+        url: Redacted.make(url),
         applicationName: "emqttd",
         keepAlive: "10 seconds",
         maxMessageSize: 512 * 1024 * 1024,
         // Behind a pooler, a statement prepared on one connection does not exist on the next.
         prepare: !this.isPooled,
         ...(ssl === undefined ? {} : { ssl })
-      })
-      const { rows: [row] } = yield* connection.query("SELECT pg_backend_pid() AS pid", [], false)
-      this.isPooled = Number(row?.["pid"]) !== connection.processId
-      return connection
+      } as const
+      const scope = Scope.makeUnsafe()
+      const session = yield* PgSession.open(config, leastPatienceMillis).pipe(
+        Scope.provide(scope),
+        Effect.onError(() => Scope.close(scope, Exit.void))
+      )
+      this.held = { session, scope }
+      if (!session.isStandby || this.purpose === "export") return session
+      return yield* Effect.fail(storeFailure("read_only", `store ${address.name}: the server is a read-only standby`))
     })
   }
 }

@@ -27,6 +27,7 @@ import { PgAccess, queryOn, runSteps } from "./PgAccess.ts"
 import { PgConnector } from "./PgConnector.ts"
 import { PgTables } from "./PgTables.ts"
 import { prepareWriter, versionOf } from "./prepareWriter.ts"
+import { Progress } from "./Progress.ts"
 import { storeVersion } from "./schema.ts"
 import { type PgStep, type Query, recordKeyText, texts } from "./sql.ts"
 
@@ -54,7 +55,6 @@ const mostStepWork = 2 * 1024 * 1024
 interface Parts {
   readonly name: string
   readonly access: PgAccess
-  readonly lease: Lease
   readonly tables: PgTables
   readonly store: LogStore<PgStep<unknown>>
   readonly onDamage: OnDamage
@@ -73,11 +73,11 @@ class PostgresEngine extends PageReader implements Engine {
   private readonly turn = Semaphore.makeUnsafe(1)
 
   constructor(parts: Parts) {
-    const { access, lease, name, store } = parts
+    const { access, name, store } = parts
     super((request) => access.reading(runSteps(name, () => store.read(request))))
     this.description = `postgres ${name}`
     this.highest = store.highest
-    this.whenLost = lease.whenLost
+    this.whenLost = access.whenLost
     this.parts = parts
   }
 
@@ -173,13 +173,15 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     yield* Effect.addFinalizer(() => leaving(writer, lease))
     yield* Effect.forkScoped(beating(writer, reader, lease))
 
-    const access = new PgAccess({ writer, reader, lease, durability })
+    const access = new PgAccess({ writer, reader, lease, progress: new Progress(schema, name), durability })
     const onDamage = ({ key, table }: Damaged) =>
       log("error", `store ${name}: a row is damaged, and the broker continues without it`, {
         table,
         key: key.join(" ")
       })
     if (found < storeVersion && !adopts) yield* migrate(access, address, log, onDamage)
+    // From this first transaction on, the broker notices if the database goes back in time.
+    yield* access.transaction(Effect.andThen(access.requireLease, access.commit))
     const hasLog = found === storeVersion || !adopts
     const { commit, isInTransaction, query } = access
     const append = (row: number, batch: Uint8Array) => access.append(schema, row, batch)
@@ -189,7 +191,7 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
       : new PgTables({ query, isInTransaction }, schema, found, encoding)
     const store = yield* runSteps(name, () => LogStore.open(tables, onDamage, limits))
     const takesAllTexts = encoding === "UTF8" || encoding === "SQL_ASCII"
-    const engine = new PostgresEngine({ name, access, lease, tables, store, onDamage, hasLog, takesAllTexts })
+    const engine = new PostgresEngine({ name, access, tables, store, onDamage, hasLog, takesAllTexts })
     // The sessions are read next, which is quicker without a tail. If a fold fails, maintenance reports it.
     if (!store.isEmpty) yield* Effect.ignore(Effect.repeat(engine.foldStep, { until: (isFinished) => isFinished }))
     return engine
@@ -230,7 +232,7 @@ export const openPostgresReader = (url: string, ca = ""): OpenReader =>
           return yield* Effect.fail(storeFailure("other", `store ${name}: there is no store in this schema`))
         }
         yield* connection.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
-      }))
+      }), "export")
     yield* Effect.addFinalizer(() => reader.drop())
     const version = yield* reader.use((connection) => versionOf(connection, schema, name))
     const damaged = new Set<string>()

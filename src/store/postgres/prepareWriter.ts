@@ -170,7 +170,8 @@ export const prepareWriter = (options: WriterOptions, durability: "fsync" | "pro
       yield* connection.query("SET client_min_messages = warning")
       yield* lock(connection, options)
     }
-    yield* prepareTables(connection, options)
+    // If the tables are missing later, a backup is being restored, and new tables would be in its way.
+    if (!options.lease.wasTaken) yield* prepareTables(connection, options)
     yield* options.lease.take(connection, isPooled)
   })
 
