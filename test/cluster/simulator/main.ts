@@ -67,7 +67,12 @@ while (played < seeds && !(SABOTAGE && failed > 0)) {
   for (const [key, count] of history.counts) totals.set(key, (totals.get(key) ?? 0) + count)
 }
 
-for (const key of [...totals.keys()].sort()) console.log(`${String(totals.get(key)).padStart(10)}  ${key}`)
+const millions = totals.get("load: messages published") / 1e6
+for (const key of [...totals.keys()].sort()) {
+  const count = totals.get(key)
+  const rate = key.startsWith("not promised") ? ` (${Math.round(count / millions)} per million messages)` : ""
+  console.log(`${String(count).padStart(10)}  ${key}${rate}`)
+}
 console.log(`${played} seeds, ${failed} with a violation, ${((realMillis() - began) / played).toFixed()} ms for each`)
 // The rarest step happens about once in 300 runs.
 const missed = played >= 3_000 && !FAULTS ? [...totals].filter(([, count]) => count === 0) : []
