@@ -38,10 +38,12 @@ export class Database {
   readonly server: DatabaseServer
   readonly members = new Map<string, Member>()
   readonly owners = new Map<string, OwnerRow>()
+  private readonly onOwnerChange: (clientId: string) => void
   private lastLease = 0
   private lastToken = 0
 
-  constructor(network: Network) {
+  constructor(network: Network, onOwnerChange: (clientId: string) => void = () => {}) {
+    this.onOwnerChange = onOwnerChange
     this.server = new DatabaseServer(network)
   }
 
@@ -144,6 +146,7 @@ export class Database {
       if (row === undefined) this.owners.delete(clientId)
       else this.owners.set(clientId, row)
       this.trace(`${_tag} of ${clientId} by ${name}: ${JSON.stringify(row)}`)
+      this.onOwnerChange(clientId)
       return row
     })
   }
@@ -170,8 +173,9 @@ export class Database {
         return content.write(changes, now)
       })
     }
+    const stats = reader.query(() => content.engine.stats)
     const methods = Object.fromEntries(reads.map((method) => [method, read(method)]))
-    return Object.assign(Object.create(content.engine), methods, { highest: { ...content.highest }, commit })
+    return Object.assign(Object.create(content.engine), methods, { highest: { ...content.highest }, commit, stats })
   }
 
   private trace(line: string): void {

@@ -43,7 +43,11 @@ const settingsOf = (name: string, { database, names, network: { world } }: Site)
 })
 
 /** A node is right to log these errors while it cannot use the database. */
-const errorsOfAnOutage = /^(store: takes no changes|cluster: the lease of this node has run out)/
+const errorsOfAnOutage = [
+  "store: takes no changes",
+  "cluster: the lease of this node has run out",
+  "cluster: this node reaches neither the database nor all members"
+]
 
 const machines = new Map<string, Machine>()
 
@@ -207,7 +211,8 @@ export class Machine {
     const [text] = [message].flat()
     const line = `${this.name}: ${text} ${JSON.stringify(fiber.getRef(References.CurrentLogAnnotations))}`
     world.trace?.(line)
-    if (logLevel === "Error" && !(database !== undefined && errorsOfAnOutage.test(text))) history.errors.push(line)
+    const isExpected = database !== undefined && errorsOfAnOutage.some((start) => text.startsWith(start))
+    if (logLevel === "Error" && !isExpected) history.errors.push(line)
   })
 
   private end(): void {

@@ -1,9 +1,10 @@
 // One simulated run: nodes start, clients publish and roam while faults happen, everything heals, and the clients look at
 // the result. Messages and moves crowd around the faults, because that is where a cluster goes wrong.
+import type { Broker } from "../../../src/app/Broker.ts"
 import { Client } from "./Client.ts"
 import { Database } from "./Database.ts"
 import { Faults } from "./Faults.ts"
-import { checkCluster, checkNode } from "./invariants.ts"
+import { checkCluster, checkNode, checkOwner } from "./invariants.ts"
 import { Machine } from "./Machine.ts"
 import type { Fault, Mode } from "./modes.ts"
 import { Network } from "./Network.ts"
@@ -43,7 +44,7 @@ export class Run {
     simulated.epochs.clear()
     this.history = new RunHistory(world)
     const names = ["a", "b", "c", "d"].slice(0, world.chance(0.25) ? 4 : 3)
-    this.database = mode.hasDatabase ? new Database(network) : undefined
+    this.database = mode.hasDatabase ? new Database(network, (clientId) => checkOwner(this.brokers, this.database, clientId)) : undefined
     const site = { names, network, history: this.history, database: this.database }
     this.machines = names.map((name) => new Machine(name, site))
     this.faults = new Faults(site, this.machines)
@@ -69,6 +70,11 @@ export class Run {
 
   get running(): ReadonlyArray<Machine> {
     return this.machines.filter(({ broker }) => broker !== undefined)
+  }
+
+  /** With the stand-ins. */
+  private get brokers(): ReadonlyArray<Broker> {
+    return this.machines.flatMap(({ brokers }) => [...brokers.keys()])
   }
 
   async play(): Promise<void> {
@@ -103,6 +109,7 @@ export class Run {
     for (const { broker: { clusteredNode: { later, links, routes }, sessions }, name } of running) {
       if (links.peers.size !== running.length - 1) return `${name} has ${links.peers.size} links`
       if (later.takeover.moving > 0) return `sessions are moving on ${name}`
+      if (later.takeover.ownership.checks?.isIdle === false) return `${name} checks its owners`
       if (sessions.departingCount > 0) return `sessions are leaving ${name}`
       if (this.history.lost.size === 0 && later.takeover.departures.relaying > 0) return `${name} still relays`
       for (const peer of links.peers.keys()) {
@@ -175,7 +182,7 @@ export class Run {
 
   private stir(millis: number, moves: number, messages: number): void {
     const { world } = this
-    world.after(millis, () => this.running.forEach(({ broker }) => checkNode(broker)))
+    world.after(millis, () => this.brokers.forEach(checkNode))
     this.publishWithin(millis, messages)
     for (let count = 0; count < moves; count++) {
       const client = world.pick(world.chance(0.3) ? this.subscribers : this.clients)
@@ -228,7 +235,7 @@ export class Run {
       quitter.connect(world.pick(running).name)
     }
     await this.rest()
-    if (this.unrest === undefined) checkCluster(running.map(({ broker }) => broker))
+    if (this.unrest === undefined) checkCluster(this.brokers, this.database)
     for (const { name } of running) {
       const watcher = new Client(`watcher-${name}`, network, [name])
       watcher.topicFilter = "status/+"

@@ -21,8 +21,10 @@ export const checkNode = (
       rule(gaps.clientsOf([gapKey(stays)]).has(clientId), "the key of a gap finds its session")
     }
   }
-  const { claims, counts } = takeover.ownership.directory.claims
-  same(sum([...counts.values()], Number), claims.size, "the number of open claims")
+  if (takeover.ownership.name === "gossip") {
+    const { claims, counts } = takeover.ownership.directory.claims
+    same(sum([...counts.values()], Number), claims.size, "the number of open claims")
+  }
   const { blocks, keepers } = reconciler.receipts
   same(blocks, sum([...keepers.keys()], ({ receipts }) => receipts.blocks.size), "the number of blocks of receipts")
   checkFacts(reconciler.facts)
@@ -55,10 +57,9 @@ const checkFacts = (facts): void => {
 }
 
 /** These rules hold when all faults are over and the cluster is at rest. */
-export const checkCluster = (brokers): void => {
+export const checkCluster = (brokers, database): void => {
   const nodes = new Map(brokers.map(({ clusteredNode }) => [clusteredNode.membership.self, clusteredNode]))
-  for (const { clusteredNode: { later, membership: { self }, routes }, services, sessions } of brokers) {
-    const { directory } = later.takeover.ownership
+  for (const { clusteredNode: { membership: { self }, routes }, services, sessions } of brokers) {
     checkRouteTable(services.router.table)
     checkRetainer(services.retainer)
     same(sessions.claiming.size, 0, `the number of unanswered claims on ${self}`)
@@ -66,13 +67,36 @@ export const checkCluster = (brokers): void => {
       if (lazyOutgoing !== null) checkOutgoing(lazyOutgoing)
       rule(!(connected && isOutdated), `${clientId} has no outdated session`)
       rule(lazyMove?.isHolding !== true, `${clientId} holds no messages back after its move`)
-      const { table } = nodes.get(directory.view.memberFor(clientId)).later.takeover.ownership.directory
-      same(table.holder(clientId), self, `the node of ${clientId} in the directory`)
+      const owner = database === undefined ? holderInDirectory(nodes, self, clientId) : database.owners.get(clientId)?.node
+      same(owner, self, `the owner of ${clientId}`)
     }
     for (const [name, other] of nodes) {
       same(other.membership.status(self), "alive", `the status of ${self} on ${name}`)
       const [copy, own] = [other.routes, routes].map((one) => one.routes.digestOf(self))
       rule(copy.a === own.a && copy.b === own.b, `${name} knows the routes of ${self}`)
     }
+  }
+  for (const [clientId, { node }] of database?.owners ?? []) {
+    const broker = brokers.find(({ clusteredNode }) => clusteredNode.membership.self === node)
+    rule(broker?.sessions.get(clientId) !== undefined, `the row of ${clientId} names a node that has its session`)
+  }
+}
+
+const holderInDirectory = (nodes, self: string, clientId: string): string | undefined => {
+  const directoryOf = (name: string) => nodes.get(name).later.takeover.ownership.directory
+  return directoryOf(directoryOf(self).view.memberFor(clientId)).table.holder(clientId)
+}
+
+/**
+ * This rule holds after each change of a row, so two resumable sessions of a client are never in use. A broker that has
+ * lost its lease does not count, because it can store nothing.
+ */
+export const checkOwner = (brokers, { members, owners }, clientId: string): void => {
+  const row = owners.get(clientId)
+  for (const { engine: { lease }, sessions } of brokers) {
+    const session = sessions.get(clientId)
+    if (row === undefined || session === undefined || members.get(lease.name)?.row.epoch !== lease.epoch) continue
+    const isInUse = session.connected && session.expiryMillis > 0 && !session.isOutdated && session.token >= row.began
+    rule(!isInUse || row.node === lease.name, `only the owner serves ${clientId}`)
   }
 }

@@ -32,6 +32,7 @@ const replacements: Record<string, (source: string) => string> = {
   "cluster/links/localSecret.ts": (source) =>
     `${source.replace("export const localSecretIn =", "const realSecretIn =")}
     export const localSecretIn = async () => ({ file: "", text: "" })`,
+  "app/cluster/adoption/standInFolder.ts": () => `${imports} export const standInFolder = () => Effect.void`,
   "app/cluster/nextEpoch.ts": () =>
     `${imports} export const nextEpoch = (folder, now) =>
       Effect.sync(() => simulated.epochs.set(folder, Math.max(now, (simulated.epochs.get(folder) ?? 0) + 1)).get(folder))`
