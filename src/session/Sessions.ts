@@ -4,7 +4,6 @@
 // Here and in the cluster, `clientId` is the id of a session, which also gives its kind (config/sessionIds.ts).
 import { isOfClient, kindOf, sessionIdOf, sessionIdOfRow, type SessionKind } from "../config/sessionIds.ts"
 import { withMadeBridges } from "../config/madeBridges.ts"
-import type { Connect } from "../mqtt/Packet.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { invariant } from "../otp/invariant.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
@@ -12,32 +11,23 @@ import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Subscriber, Subscription } from "../router/Subscriber.ts"
 import type { StoredSession } from "../store/Engine.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"
-import type { ClientConnection, ConnectionEvent, SessionCommand } from "./ClientConnection.ts"
+import type { ClientConnection, SessionCommand } from "./ClientConnection.ts"
+import { applyFact } from "./move/applyFact.ts"
+import { type GrantedToken, tokenOfConnection } from "./move/outdatedConnect.ts"
 import type { ClientFact } from "./move/Reconciler.ts"
-import {
-  type Claimed,
-  type Readout,
-  type RemoteSessions,
-  type SessionState,
-  takenOverElsewhere
-} from "./move/RemoteSessions.ts"
-import { type SessionServices, zonedServices } from "./SessionServices.ts"
-import { sameClientId, Session, type SessionOwner } from "./Session.ts"
-import { whenCommitted } from "../store/whenCommitted.ts"
+import type { Claimed, Readout, RemoteSessions, SessionState } from "./move/RemoteSessions.ts"
 import type { SessionMove } from "./move/SessionMove.ts"
 import { decodeTaken, takenKind } from "./move/TakenDeliveries.ts"
+import { type TransferringRegistry, Transfers } from "./move/Transfers.ts"
+import { type ConnectingRegistry, WaitingConnects } from "./move/WaitingConnects.ts"
+import type { OpenRequest } from "./OpenRequest.ts"
+import { mayTakeOver, refuseOtherUser, userOf } from "./sameUser.ts"
+import { sameClientId, Session, type SessionOwner } from "./Session.ts"
+import { type SessionServices, zonedServices } from "./SessionServices.ts"
 import { userDigest } from "./userDigest.ts"
-import { mergeOnNode } from "./move/mergeOnNode.ts"
-import { mergeInto } from "./move/mergeInto.ts"
 
 export type SessionsMessage =
-  | {
-    readonly _tag: "Open"
-    readonly clientId: string
-    readonly connection: ClientConnection
-    readonly connect: Connect
-    readonly expiryMillis: number
-  }
+  | OpenRequest
   | { readonly _tag: "Claimed"; readonly clientId: string; readonly claimed: Claimed }
   /** Another node has claimed the client id. With `end`, the session only has to end here. */
   | {
@@ -66,44 +56,17 @@ export type SessionsMessage =
   | { readonly _tag: "Reported"; readonly clientId: string }
   | { readonly _tag: "End"; readonly clientId: string; readonly reasonCode: number; readonly reason: string }
 
-const superseded: ConnectionEvent = {
-  _tag: "Close",
-  reasonCode: ReasonCode.SessionTakenOver,
-  reason: takenOverElsewhere
-}
-
 export type MakeSession = (clientId: string, services: SessionServices, owner: SessionOwner) => Session
 
 const makeSession: MakeSession = (clientId, services, owner) => new Session(clientId, services, owner)
 
-type Open = Extract<SessionsMessage, { readonly _tag: "Open" }>
-
-/** The CONNECTs that wait until the cluster has granted their client id. The times are tokens from their arrival. */
-interface Claiming {
-  /** The CONNECT that has caused the claim. */
-  readonly first: Open
-  readonly firstAskedAt: number
-  last: Open
-  askedAt: number
-}
-
 const mailboxCapacity = 1_048_576
 
-const anotherUsers: ConnectionEvent = {
-  _tag: "Refused",
-  reasonCode: ReasonCode.ClientIdentifierNotValid,
-  reason: "another user has the session of this client id (authentication.takeover)"
-}
+/** A CONNECT needs no claim if this node holds its client id. */
+const unclaimed: GrantedToken = { token: 0 }
 
-const isByUser = (connection: ClientConnection): boolean =>
-  connection.services.settings.authentication.takeover === "same_user"
-
-const userOf = (connection: ClientConnection): string | null => connection.subject.userName ?? null
-
-const mayTakeOver = ({ userName }: Session, connection: ClientConnection): boolean =>
-  !isByUser(connection) || userName === undefined || userName === userOf(connection)
-
-export class Sessions extends MailboxActor<SessionsMessage> implements SessionOwner {
+export class Sessions extends MailboxActor<SessionsMessage>
+  implements ConnectingRegistry, SessionOwner, TransferringRegistry {
   readonly bridges: BridgeRegister
   readonly services: SessionServices
   private readonly supervisor: Supervisor
@@ -119,9 +82,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   private readonly zones = new Map<string, SessionServices>()
   /** Null: there are no other nodes. Set before the broker listens. */
   remote: RemoteSessions | null = null
-  private readonly claiming = new Map<string, Claiming>()
-  /** Sessions that are leaving for another node. */
-  private readonly departing = new Set<Session>()
+  readonly claiming: WaitingConnects = new WaitingConnects(this)
+  readonly transfers: Transfers = new Transfers(this)
 
   /** Each session is a child of `supervisor`. */
   constructor(services: SessionServices, supervisor: Supervisor) {
@@ -144,7 +106,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   /** How many sessions are leaving for other nodes, without copies that only relay messages. */
   get departingCount(): number {
     let count = 0
-    for (const { move } of this.departing) if (!move.isLingering) count++
+    for (const { move } of this.transfers.all()) if (!move.isLingering) count++
     return count
   }
 
@@ -157,7 +119,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   }
 
   get isBridgeDeparting(): boolean {
-    return [...this.departing].some(({ kind, move }) => !move.isLingering && kind === "bridge")
+    return [...this.transfers.all()].some(({ kind, move }) => !move.isLingering && kind === "bridge")
   }
 
   get(clientId: string): Session | undefined {
@@ -171,15 +133,12 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
 
   /** True while a CONNECT waits for its claim, or the answer waits in the mailbox. */
   isClaiming(clientId: string): boolean {
-    return this.claiming.has(clientId)
+    return this.claiming.connectionOf(clientId) !== undefined
   }
 
   /** All sessions with their subscriptions, from which a router that has crashed rebuilds its table. */
   *subscriptions(): Iterable<[Subscriber, Iterable<Subscription>]> {
-    for (const session of this.byClientId.values()) {
-      if (session.subscriptions !== null) yield [session, session.subscriptions.values()]
-    }
-    for (const session of this.departing) {
+    for (const session of this.withDeparting()) {
       if (session.subscriptions !== null) yield [session, session.subscriptions.values()]
     }
   }
@@ -190,6 +149,12 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
 
   all(): Iterable<Session> {
     return this.byClientId.values()
+  }
+
+  /** Also the sessions that have left the registry and are not over yet. */
+  *withDeparting(): Iterable<Session> {
+    yield* this.byClientId.values()
+    yield* this.transfers.all()
   }
 
   *ofClients(): Iterable<Session> {
@@ -213,10 +178,14 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   }
 
   /** A CONNECT overtakes other requests, because a take-over has to be quick. Returns false if the mailbox is full. */
-  request(message: Open): boolean {
+  request(message: OpenRequest): boolean {
     if (!this.cast(message)) return false
     this.wakeNext()
     return true
+  }
+
+  claimed(clientId: string, claimed: Claimed): void {
+    this.cast({ _tag: "Claimed", clientId, claimed })
   }
 
   sessionEnded(session: Session): void {
@@ -275,31 +244,33 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     switch (message._tag) {
       case "Open":
         this.opening = message.connection
-        if (this.remote !== null && (this.claiming.has(message.clientId) || !this.remote.holds(message.clientId))) {
-          this.claim(this.remote, message)
-        } else this.open(message)
+        if (this.needsClaim(message.clientId)) this.claiming.add(message)
+        else this.open(message)
         this.opening = null
         return
       case "Claimed":
-        this.claimed(message.clientId, message.claimed)
+        this.opening = this.claiming.connectionOf(message.clientId) ?? null
+        this.claiming.answered(message.clientId, message.claimed)
+        this.opening = null
         if (this.remote?.tokenOf(message.clientId) !== 0) this.releaseIfUnused(message.clientId)
         return
       case "Yield":
-        return this.yieldUp(message.clientId, message.end, message.reply)
+        return this.transfers.yieldUp(message.clientId, message.end, message.reply)
       case "Judge":
         return message.reply(this.isUsers(message.clientId, message.mark))
       case "With":
         return this.runWith(message.clientId, message.run)
       case "Adopt":
-        return this.install(message.state, this.servicesOf(message.state.row.zone ?? ""), message.done)
+        return this.transfers.install(message.state, this.servicesOf(message.state.row.zone ?? ""), message.done)
       case "Early":
-        return this.passEarly(message.state)
+        return this.takeEarlyPart(message.state)
       case "Reconcile":
-        return this.applyFact(this.byClientId.get(message.clientId), message.fact)
+        return applyFact(this.byClientId.get(message.clientId), message.fact)
       case "Stays":
-        return this.stayed(message.session, message.done)
+        this.transfers.stayed(message.session)
+        return message.done()
       case "Ended":
-        if (this.departing.delete(message.session)) return
+        if (this.transfers.delete(message.session)) return
         if (this.byClientId.get(message.session.clientId) === message.session) {
           this.remove(message.session.clientId)
           this.releaseIfUnused(message.session.clientId)
@@ -322,8 +293,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     this.opening = null
   }
 
-  /** Returns true if the CONNECT was refused. */
-  private refused({ clientId, expiryMillis, connection }: Open): boolean {
+  // --- a client connects -------------------------------------------------------------------------------------------
+
+  refused({ clientId, expiryMillis, connection }: OpenRequest): boolean {
     const { counters, journal, log, settings } = this.services
     if (journal.failing !== null && expiryMillis > 0) {
       counters.sessions_refused_total++
@@ -335,8 +307,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       return true
     }
     const present = this.byClientId.get(clientId)
-    if (present !== undefined && !present.isFinished && !mayTakeOver(present, connection)) {
-      this.refuseOtherUser(connection)
+    if (present !== undefined && !present.isFinished && !mayTakeOver(connection, present.userName)) {
+      refuseOtherUser(connection)
       return true
     }
     if (present !== undefined || !isOfClient(clientId) || this.clientCount < settings.session.maxSessions) return false
@@ -346,24 +318,12 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return true
   }
 
-  private refuseOtherUser(connection: ClientConnection): void {
-    const { counters } = this.services
-    counters.sessions_refused_total++
-    counters.takeovers_refused_total++
-    connection.post(anotherUsers)
-  }
-
-  private refuseForNow(connection: ClientConnection, reason: string): void {
-    this.services.counters.sessions_unavailable_total++
-    connection.post({ _tag: "Refused", reasonCode: ReasonCode.ServerUnavailable, reason })
-  }
-
-  /** `token` is that of the claim. 0: there was none. */
-  private open(message: Open, token = 0): void {
-    if (this.refused(message)) return
-    const { clientId, connect, expiryMillis, connection } = message
+  open(request: OpenRequest, granted = unclaimed): void {
+    if (this.refused(request)) return
+    const { clientId, connect, expiryMillis, connection } = request
     const { cluster: { reconciler }, counters } = this.services
-    const outdated = reconciler === null ? undefined : this.takeOutdated(clientId)
+    if (granted.isFinal !== true) applyFact(this.byClientId.get(clientId))
+    const outdated = reconciler === null ? undefined : this.transfers.takeOutdated(clientId)
     const present = this.byClientId.get(clientId)
     let session = present?.isFinished === true ? undefined : present
     // [MQTT-3.1.4-3] [MQTT5-3.1.4-4] [MQTT-3.1.2-6] [MQTT5-3.1.2-4] A clean start ends the present session. Any CONNECT
@@ -384,6 +344,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     if (!resume && present !== undefined) batch = present.forget()
     if (session === undefined) {
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-6] [MQTT31-8] There is no session, so the client gets a new one.
+      this.transfers.outdate(clientId)
       session = this.create(clientId, connection.services)
       session.userName = connection.subject.userName ?? null
       // Another CONNECT may come before the session's first turn. Setting the expiry now keeps that CONNECT from ending
@@ -394,156 +355,29 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-5]
       counters.sessions_resumed_total++
     }
-    if (this.remote !== null) session.token = this.tokenFor(this.remote, session, token)
+    if (this.remote !== null) session.token = tokenOfConnection(reconciler, this.remote, session, granted)
     if (reconciler?.isUnsettled === true && session.isOfClient) {
       reconciler.connected(clientId, session.token, connect.cleanStart)
     }
     // [MQTT-3.2.2-1] [MQTT-3.2.2-2] [MQTT-3.2.2-3] [MQTT5-3.2.2-2] [MQTT5-3.2.2-3] session present
     session.command({ _tag: "Attach", connection, connect, expiryMillis, sessionPresent: resume, batch })
-    if (outdated !== undefined) this.mergeAtHome(outdated)
+    if (outdated !== undefined) this.transfers.mergeAtHome(outdated)
   }
 
   // --- other nodes -------------------------------------------------------------------------------------------------
 
-  /**
-   * Chooses the token of a connection. After a long wait, the claim's token may be older than that of another
-   * connection of the client.
-   */
-  private tokenFor(remote: RemoteSessions, { clientId, token }: Session, claimed: number): number {
-    const fact = this.services.cluster.reconciler?.factOf(clientId)
-    const latest = Math.max(token, fact?.token ?? 0, fact?.endedBefore ?? 0)
-    return claimed > latest ? claimed : Math.max(token, claimed, remote.attached(clientId))
-  }
-
-  /** Applies the cluster's fact about a client to its session here: the session or its will may be outdated. */
-  private applyFact(session: Session | undefined, given?: ClientFact): void {
-    const { cluster: { reconciler }, settings } = this.services
-    if (reconciler === null || session === undefined || session.isFinished || !session.isOfClient) return
-    const { clientId, token } = session
-    const fact = given ?? reconciler.factOf(clientId)
-    const dismiss = (reasonCode: number, reason: string) =>
-      session.command({ _tag: "Step", run: () => session.dismiss(reasonCode, reason) })
-    if (token < fact.endedBefore) {
-      if (token < fact.token) session.outdate()
-      session.move.isOutdated = true
-      session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
-    } else if (token < fact.token && fact.node !== settings.node.name) {
-      session.outdate()
-      dismiss(ReasonCode.SessionTakenOver, takenOverElsewhere)
-    } else if (token < fact.willsBefore || reconciler.hasWillOvertaken(clientId, token)) {
-      dismiss(ReasonCode.UnspecifiedError, "another node has published its will while this node was out of reach")
-    }
-  }
-
-  /** Removes the session of this client id from the registry if no client may resume it. */
-  private takeOutdated(clientId: string): Session | undefined {
-    const session = this.byClientId.get(clientId)
-    this.applyFact(session)
-    if (session === undefined || session.isFinished || !session.isOutdated) return undefined
-    this.remove(clientId)
-    return session
-  }
-
-  private claim(remote: RemoteSessions, message: Open, since?: number): void {
-    const { clientId } = message
-    const askedAt = since ?? this.services.cluster.reconciler?.arrivalToken() ?? 0
-    const waiting = this.claiming.get(clientId)
-    if (waiting !== undefined) {
-      // If two users wait, the first one gets the session. If one user waits twice, the later connection gets it.
-      if (isByUser(message.connection) && userOf(waiting.last.connection) !== userOf(message.connection)) {
-        return this.refuseOtherUser(message.connection)
-      }
-      waiting.last.connection.post(superseded)
-      waiting.last = message
-      waiting.askedAt = askedAt
-      return
-    }
-    if (this.refused(message)) return
-    this.claiming.set(clientId, { first: message, firstAskedAt: askedAt, last: message, askedAt })
-    this.services.counters.sessions_claimed_total++
-    // Even for a clean start, the session has to move here if this node must check its user.
-    const byUser = isByUser(message.connection)
-    const mark = byUser ? userDigest(userOf(message.connection)) : null
-    remote.claim(
-      {
-        clientId,
-        resume: !message.connect.cleanStart || byUser,
-        mark,
-        askedAt,
-        isDurable: message.expiryMillis > 0,
-        isAbandoned: () => this.claiming.get(clientId)?.last.connection.hasClosed === true
-      },
-      (claimed) => this.cast({ _tag: "Claimed", clientId, claimed })
-    )
-  }
-
-  private claimed(clientId: string, claimed: Claimed): void {
-    const waiting = this.claiming.get(clientId)
-    this.claiming.delete(clientId)
-    const message = waiting?.last
-    if (waiting !== undefined && this.remote !== null && this.needsOwnClaim(waiting, claimed)) {
-      return this.claim(this.remote, waiting.last, waiting.askedAt)
-    }
-    if (claimed._tag !== "Granted") {
-      if (message === undefined) return
-      if (claimed._tag === "Unavailable") return this.refuseForNow(message.connection, claimed.reason)
-      return claimed._tag === "Refused" ? this.refuseOtherUser(message.connection) : message.connection.post(superseded)
-    }
-    const { state } = claimed
-    if (state !== null) {
-      this.install(
-        state,
-        message?.connection.services ?? this.services,
-        (batch) => claimed.installed?.(batch)
-      )
-    }
-    if (message === undefined) return
-    this.opening = message.connection
-    const askedAt = waiting?.askedAt ?? 0
-    // The client may have abandoned this CONNECT long ago. Its new session must not outrank a session that the client
-    // has used since then.
-    const { reconciler } = this.services.cluster
-    const isLate = state === null && reconciler !== null && reconciler.hasWaitedLong(askedAt)
-    const token = isLate ? askedAt : claimed.token
-    // A connection that is gone must not begin a session that outranks the one of a later connection.
-    const isAbandoned = message.connection.hasClosed === true && reconciler?.isSuperseded(clientId, askedAt) === true
-    const isOvertaken = state === null && reconciler?.isSuperseded(clientId, token) === true &&
-      !this.hasEndedOther(clientId, claimed.from)
-    if (claimed.isFinal === true) this.open(message, claimed.token)
-    else if (isAbandoned || isOvertaken) message.connection.post(superseded)
-    else this.open(message, token)
-    this.opening = null
+  private needsClaim(clientId: string): boolean {
+    return this.remote !== null && (this.isClaiming(clientId) || !this.remote.holds(clientId))
   }
 
   /** An open claim may have got the client id already, so the end of an older session must not release it. */
   private releaseIfUnused(clientId: string): void {
-    if (this.byClientId.has(clientId) || this.claiming.has(clientId)) return
+    if (this.byClientId.has(clientId) || this.isClaiming(clientId)) return
     const { pendingEnds } = this.services
     // As long as this node holds the client id, another node has to ask here before it accepts the client.
     if (pendingEnds.has(clientId)) {
       pendingEnds.after(clientId, () => this.cast({ _tag: "Reported", clientId }))
     } else this.remote?.ended(clientId)
-  }
-
-  /** True if another CONNECT has come after the claim, and the answer does not hold for it. */
-  private needsOwnClaim({ first, firstAskedAt, last }: Claiming, claimed: Claimed): boolean {
-    if (first === last) return false
-    if (claimed._tag !== "Granted") return true
-    if (claimed.isFinal === true) {
-      return first.connect.cleanStart !== last.connect.cleanStart || first.expiryMillis !== last.expiryMillis
-    }
-    // The client may have taken its session to another node between the two CONNECTs.
-    return claimed.state === null && !this.hasEndedOther(last.clientId, claimed.from) &&
-      this.services.cluster.reconciler?.isSuperseded(last.clientId, firstAskedAt) === true
-  }
-
-  /**
-   * True if the client's latest session has ended on the node that a claim has asked. The claim itself may have caused
-   * that, so the CONNECT here has to be served. Otherwise the client would lose both connections.
-   */
-  private hasEndedOther(clientId: string, asked: string | undefined): boolean {
-    const fact = this.services.cluster.reconciler?.factOf(clientId)
-    return fact !== undefined && fact.token < fact.endedBefore && fact.node === asked
   }
 
   /**
@@ -552,98 +386,15 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
    */
   private isUsers(clientId: string, mark: string): boolean {
     const session = this.byClientId.get(clientId)
-    const waiting = this.claiming.get(clientId)?.last.connection
+    const waiting = this.claiming.connectionOf(clientId)
     const there = session !== undefined && !session.isFinished
     const userName = there ? session.userName : waiting === undefined ? undefined : userOf(waiting)
     return userName === undefined || userDigest(userName) === mark
   }
 
-  private install(state: SessionState, services: SessionServices, done: (batch: number) => void): void {
-    const { clientId, outdated, token } = state.row
-    const found = this.byClientId.get(clientId)
-    const present = found?.isFinished === false ? found : undefined
-    this.applyFact(present)
-    if (present !== undefined) {
-      const isNewer = present.isOutdated || (present.isOfClient && outdated !== true && (token ?? 0) > present.token)
-      if (!isNewer) return this.merge(present, state, done)
-      present.outdate()
-      this.remove(clientId)
-    }
-    const session = this.create(clientId, services)
-    session.token = (session.isOfClient ? token : undefined) ?? this.remote?.tokenOf(clientId) ?? 0
-    session.install(state, done)
-    this.applyFact(session)
-    if (present !== undefined) this.mergeAtHome(present)
-  }
-
-  /** A new session begins without subscriptions. So new messages still join the end of the queue on the other node. */
-  private passEarly(state: SessionState): void {
+  private takeEarlyPart(state: SessionState): void {
     const { clientId, zone = "" } = state.row
-    if (this.byClientId.get(clientId)?.isFinished !== false) {
-      const services = this.claiming.get(clientId)?.last.connection.services ?? this.servicesOf(zone)
-      const nothing = {
-        subscriptions: [],
-        deliveries: [],
-        seen: [],
-        received: undefined,
-        from: { node: "", session: 0 }
-      }
-      const session = this.create(clientId, services)
-      session.token = this.remote?.tokenOf(clientId) ?? 0
-      session.install({ ...state, ...nothing }, () => {})
-      session.move.stopHolding()
-      session.move.awaitsSubscriptions = true
-    }
-    this.runWith(clientId, (move) => move?.takeEarly(state))
-  }
-
-  private merge(present: Session, state: SessionState, done: (batch: number) => void): void {
-    if (this.isAnothers(present, state)) return this.giveUp(present, state, done)
-    present.command({ _tag: "Step", run: () => mergeInto(present, state, done) })
-  }
-
-  private isAnothers({ userName }: Session, { row }: SessionState): boolean {
-    return this.services.settings.authentication.takeover === "same_user" && row.userName !== undefined &&
-      userName !== undefined && row.userName !== userName
-  }
-
-  /**
-   * Two users had a session of this client id while their nodes did not see each other. Neither gets the messages of
-   * the other.
-   */
-  private giveUp(present: Session, { deliveries, row }: SessionState, done: (batch: number) => void): void {
-    const { counters, log } = this.services
-    counters.deliveries_dropped_denied_total += deliveries.length
-    log.warning("session of another user dropped: its client id was taken meanwhile", () => ({
-      client_id: row.clientId,
-      user_name: row.userName ?? undefined,
-      current_user_name: present.userName ?? undefined,
-      deliveries: deliveries.length
-    }))
-    present.command({
-      _tag: "Step",
-      run: () => {
-        present.move.keepOut()
-        done(this.services.journal.barrier())
-      }
-    })
-  }
-
-  private yieldUp(clientId: string, end: boolean, reply: (readout: Readout | null) => void): void {
-    const session = this.byClientId.get(clientId)
-    if (session === undefined || session.isFinished) return reply(null)
-    this.remove(clientId)
-    const { journal } = this.services
-    // Until its end is on disk, a crash would bring the session and its will back.
-    const isStored = session.durable !== null || session.details.will !== null
-    const ended = () => whenCommitted(journal, isStored ? journal.barrier() : 0, () => reply(null))
-    if (end) {
-      session.returned()
-      session.forget()
-      session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
-    }
-    this.departing.add(session)
-    session.command({ _tag: "Depart", reply: (readout) => readout === null ? ended() : reply(readout) })
+    this.transfers.installEarly(state, this.claiming.connectionOf(clientId)?.services ?? this.servicesOf(zone))
   }
 
   private runWith(clientId: string, run: (move: SessionMove | undefined) => void): void {
@@ -652,44 +403,16 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     session.command({ _tag: "Step", run: () => run(session.move) })
   }
 
-  /**
-   * The session could not leave. If its client has come back meanwhile, the new session gets the messages of this one.
-   */
-  private stayed(session: Session, done: () => void): void {
-    if (this.departing.delete(session) && !session.isFinished) {
-      this.applyFact(session)
-      const present = this.byClientId.get(session.clientId)
-      if (present === undefined || present.isFinished) this.enter(session)
-      else if (present.isOutdated && !session.isOutdated) {
-        this.enter(session)
-        this.mergeAtHome(present)
-      } else this.mergeAtHome(session)
-    }
-    done()
-  }
-
-  /** Merges a session that is not in the registry into the one that its client has now. */
-  private mergeAtHome(older: Session): void {
-    const { clientId } = older
-    const newer = this.byClientId.get(clientId)
-    if (newer === undefined) return
-    this.departing.add(older)
-    mergeOnNode({
-      older,
-      newer,
-      isCurrent: () => this.byClientId.get(clientId) === newer && !newer.isFinished,
-      merge: (state, done) => this.merge(newer, state, done)
-    })
-  }
+  // --- the start of the broker -------------------------------------------------------------------------------------
 
   /** Before the broker listens, makes a session from its rows in the store. Its deadlines run from `begin` on. */
   restore(stored: StoredSession, subscriptions: ReadonlyArray<Subscription>, committedAt: number): Session {
     const clientId = sessionIdOfRow(stored.row)
-    // The store has two sessions of this client, because the broker was killed just after one replaced the other.
-    this.byClientId.get(clientId)?.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: "" })
+    const earlier = this.byClientId.get(clientId)
     this.remove(clientId)
     const session = this.create(clientId, this.servicesOf(stored.row.zone ?? ""))
     session.restore(stored, subscriptions, committedAt)
+    if (earlier !== undefined) this.transfers.restoredTwice(earlier, session)
     return session
   }
 
@@ -697,7 +420,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   restoreTaken(number: string, value: Uint8Array): void {
     const { clientId, notes } = decodeTaken(value)
     // The record has no zone, which `sessionIdOfRow` would need.
-    const session = [this.get(clientId), this.ofClient(clientId)].find((one) => String(one?.durable?.number) === number)
+    const session = [clientId, sessionIdOf(clientId)]
+      .flatMap((id) => [this.get(id), ...this.transfers.of(id)])
+      .find((one) => String(one?.durable?.number) === number)
     if (session !== undefined) session.move.restoreTaken(notes)
     else this.services.journal.deleteRecordLazily(takenKind, number)
   }
@@ -712,7 +437,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return services
   }
 
-  private create(clientId: string, services: SessionServices): Session {
+  // --- the table, for this file and for the transfers ---------------------------------------------------------------
+
+  create(clientId: string, services: SessionServices): Session {
     invariant(this.byClientId.get(clientId)?.isFinished !== false, "a client id names one session that is not over")
     const make = this.makers.get(kindOf(clientId)) ?? makeSession
     const session = make(clientId, services, this)
@@ -722,12 +449,12 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return session
   }
 
-  private enter(session: Session): void {
+  enter(session: Session): void {
     this.byClientId.set(session.clientId, session)
     if (!session.isOfClient) this.ownIds.add(session.clientId)
   }
 
-  private remove(clientId: string): void {
+  remove(clientId: string): void {
     this.byClientId.delete(clientId)
     this.ownIds.delete(clientId)
   }

@@ -93,6 +93,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   }
   const beginSessions = Effect.suspend(() => {
     for (const { crashed, session } of found.splice(0)) session.begin(crashed)
+    sessions.transfers.mergeRestored()
     return services.cluster.reconciler === null ? idle(services) : Effect.void
   })
   yield* idle(services)

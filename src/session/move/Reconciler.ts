@@ -36,6 +36,8 @@ export interface WillOrigin {
 }
 
 export interface Reconciler {
+  /** The name of this node. */
+  readonly node: string
   /** True while a member is absent, and for a while afterwards. */
   readonly isUnsettled: boolean
   /** True while this node may have missed facts. */
@@ -47,8 +49,6 @@ export interface Reconciler {
   arrivalToken(): number
   /** True if a CONNECT with this token has waited so long that its client may have connected to another node. */
   hasWaitedLong(token: number): boolean
-  /** True if the client has connected to another node after a CONNECT with this token. */
-  isSuperseded(clientId: string, token: number): boolean
   /** True if a node that did not know of the connection with this token has published an older will during it. */
   hasWillOvertaken(clientId: string, token: number): boolean
   factOf(clientId: string): ClientFact

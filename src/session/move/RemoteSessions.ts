@@ -71,6 +71,7 @@ export interface Readout {
 
 export interface ClaimRequest {
   readonly clientId: string
+  readonly cleanStart: boolean
   /** True if the claimant needs the session's state. Otherwise the holder only ends the session. */
   readonly resume: boolean
   /** Names the user who must own the session (userDigest.ts). Null: any user. */
@@ -90,18 +91,20 @@ export type Claimed =
   | { readonly _tag: "Refused" }
   /** The session is out of reach at the moment. The client has to try again. */
   | { readonly _tag: "Unavailable"; readonly reason: string }
-  | {
-    readonly _tag: "Granted"
-    readonly token: number
-    /** Null: no other node has a session, or the registry has got it already. */
-    readonly state: SessionState | null
-    /** The registry has put the state into a session. The store has that session once `batch` is committed. */
-    readonly installed?: (batch: number) => void
-    /** The node that was asked for the session, if any. */
-    readonly from?: string
-    /** True if the database has granted the claim. Then no other node can have a later connection. */
-    readonly isFinal?: boolean
-  }
+  | Grant
+
+export interface Grant {
+  readonly _tag: "Granted"
+  readonly token: number
+  /** Null: no other node has a session, or the registry has got it already. */
+  readonly state: SessionState | null
+  /** The registry has put the state into a session. The store has that session once `batch` is committed. */
+  readonly installed?: (batch: number) => void
+  /** The node that was asked for the session, if any. */
+  readonly from?: string
+  /** True if the database has granted the claim. Then no other node can have a later connection. */
+  readonly isFinal?: boolean
+}
 
 export interface RemoteSessions {
   /** Returns true if this node holds the client id, so nobody has to be asked. */

@@ -2,6 +2,7 @@
 // If it does not answer, this node serves the client alone, and two sessions are merged later (../reconcile/).
 // The registry calls the methods of RemoteSessions in its own turn. They read, or post their work, except that
 // `attached` and `ended` first note their change. All other code runs in the cluster's turns.
+import { isSuperseded, isTooLateToSearch } from "../../../session/move/outdatedConnect.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../../session/Sessions.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
@@ -122,11 +123,11 @@ export class GossipOwnership implements Ownership {
   }
 
   claim(request: ClaimRequest, done: (claimed: Claimed) => void): void {
-    const { askedAt, clientId, mark, resume } = request
+    const { clientId, mark, resume } = request
     const { directory } = this
     const { unanswered } = directory
     this.takeover.whenConsulted(clientId, () => {
-      if (this.options.reconciler?.isSuperseded(clientId, askedAt) === true) return done({ _tag: "Superseded" })
+      if (isSuperseded(this.options.reconciler ?? null, request)) return done({ _tag: "Superseded" })
       directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, (granted) => {
         if (granted.token > 0 && directory.unanswered > unanswered) this.trouble()
         this.answered({ ...request, done, searches: 0 }, granted)
@@ -176,18 +177,13 @@ export class GossipOwnership implements Ownership {
   }
 
   /** True if all peers have to be asked, because the node `from` has sent no current session. */
-  private needsSearch({ askedAt, clientId, mark, resume, searches }: Search, from: string, state: SessionState | null) {
+  private needsSearch(search: Search, from: string, state: SessionState | null): boolean {
+    const { clientId, mark, resume, searches } = search
     const isMissing = state === null || state.row.outdated === true
     // The node that has answered a search may have given the session to another claimant first.
     const hasTries = searches === 0 || (from !== "" && searches < mostSearches)
-    const maySearch = hasTries && (state !== null || !this.isOvertaken(clientId, askedAt))
+    const maySearch = hasTries && (state !== null || !isTooLateToSearch(this.options.reconciler ?? null, search))
     return isMissing && maySearch && resume && mark === null && this.mayBeElsewhere(clientId, from)
-  }
-
-  /** True if the client has connected to another node since. A search would take the session from that connection. */
-  private isOvertaken(clientId: string, askedAt: number): boolean {
-    const { reconciler } = this.options
-    return reconciler !== undefined && reconciler.hasWaitedLong(askedAt) && reconciler.isSuperseded(clientId, askedAt)
   }
 
   /** In an unsettled cluster the directory may be out of date, so a peer may still have the session. */

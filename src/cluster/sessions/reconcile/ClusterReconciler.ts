@@ -75,13 +75,17 @@ export class ClusterReconciler implements Reconciler, BusPart {
   /** Called when the store has been read, before the first link is up. */
   restored({ states }: StoredReceipts): void {
     const { services: { journal }, sessions } = this.options
-    for (const session of sessions.all()) {
+    for (const session of sessions.withDeparting()) {
       const number = session.durable?.number ?? 0
       if (states.has(number)) session.move.keepReceipts(states.get(number))
       states.delete(number)
     }
     for (const [number, state] of states) new Receipts(state, number, journal, this.receipts).end()
     if (sessions.size > 0) this.absences.trouble()
+  }
+
+  get node(): string {
+    return this.options.bus.self.name
   }
 
   get isUnsettled(): boolean {
@@ -102,11 +106,6 @@ export class ClusterReconciler implements Reconciler, BusPart {
 
   hasWaitedLong(token: number): boolean {
     return this.options.clock.next() - token > stampsIn(takeoverMillis)
-  }
-
-  isSuperseded(clientId: string, token: number): boolean {
-    const fact = this.facts.get(clientId)
-    return fact.node !== this.options.bus.self.name && fact.token > token
   }
 
   hasWillOvertaken(clientId: string, token: number): boolean {

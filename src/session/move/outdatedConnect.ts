@@ -1,0 +1,76 @@
+// Decides whether a CONNECT is outdated. While it waits for its claim, its client may give up and connect to another
+// node. Plain functions for the registry and for the cluster's claims.
+// Invariants: a CONNECT neither closes nor outranks a later connection of its client. But a grant of the database is
+// final: no fact overrules it, and its token stays as it is.
+import type { Reconciler } from "./Reconciler.ts"
+import type { Claimed, Grant, RemoteSessions } from "./RemoteSessions.ts"
+
+export interface WaitingConnect {
+  readonly clientId: string
+  readonly connect: { readonly cleanStart: boolean }
+  readonly expiryMillis: number
+  readonly connection: { readonly hasClosed?: boolean }
+  /** The token from its arrival. */
+  readonly askedAt: number
+}
+
+/** The token that a CONNECT has got with its claim. */
+export type GrantedToken = Pick<Grant, "isFinal" | "token">
+
+type Facts = Pick<Reconciler, "factOf" | "hasWaitedLong" | "node">
+type Asked = Pick<WaitingConnect, "askedAt" | "clientId">
+
+/** True if the client has connected to another node after this CONNECT. Such a CONNECT makes no claim. */
+export const isSuperseded = (facts: Facts | null, { askedAt, clientId }: Asked): boolean => {
+  if (facts === null) return false
+  const { node, token } = facts.factOf(clientId)
+  return node !== facts.node && token > askedAt
+}
+
+/** True if the CONNECT must stop looking for its session, because it would take it from a later connection. */
+export const isTooLateToSearch = (facts: Facts | null, asked: Asked): boolean =>
+  facts?.hasWaitedLong(asked.askedAt) === true && isSuperseded(facts, asked)
+
+/** True if `last` has come after the claim for `first`, and the answer does not hold for it. */
+export const needsOwnClaim = (
+  facts: Facts | null,
+  first: WaitingConnect,
+  last: WaitingConnect,
+  claimed: Claimed
+): boolean => {
+  if (first === last) return false
+  if (claimed._tag !== "Granted") return true
+  if (claimed.isFinal !== true) return hasLostSession(facts, first, claimed)
+  return first.connect.cleanStart !== last.connect.cleanStart || first.expiryMillis !== last.expiryMillis
+}
+
+/** Decides about a CONNECT whose claim is granted. */
+export const judgeGrant = (facts: Facts | null, waiting: WaitingConnect, grant: Grant): GrantedToken | "outdated" => {
+  if (facts === null || grant.isFinal === true) return grant
+  const { askedAt, clientId, connection } = waiting
+  if (connection.hasClosed === true && isSuperseded(facts, waiting)) return "outdated"
+  // The client may have abandoned this CONNECT long ago. Its new session must not outrank one that it has used since.
+  const token = grant.state === null && facts.hasWaitedLong(askedAt) ? askedAt : grant.token
+  return hasLostSession(facts, { clientId, askedAt: token }, grant) ? "outdated" : { token }
+}
+
+/** Chooses the token of a connection. After a long wait, the granted one may be older than that of another connection. */
+export const tokenOfConnection = (
+  facts: Facts | null,
+  remote: Pick<RemoteSessions, "attached">,
+  session: { readonly clientId: string; readonly token: number },
+  { isFinal, token }: GrantedToken
+): number => {
+  if (isFinal === true) return token
+  const fact = facts?.factOf(session.clientId)
+  const latest = Math.max(session.token, fact?.token ?? 0, fact?.endedBefore ?? 0)
+  return token > latest ? token : Math.max(session.token, token, remote.attached(session.clientId))
+}
+
+/** True if the claim has brought no session because a later connection on another node has it. */
+const hasLostSession = (facts: Facts | null, asked: Asked, { from, state }: Grant): boolean => {
+  if (facts === null || state !== null || !isSuperseded(facts, asked)) return false
+  // The claim itself may have ended that connection. Then this CONNECT is served, or the client would lose both.
+  const { endedBefore, node, token } = facts.factOf(asked.clientId)
+  return token >= endedBefore || node !== from
+}
