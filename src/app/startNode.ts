@@ -13,6 +13,10 @@ export const startNode = Effect.fnUntraced(
     if (clusteredNode === undefined) return broker
     clusteredNode.shareSettings(broker.currentSettings)
     if (engine === undefined || settings.store.engine !== "postgres") return broker
+    if (engine.lease !== undefined) {
+      const { adoptLostMembers } = yield* Effect.promise(() => import("./cluster/adoption/adoptLostMembers.ts"))
+      yield* Effect.forkScoped(adoptLostMembers(broker, clusteredNode, engine.lease))
+    }
     const { adoptDeadMembers } = yield* Effect.promise(() => import("./cluster/adoption/adoptDeadMembers.ts"))
     yield* Effect.forkScoped(adoptDeadMembers(broker, clusteredNode, engine))
     return broker

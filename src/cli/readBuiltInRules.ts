@@ -6,7 +6,7 @@ import type { RuleFile } from "../access/rules/Rule.ts"
 import type { Settings } from "../config/Settings.ts"
 import { eachRecord } from "../store/eachRecord.ts"
 import type { StoreFailure } from "../store/Engine.ts"
-import { storeFile } from "../store/openEngine.ts"
+import { storeFile, storeUrlOf } from "../store/openEngine.ts"
 import { openPostgresReader } from "../store/postgres/PostgresEngine.ts"
 import { openSqliteReader } from "../store/sqlite/openReader.ts"
 
@@ -14,15 +14,18 @@ import { openSqliteReader } from "../store/sqlite/openReader.ts"
  * Returns no access rules if the settings keep nothing on disk, if there is no store yet, or if no source is
  * `built_in`.
  */
-export const readBuiltInRules = ({ authorization, node, store }: Settings): Effect.Effect<RuleFile, StoreFailure> =>
+export const readBuiltInRules = (settings: Settings): Effect.Effect<RuleFile, StoreFailure> =>
   Effect.scoped(Effect.gen(function* () {
+    const { authorization, node, store } = settings
     const rules: Array<KeptRule> = []
     const file = storeFile(node.dataDir)
     const none = store.engine === "memory" || store.durability === "memory" ||
       (store.engine === "sqlite" && !fs.existsSync(file)) ||
       authorization.sources.every(({ type }) => type !== "built_in")
     if (none) return ruleFileOf(rules)
-    const reader = yield* store.engine === "postgres" ? openPostgresReader(store.url, store.ca) : openSqliteReader(file)
+    const reader = yield* store.engine === "postgres"
+      ? openPostgresReader(yield* storeUrlOf(settings), store.ca)
+      : openSqliteReader(file)
     yield* eachRecord(reader, ruleKind, ({ key, value }) => {
       const rule = keptRuleOf(key, value)
       if (rule !== undefined) rules.push(rule)

@@ -19,10 +19,14 @@ export const fitPacketSize = (settings: Settings): Settings => {
   return { ...settings, connection: { ...connection, maxPacketSize } }
 }
 
-export const clusterFaults = ({ cluster, connection }: Settings): ReadonlyArray<FaultAcross> => {
+export const clusterFaults = ({ cluster, connection, store }: Settings): ReadonlyArray<FaultAcross> => {
   const found: Array<FaultAcross> = []
   const fault = (key: string, message: string) => found.push({ paths: [["cluster", key], ["cluster"]], message })
   if (!isClustered(cluster)) return found
+  if (cluster.ownership === "database") {
+    if (store.engine !== "postgres") fault("ownership", `"database" needs store.engine = "postgres" and store.url`)
+    else if (store.durability === "memory") fault("ownership", `"database" needs store.durability = "fsync"`)
+  }
   if (cluster.secret !== "" && cluster.secretFile !== "") {
     fault("secret_file", "cluster.secret is set too: remove one of them")
   }

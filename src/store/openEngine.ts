@@ -2,10 +2,13 @@
 // Invariant: `durability = "memory"` never writes to disk, whatever the engine.
 import { Effect, type Scope } from "effect"
 import * as path from "node:path"
+import { nodeNameOf } from "../config/nodeAddresses.ts"
+import type { Settings } from "../config/Settings.ts"
 import type { StoreSettings } from "../config/sections/store.ts"
 import type { LogSink } from "../metrics/EventLog.ts"
 import type { Engine, StoreFailure } from "./Engine.ts"
 import { openMemory } from "./MemoryEngine.ts"
+import { openOwnStore } from "./shared/openMemberStore.ts"
 import { openSqlite } from "./sqlite/SqliteEngine.ts"
 
 /** The file in the data directory. */
@@ -22,5 +25,31 @@ export const openEngine = (
   return Effect.flatMap(
     Effect.promise(() => import("./postgres/PostgresEngine.ts")),
     ({ openPostgres }) => openPostgres({ url, ca, durability, log })
+  )
+}
+
+/** Opens the store of a node or a worker. In a shared database, this waits for the lease of that member. */
+export const openNodeEngine = Effect.fnUntraced(function* (
+  settings: Settings,
+  log: LogSink
+): Effect.fn.Return<Engine, StoreFailure, Scope.Scope> {
+  const { cluster, node, store } = settings
+  const { ca, durability, url } = store
+  if (cluster.ownership === "gossip" || durability === "memory") return yield* openEngine(store, node.dataDir, log)
+  if (durability === "process") {
+    log("warning", "store: a failure of the database can lose sessions and messages", { limit: "store.durability" })
+  }
+  const { openSharedDatabase } = yield* Effect.promise(() => import("./postgres/cluster/PgSharedDatabase.ts"))
+  const database = yield* openSharedDatabase({ url, ca, cluster: cluster.name, durability, log })
+  return yield* openOwnStore({ database, now: () => performance.now(), log }, nodeNameOf(settings))
+})
+
+/** Returns `store.url` with the schema in which this node or worker has its store. It changes nothing. */
+export const storeUrlOf = (settings: Settings): Effect.Effect<string, StoreFailure> => {
+  const { cluster, store: { ca, url } } = settings
+  if (cluster.ownership === "gossip") return Effect.succeed(url)
+  return Effect.flatMap(
+    Effect.promise(() => import("./postgres/cluster/memberSchema.ts")),
+    ({ memberStoreUrl }) => memberStoreUrl({ url, ca, cluster: cluster.name }, nodeNameOf(settings))
   )
 }

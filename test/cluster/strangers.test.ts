@@ -29,7 +29,8 @@ const hello = (node: ClusterNode, lowest: number, highest: number): Promise<Buff
       window: 4_194_304,
       program: "a later one",
       isProtected: false,
-      secretFile: ""
+      secretFile: "",
+      hasLease: false
     })
     const header = Buffer.alloc(5)
     header.writeUInt32BE(body.length + 1, 0)

@@ -11,6 +11,7 @@ import type { ClusterFailed } from "./ClusterFailed.ts"
 import type { ClusterTransport } from "./makeClusterTransport.ts"
 import type { Target } from "../../cluster/links/Dialer.ts"
 import type { Links } from "../../cluster/links/Links.ts"
+import type { RecordReplica } from "../../cluster/replicas/RecordReplica.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { Membership } from "../../cluster/membership/Membership.ts"
@@ -61,5 +62,10 @@ export interface ClusteredNode {
   /** The management API asks the other nodes through this. */
   readonly otherNodes: OtherNodes
   /** Set once the store has been read. */
-  readonly later: { takeover?: Takeover; reconciler?: ClusterReconciler; retained?: RetainedReplica }
+  readonly later: {
+    takeover?: Takeover
+    reconciler?: ClusterReconciler
+    retained?: RetainedReplica
+    records?: RecordReplica
+  }
 }

@@ -17,6 +17,8 @@ import { uniformSettings } from "../../config/uniformSettings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ClientTls } from "../../platform/connect.ts"
 import { answerOtherNodes, otherNodes } from "../../manage/server/requestsBetweenNodes.ts"
+import type { HeldLease } from "../../store/shared/HeldLease.ts"
+import { admitLeaseHolders } from "./adoption/admitLeaseHolders.ts"
 import type { ClusterFailed } from "./ClusterFailed.ts"
 import { makeClusterTransport } from "./makeClusterTransport.ts"
 import { nextEpoch } from "./nextEpoch.ts"
@@ -28,7 +30,8 @@ import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
 
 /** The node does not listen or connect yet, so parts can still be added to `cluster`. */
 export const makeClusteredNode = Effect.fnUntraced(function* (
-  needs: ClusterRoutesNeeds
+  needs: ClusterRoutesNeeds,
+  lease: HeldLease | undefined
 ): Effect.fn.Return<ClusteredNode, ClusterFailed> {
   const { counters, log, scheduler, settings } = needs
   const secrets = yield* readSecrets(settings.cluster)
@@ -39,7 +42,8 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     localSecret: yield* ownSecret(settings.node.dataDir),
     program: packageJson.version,
     name: settings.node.name,
-    epoch: yield* nextEpoch(settings.node.dataDir, Date.now()),
+    epoch: yield* nextEpoch(settings.node.dataDir, lease?.epoch ?? Date.now()),
+    hasLease: lease !== undefined,
     scheduler,
     counters,
     log,
@@ -70,6 +74,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   })
   links.isMember = (name) => membership.status(name) !== undefined
   links.admits = (name) => membership.admits(name) ? undefined : Refusal.Full
+  if (lease !== undefined) admitLeaseHolders({ cluster, links, membership }, lease)
   membership.listen({
     memberChanged: (node, status) => {
       // The workers of a node stop together, which is no reason for a warning.

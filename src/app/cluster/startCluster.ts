@@ -16,12 +16,12 @@ import type { ClusterFailed } from "./ClusterFailed.ts"
  */
 export const prepareCluster = (
   foundation: Foundation,
-  { journal }: DurableStore
+  { engine, journal }: DurableStore
 ): Effect.Effect<ClusteredNode | undefined, ClusterFailed> =>
   isClustered(foundation.settings.cluster)
     ? Effect.flatMap(
       Effect.promise(() => import("./makeClusteredNode.ts")),
-      ({ makeClusteredNode }) => makeClusteredNode({ ...foundation, journal })
+      ({ makeClusteredNode }) => makeClusteredNode({ ...foundation, journal }, engine?.lease)
     )
     : Effect.undefined
 

@@ -78,6 +78,7 @@ export const startReplication = Effect.fnUntraced(function* (
   cluster.add(retained, records)
   retainer.replicas = retained
   later.retained = retained
+  later.records = records
   journal.onRecord = (kind, key, value) => records.recorded(kind, key, value)
 })
 

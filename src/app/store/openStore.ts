@@ -4,7 +4,7 @@ import { Effect, type Scope } from "effect"
 import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"
 import { aliveAt } from "../../store/aliveFile.ts"
 import { Journal } from "../../store/Journal.ts"
-import { openEngine } from "../../store/openEngine.ts"
+import { openNodeEngine } from "../../store/openEngine.ts"
 import { StoreReads } from "../../store/StoreReads.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { restoreClock, type StoredClock } from "./StoredClock.ts"
@@ -33,7 +33,7 @@ export const openStore = Effect.fn("openStore")(function* (
     const journal = new Journal({ scheduler, counters, enabled: false })
     return { engine: undefined, journal, reads, clock: yield* restoreClock(clock, journal, undefined), aliveAt: 0 }
   }
-  const engine = yield* given ?? openEngine(settings.store, settings.node.dataDir, sink)
+  const engine = yield* given ?? openNodeEngine(settings, sink)
   const { message, session } = engine.highest
   const onDelay = ({ kind, message }: StoreFailure) =>
     log.warning("store: a commit has failed, clients wait for up to store.refuse_after", {

@@ -12,6 +12,7 @@ import {
   agreedVersion,
   type Challenge,
   challengeBody,
+  detailOf,
   firstSight,
   type Identity,
   identityBody,
@@ -238,7 +239,7 @@ export class Link {
     this.owner.woken(this)
   }
 
-  refuse(code: Refusal, now: number, detail = ""): void {
+  refuse(code: Refusal, now: number, detail = detailOf(code)): void {
     if (this.phase === "closed") return
     this.say(FrameKind.Refused, refusedBody(code, detail))
     this.owner.refused(this, true, code, detail)

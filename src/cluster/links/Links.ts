@@ -51,6 +51,8 @@ export interface LinksOptions {
   readonly name: string
   /** The start time of this node in ms since 1970. It must be greater than at any earlier start. */
   readonly epoch: number
+  /** True if `cluster.ownership` is "database". */
+  readonly hasLease?: boolean
   readonly scheduler: Scheduler
   readonly counters: Counters
   readonly log: EventLog
@@ -77,6 +79,10 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   tls: ClientTls | undefined
   /** Decides whether an authenticated node may join. Set by membership. */
   admits: (name: string, epoch: number) => Refusal | undefined = () => undefined
+  /** Tells whether nodes without a lease in the shared database are refused. */
+  requiresLease: () => boolean = () => false
+  /** Called when a proved member says that this process has lost its store. */
+  onAdopted: () => void = () => {}
   /** Tells whether a node is a member. Set by membership. */
   isMember: (name: string) => boolean = () => false
   /** Called when no process listens at the address of a member. Set by membership. */
@@ -112,7 +118,8 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       epoch,
       instance: randomBytes(16),
       window: windowBytes,
-      program: options.program ?? ""
+      program: options.program ?? "",
+      hasLease: options.hasLease ?? false
     }
     this.dialer = new Dialer({
       self: name,
@@ -327,6 +334,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   judge(link: Link, theirs: Identity): Refusal | undefined {
     if (this.isWithdrawn) return Refusal.Leaving
     if (this.secrets.length === 0 && !isOfThisMachine(link.socket.remoteAddress)) return Refusal.Secret
+    if (!theirs.hasLease && this.requiresLease()) return Refusal.Ownership
     const known = this.byName.get(theirs.name)
     if (known !== undefined) {
       if (known.theirs?.instance.equals(theirs.instance)) return Refusal.Twice
@@ -386,6 +394,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     // not be tried again.
     const isProved = link.secret !== undefined
     if (target !== undefined && link.theirs !== undefined && isProved) target.name = link.theirs.name
+    if (code === Refusal.Adopted && isProved && !byUs) this.onAdopted()
     if (code === Refusal.Twice || code === Refusal.Myself) {
       if (target === undefined) return
       if (code === Refusal.Myself) target.name = this.self.name

@@ -48,6 +48,8 @@ export interface Identity {
    * The file with the secret that this node has created, for other nodes on the machine. "" if a secret is configured.
    */
   readonly secretFile: string
+  /** True if the node has a lease in the shared database. */
+  readonly hasLease: boolean
 }
 
 /** Why a node is rejected. The number is sent to the node, and the log shows a text. */
@@ -62,7 +64,8 @@ export const Refusal = {
   Twice: 7,
   Malformed: 8,
   Leaving: 9,
-  Adopted: 10
+  Adopted: 10,
+  Ownership: 11
 } as const
 export type Refusal = (typeof Refusal)[keyof typeof Refusal]
 
@@ -76,10 +79,17 @@ const reasons: { readonly [code: number]: string } = {
   [Refusal.Twice]: "there is already a link",
   [Refusal.Malformed]: "it does not speak the protocol between nodes",
   [Refusal.Leaving]: "the node is leaving the cluster",
-  [Refusal.Adopted]: "another member has adopted the sessions of the node, so it has to be restarted"
+  [Refusal.Adopted]: "another member has adopted the sessions of the node, so it has to be restarted",
+  [Refusal.Ownership]: "different cluster.ownership"
 }
 
 export const reasonOf = (code: number): string => reasons[code] ?? `reason ${code}`
+
+/** Is sent with the code, because earlier releases have no text for it. */
+export const detailOf = (code: Refusal): string =>
+  code === Refusal.Ownership
+    ? "each node of this cluster needs cluster.ownership = database, and a release that has it"
+    : ""
 
 /** The body of Hello, and the first part of Challenge. */
 export const identityBody = (identity: Identity): Buffer => {
@@ -87,7 +97,7 @@ export const identityBody = (identity: Identity): Buffer => {
   const writer = new BodyWriter(256).raw(Buffer.from(magic)).uint16(versions.lowest).uint16(versions.highest)
   writer.text(cluster).text(name).uint64(epoch).raw(instance).raw(nonce).uint32(window).text(program)
   // Nodes that only support version 1 ignore the following fields.
-  writer.uint8(isProtected ? 1 : 0).text(secretFile)
+  writer.uint8(isProtected ? 1 : 0).text(secretFile).uint8(identity.hasLease ? 1 : 0)
   return Buffer.from(writer.written())
 }
 
@@ -110,7 +120,8 @@ const readIdentity = (reader: BodyReader): Identity => {
     window: reader.uint32(),
     program: reader.atEnd ? "" : reader.text().slice(0, 64),
     isProtected: reader.atEnd ? false : reader.uint8() === 1,
-    secretFile: reader.atEnd ? "" : reader.text()
+    secretFile: reader.atEnd ? "" : reader.text(),
+    hasLease: reader.atEnd ? false : reader.uint8() === 1
   }
 }
 

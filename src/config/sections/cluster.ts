@@ -137,6 +137,6 @@ export const cluster = section({
 
 export type ClusterSettings = typeof cluster.defaults
 
-/** If this is false, no part of the cluster is started. */
-export const isClustered = ({ discovery, listen, peers }: ClusterSettings): boolean =>
-  listen !== "" || discovery !== "" || peers.length > 0
+/** If this is false, no part of the cluster is started. A lone node in a shared database may have stores to adopt. */
+export const isClustered = ({ discovery, listen, ownership, peers }: ClusterSettings): boolean =>
+  listen !== "" || discovery !== "" || peers.length > 0 || ownership === "database"

@@ -7,6 +7,9 @@
 // without an update, the holder counts as dead. Then a broker behind a pooler may take the lease, or another member of
 // the cluster may adopt the store.
 //
+// With `cluster.ownership = "database"`, the table of members decides who gets the store (cluster/PgSharedDatabase.ts).
+// The row then has the mark of its member, and the next holder of that member's lease takes it without waiting.
+//
 // Invariant: no token is used twice, and a broker that has lost its token never gets another one.
 import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
@@ -16,6 +19,7 @@ import { type StoreFailure, storeFailure } from "../Engine.ts"
 import { RecordReader } from "../records/RecordReader.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { readRecord, writeRecord } from "../records/rows.ts"
+import { hasTable } from "./createTables.ts"
 
 export const leaseKind = "store lease"
 const key = "writer"
@@ -23,23 +27,36 @@ const key = "writer"
 export const beatSeconds = 2
 export const silentSeconds = 10
 
+/** The lease of a member in the table of members. */
+export interface MemberLease {
+  readonly token: number
+  /** Identifies the member and its cluster, as `markBytes` bytes in hex. */
+  readonly mark: string
+  /** An SQL condition that is true until another broker takes that lease. */
+  readonly isHolder: string
+}
+
+export const markBytes = 8
+
 interface Holder {
   readonly token: number
   readonly beats: number
   readonly isPooled: boolean
   readonly isGone: boolean
+  /** "" if the holder is in no table of members. */
+  readonly mark: string
 }
 
-/** The value has the token and the number of heartbeats, each as float64, and one byte of flags. */
+/** The value has the token and the number of heartbeats, each as float64, and one byte of flags. The mark follows. */
 const valueBytes = 17
 
-const bodyOf = ({ beats, isGone, isPooled, token }: Holder): Uint8Array => {
+const bodyOf = ({ beats, isGone, isPooled, mark, token }: Holder): Uint8Array => {
   const value = Buffer.alloc(valueBytes)
   value.writeDoubleLE(token, 0)
   value.writeDoubleLE(beats, 8)
   value.writeUInt8((isPooled ? 1 : 0) | (isGone ? 2 : 0), 16)
   const writer = new RecordWriter(64)
-  writeRecord(writer, { kind: leaseKind, key, value })
+  writeRecord(writer, { kind: leaseKind, key, value: Buffer.concat([value, Buffer.from(mark, "hex")]) })
   return writer.written().slice()
 }
 
@@ -50,14 +67,25 @@ const holderOf = (body: Uint8Array): Holder => {
     token: value.readDoubleLE(0),
     beats: value.readDoubleLE(8),
     isPooled: (flags & 1) !== 0,
-    isGone: (flags & 2) !== 0
+    isGone: (flags & 2) !== 0,
+    mark: value.toString("hex", valueBytes)
   }
 }
 
 /** The position of the token in the body, counted from 1 as in SQL. */
-const tokenAt = bodyOf({ token: 0, beats: 0, isPooled: false, isGone: false }).length - valueBytes + 1
+const tokenAt = bodyOf({ token: 0, beats: 0, isPooled: false, isGone: false, mark: "" }).length - valueBytes + 1
 
 const here = `kind = '${leaseKind}' AND key_hash = sha256('${key}')`
+
+const readBody = (connection: PgConnection, schema: string): Effect.Effect<Uint8Array | undefined, SqlError> =>
+  Effect.map(
+    connection.query(`SELECT body FROM ${schema}.record WHERE ${here}`),
+    ({ rows: [row] }) => row?.["body"] instanceof Uint8Array ? row["body"] : undefined
+  )
+
+/** The mark of the member to which the store in this schema belongs, or "". */
+export const markIn = (connection: PgConnection, schema: string): Effect.Effect<string, SqlError> =>
+  Effect.map(readBody(connection, schema), (body) => body === undefined ? "" : holderOf(body).mark)
 
 export const inUse = (name: string): Effect.Effect<never, StoreFailure> =>
   Effect.fail(storeFailure(
@@ -69,12 +97,14 @@ export const inUse = (name: string): Effect.Effect<never, StoreFailure> =>
 export class Lease {
   private readonly schema: string
   private readonly name: string
+  private readonly member: MemberLease | undefined
   private held: Holder | undefined
   private readonly loss = Deferred.makeUnsafe<never, StoreFailure>()
   /** Fails when this broker notices that it has lost the lease. */
   readonly whenLost = Deferred.await(this.loss)
 
-  constructor(schema: string, name: string) {
+  constructor(schema: string, name: string, member?: MemberLease) {
+    this.member = member
     this.schema = schema
     this.name = name
   }
@@ -119,20 +149,23 @@ export class Lease {
     })
   }
 
-  private read(connection: PgConnection): Effect.Effect<Uint8Array | undefined, SqlError> {
-    return Effect.map(
-      connection.query(`SELECT body FROM ${this.schema}.record WHERE ${here}`),
-      ({ rows: [row] }) => row?.["body"] instanceof Uint8Array ? row["body"] : undefined
-    )
+  /** True if the table of members has given this broker the store, so that the former holder has no right to it. */
+  isGranted(connection: PgConnection): Effect.Effect<boolean, SqlError | StoreFailure> {
+    const { member, schema } = this
+    return Effect.gen(function* () {
+      if (member === undefined || !(yield* hasTable(connection, schema, "record"))) return false
+      if ((yield* markIn(connection, schema)) !== member.mark) return false
+      return (yield* connection.query(`SELECT 1 WHERE ${member.isHolder}`)).rowCount === 1
+    })
   }
 
   /** Watches the row for ten seconds. Fails as soon as its holder updates it. */
   requireSilence(connection: PgConnection): Effect.Effect<void, SqlError | StoreFailure> {
     return Effect.gen({ self: this }, function* () {
-      const found = yield* this.read(connection)
+      const found = yield* readBody(connection, this.schema)
       for (let waited = 0; waited < silentSeconds; waited++) {
         yield* Effect.sleep("1 second")
-        const now = yield* this.read(connection)
+        const now = yield* readBody(connection, this.schema)
         if (now === undefined || found === undefined || !Buffer.from(now).equals(found)) return yield* inUse(this.name)
       }
     })
@@ -140,19 +173,23 @@ export class Lease {
 
   private acquire(connection: PgConnection, isPooled: boolean): Effect.Effect<void, SqlError | StoreFailure> {
     const { name, schema } = this
+    const { isHolder = "true", mark = "", token = 0 } = this.member ?? {}
     return Effect.gen({ self: this }, function* () {
-      const found = yield* this.read(connection)
+      const found = yield* readBody(connection, schema)
       const before = found === undefined ? undefined : holderOf(found)
-      if (before?.isPooled === true && !before.isGone) yield* this.requireSilence(connection)
-      const next = { token: (before?.token ?? 0) + 1, beats: 0, isPooled, isGone: false }
+      const mayRun = before?.isPooled === true && !before.isGone
+      if (mayRun && !(yield* this.isGranted(connection))) yield* this.requireSilence(connection)
+      // The schema of a member can be dropped and made again. The member's token keeps the new tokens above the old ones.
+      const next = { token: Math.max((before?.token ?? 0) + 1, token), beats: 0, isPooled, isGone: false, mark }
       const body = PgTypes.bytea(bodyOf(next))
       // If several brokers try at the same time, only one finds the row unchanged.
       const { rowCount } = yield* found === undefined
         ? connection.query(
-          `INSERT INTO ${schema}.record VALUES ('${leaseKind}', sha256('${key}'), '${key}', $1) ON CONFLICT DO NOTHING`,
+          `INSERT INTO ${schema}.record SELECT '${leaseKind}', sha256('${key}'), '${key}', $1 WHERE ${isHolder} ` +
+            "ON CONFLICT DO NOTHING",
           [body]
         )
-        : connection.query(`UPDATE ${schema}.record SET body = $1 WHERE ${here} AND body = $2`, [
+        : connection.query(`UPDATE ${schema}.record SET body = $1 WHERE ${here} AND body = $2 AND ${isHolder}`, [
           body,
           PgTypes.bytea(found)
         ])

@@ -21,7 +21,7 @@ import { PageReader } from "../log/PageReader.ts"
 import { type Damaged, lastSequence, type OnDamage } from "../log/Tables.ts"
 import type { OpenReader } from "../StoreReader.ts"
 import { parseAddress } from "./address.ts"
-import { beatSeconds, Lease } from "./Lease.ts"
+import { beatSeconds, Lease, type MemberLease } from "./Lease.ts"
 import { migrate } from "./migrate.ts"
 import { PgAccess, queryOn, runSteps } from "./PgAccess.ts"
 import { PgConnector } from "./PgConnector.ts"
@@ -45,6 +45,8 @@ export interface PostgresOptions {
    * with an older release.
    */
   readonly adopts?: boolean
+  /** Given if the table of members decides who gets this store. */
+  readonly member?: MemberLease
   readonly log?: LogSink
   readonly limits?: LogLimits
 }
@@ -165,7 +167,7 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const { adopts = false, ca = "", durability, limits, log = () => {}, url } = options
     const address = yield* parseAddress(url, ca)
     const { name, schema } = address
-    const lease = new Lease(schema, name)
+    const lease = new Lease(schema, name, options.member)
     const writer = new PgConnector(address, prepareWriter({ schema, name, lease, adopts }, durability))
     const reader = new PgConnector(address, () => Effect.void)
     yield* Effect.addFinalizer(() => Effect.andThen(writer.drop(), reader.drop()))

@@ -6,6 +6,7 @@ import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
 import { storeFailure } from "../Engine.ts"
+import { changeTables, createTables, hasTable, requireRight } from "./createTables.ts"
 import { inUse, type Lease } from "./Lease.ts"
 import { queueStatements, recordStatements, statementsFor, storeVersion } from "./schema.ts"
 import type { PgStep } from "./sql.ts"
@@ -54,12 +55,15 @@ const lockHolder = (connection: PgConnection, schema: string): PgStep<number | u
     return row === undefined ? undefined : Number(row["pid"])
   })
 
-/** A frozen broker keeps its connection and so its lock. This closes the connection, unless the broker still runs. */
-const evictSilentHolder = (connection: PgConnection, { lease, schema }: WriterOptions): PgStep =>
+/** A frozen broker keeps its connection and so its lock. This closes the connection, if that broker has no right to it. */
+const evictHolder = (connection: PgConnection, { adopts, lease, schema }: WriterOptions): PgStep =>
   Effect.gen(function* () {
     const pid = yield* lockHolder(connection, schema)
     if (pid === undefined) return
-    yield* lease.requireSilence(connection)
+    if (!(yield* lease.isGranted(connection))) {
+      if (!adopts) return
+      yield* lease.requireSilence(connection)
+    }
     // Another member may have adopted the store in the meantime.
     if ((yield* lockHolder(connection, schema)) !== pid) return
     yield* connection.query("SELECT pg_terminate_backend($1)", [PgTypes.int4(pid)])
@@ -81,21 +85,6 @@ const requireUnlocked = (connection: PgConnection, { name, schema }: WriterOptio
     ))
   })
 
-const isThere = (connection: PgConnection, question: string, name: string): PgStep<boolean> =>
-  Effect.map(
-    connection.query(`SELECT ${question}($1) IS NOT NULL AS there`, [PgTypes.text(name)]),
-    ({ rows: [row] }) => row?.["there"] === true
-  )
-
-/** Runs all statements or none. Only one broker at a time can do this. */
-const change = (connection: PgConnection, schema: string, statements: ReadonlyArray<string>): PgStep =>
-  Effect.gen(function* () {
-    yield* connection.query("BEGIN")
-    yield* connection.query("SELECT pg_advisory_xact_lock(hashtext($1), 1884)", lockName(schema))
-    for (const statement of statements) yield* connection.query(statement)
-    yield* connection.query("COMMIT")
-  })
-
 export const versionOf = (connection: PgConnection, schema: string, name: string): PgStep<number> =>
   Effect.gen(function* () {
     const { rows } = yield* connection.query(`SELECT version FROM ${schema}.highest`)
@@ -107,54 +96,24 @@ export const versionOf = (connection: PgConnection, schema: string, name: string
     ))
   })
 
-/** Fails with the statements for an administrator, unless the broker's user may run them. */
-const requireRight = (
-  connection: PgConnection,
-  { name, schema }: WriterOptions,
-  hasSchema: boolean,
-  statements: ReadonlyArray<string>
-): PgStep =>
-  Effect.gen(function* () {
-    const may = hasSchema
-      ? `has_schema_privilege('${schema}', 'CREATE')`
-      : "has_database_privilege(current_database(), 'CREATE')"
-    const { rows: [row] } = yield* connection.query(`SELECT ${may} AS may, quote_ident(current_user) AS name`)
-    if (row?.["may"] === true) return
-    const user = String(row?.["name"])
-    const all = [
-      ...statements,
-      `GRANT USAGE ON SCHEMA ${schema} TO ${user}`,
-      `GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO ${user}`
-    ]
-    return yield* Effect.fail(storeFailure(
-      "read_only",
-      `store ${name}: permission denied: the user ${user} may not create the tables of store version ${storeVersion}, ` +
-        `so nothing was changed. Let an administrator run this: ${
-          all.map((sql) => `${sql.replace(/\s+/g, " ")};`).join(" ")
-        }`
-    ))
-  })
-
 /** Keeps tables that an administrator has created. migrate.ts does the step from version 2, when it has the lease. */
 const prepareTables = (connection: PgConnection, options: WriterOptions): PgStep =>
   Effect.gen(function* () {
     const { adopts, name, schema } = options
-    const has = (table: string) => isThere(connection, "to_regclass", `${schema}.${table}`)
-    const { first, schema: make, tables } = statementsFor(schema)
-    if (!(yield* has("highest"))) {
-      const hasSchema = yield* isThere(connection, "to_regnamespace", schema)
-      const statements = [...hasSchema ? [] : [make], ...tables, first]
-      yield* requireRight(connection, options, hasSchema, statements)
-      yield* change(connection, schema, statements)
-    }
+    const has = (table: string) => hasTable(connection, schema, table)
+    const { first, tables } = statementsFor(schema)
+    const newTables = { name, schema, purpose: `store version ${storeVersion}` }
+    if (!(yield* has("highest"))) yield* createTables(connection, { ...newTables, statements: [...tables, first] })
     const version = yield* versionOf(connection, schema, name)
     // An administrator has made the tables, perhaps with the statements of an earlier release.
     if (version === 0 && (yield* has("log"))) return yield* Effect.asVoid(connection.query(first))
     if (version === storeVersion || (adopts && version === 2)) return
     const records = (yield* has("record")) ? [] : recordStatements(schema)
     const missing = [...records, ...(yield* has("log")) ? [] : queueStatements(schema)]
-    if (missing.length > 0) yield* requireRight(connection, options, true, missing)
-    if (version < 2) yield* change(connection, schema, [...records, first, `UPDATE ${schema}.highest SET version = 2`])
+    if (missing.length > 0) yield* requireRight(connection, { ...newTables, statements: missing }, true)
+    if (version < 2) {
+      yield* changeTables(connection, schema, [...records, first, `UPDATE ${schema}.highest SET version = 2`])
+    }
   })
 
 export const prepareWriter = (options: WriterOptions, durability: "fsync" | "process") =>
@@ -163,15 +122,16 @@ export const prepareWriter = (options: WriterOptions, durability: "fsync" | "pro
   isPooled: boolean
 ): PgStep =>
   Effect.gen(function* () {
-    if (options.adopts && !options.lease.wasTaken) yield* evictSilentHolder(connection, options)
+    const { wasTaken } = options.lease
+    if (!wasTaken) yield* evictHolder(connection, options)
     if (isPooled) yield* requireUnlocked(connection, options)
     else {
       yield* connection.query(`SET synchronous_commit = ${synchronous(durability)}`)
       yield* connection.query("SET client_min_messages = warning")
       yield* lock(connection, options)
     }
-    // If the tables are missing later, a backup is being restored, and new tables would be in its way.
-    if (!options.lease.wasTaken) yield* prepareTables(connection, options)
+    // If the tables are missing later, the store was adopted or a backup is being restored. New tables would be in the way.
+    if (!wasTaken) yield* prepareTables(connection, options)
     yield* options.lease.take(connection, isPooled)
   })
 

@@ -4,7 +4,8 @@
 import { Deferred, Effect } from "effect"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
-import { leaseMillis, LeaseWatch, renewMillis } from "./LeaseWatch.ts"
+import { allowedSilence, leaseMillis, LeaseWatch, renewMillis } from "./LeaseWatch.ts"
+import { Stage } from "./OwnerTable.ts"
 import type { LeaseRequest, SharedDatabase, Tenure } from "./SharedDatabase.ts"
 
 export interface DatabaseAccess {
@@ -42,7 +43,18 @@ export class HeldLease {
     return this.access.now() - this.renewedAt
   }
 
-  /** True if another member may have taken the store by now. */
+  /** For this time no other broker can take the lease, in ms. The server may have lost the connection unnoticed. */
+  get safeMillis(): number {
+    const isPooled = this.watch.row(this.name)?.holder === "unknown"
+    return allowedSilence[isPooled ? "unknown" : "disconnected"] - this.age
+  }
+
+  /** True once the cluster has begun to go over to the table of owners. Every member needs a lease from then on. */
+  get isRequired(): boolean {
+    return this.watch.members.some(({ stage }) => stage > Stage.Registered)
+  }
+
+  /** True if the other members may count the lease as lost, whatever they know about its connection. */
   get hasRunOut(): boolean {
     return this.age >= leaseMillis
   }

@@ -7,8 +7,13 @@ import type { MemberRow, Roster } from "./SharedDatabase.ts"
 export const renewMillis = 500
 /** A lease is lost after this time without a renewal. */
 export const leaseMillis = 10_000
-/** If the connection of a holder has closed, its process has probably ended. It gets this time to connect again. */
-const reconnectMillis = 1_500
+/** If the connection of a holder has closed, its process has probably ended. It gets a moment to connect again. */
+export const allowedSilence: { readonly [Holder in MemberRow["holder"]]: number } = {
+  connected: leaseMillis,
+  unknown: leaseMillis,
+  disconnected: 1_500,
+  released: 0
+}
 /** A longer pause between two rosters breaks the contact. A member that has not called for so long has given up. */
 const longestPauseMillis = 3_000
 
@@ -42,14 +47,20 @@ export class LeaseWatch {
     return this.watched.get(name)?.row
   }
 
-  /** A member that was gone before the watch began gets the whole time, because all nodes may be starting. */
+  /** True if the member itself may take its lease at its start. */
+  isVacant(name: string): boolean {
+    const watched = this.watched.get(name)
+    return watched !== undefined && this.seenAt - watched.silentSince >= allowedSilence[watched.row.holder]
+  }
+
+  /**
+   * True if another member may take the lease. A holder that was gone before the watch began gets the whole time, because
+   * all nodes may be starting.
+   */
   isLost(name: string): boolean {
     const watched = this.watched.get(name)
     if (watched === undefined) return false
-    const { row: { holder }, silentSince, wasHeld } = watched
-    const silence = this.seenAt - silentSince
-    if (wasHeld && holder === "released") return true
-    return silence >= (wasHeld && holder === "disconnected" ? reconnectMillis : leaseMillis)
+    return watched.wasHeld ? this.isVacant(name) : this.seenAt - watched.silentSince >= leaseMillis
   }
 
   /** True if the member is starting and waits for its store. */

@@ -6,7 +6,7 @@ import { type DatabaseAccess, HeldLease } from "./HeldLease.ts"
 import { LeaseWatch } from "./LeaseWatch.ts"
 import type { MemberRow } from "./SharedDatabase.ts"
 
-export type MemberEngine = Engine & { readonly lease: HeldLease }
+export type MemberEngine = Engine & { readonly lease: HeldLease; readonly whenLost: HeldLease["whenLost"] }
 
 const callMillis = 200
 
@@ -38,7 +38,7 @@ export const openOwnStore = Effect.fnUntraced(function* (
   while (true) {
     watch.see(yield* database.call(name), now())
     const seen = watch.row(name)
-    if (seen === undefined || seen.holder === "released" || seen.holder === "disconnected" || watch.isLost(name)) {
+    if (seen === undefined || watch.isVacant(name)) {
       const engine = yield* openMemberStore(access, { name, host: "", seen })
       if (engine !== undefined) return engine
     } else if (seen.token !== awaited?.token) {

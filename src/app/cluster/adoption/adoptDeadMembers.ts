@@ -1,5 +1,6 @@
-// Decides when this node adopts the store of a dead member. runStandIn.ts does the adoption. All members with a store
-// in PostgreSQL try it, one after the other, and the lease of the store lets only one succeed.
+// Decides when this node adopts the store of a dead member that is in no table of members (adoptLostMembers.ts).
+// runStandIn.ts does the adoption. All members with a store in PostgreSQL try it, one after the other, and the lease of
+// the store lets only one succeed.
 // Invariant: a process whose store was adopted gets no link any more, because the sessions in its memory are outdated.
 import { Effect, Schedule, type Scope } from "effect"
 import { randomUUID } from "node:crypto"
@@ -24,7 +25,9 @@ export const adoptDeadMembers = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, never, Scope.Scope> {
   const { log, scheduler, settings } = broker.services
   const { introductions, membership } = clusteredNode
-  const stores = yield* exchangeStores(broker, clusteredNode, engine).pipe(
+  const { lease } = engine
+  const ownSchema = lease?.tenure.schema ?? schemaOf(settings.store.url)
+  const stores = yield* exchangeStores(broker, clusteredNode, engine, ownSchema).pipe(
     Effect.retry(Schedule.spaced(settings.store.retryIntervalMillis)),
     Effect.orDie
   )
@@ -35,8 +38,9 @@ export const adoptDeadMembers = Effect.fnUntraced(function* (
   const attempts = new Set<string>()
   const lastFault = new Map<string, string>()
   const absent = () => [...stores.all.keys()].filter((name) => !membership.present.includes(name))
+  const usesGossip = (name: string) => lease === undefined || (!lease.isRequired && lease.watch.row(name) === undefined)
   const adopt = (name: string, store: MemberStore) =>
-    runStandIn({ host: broker, members: membership, name, store, absent }).pipe(
+    runStandIn({ host: broker, members: membership, ownSchema, name, store, absent }).pipe(
       Effect.match({
         onSuccess: () => stores.delete(name),
         onFailure: ({ message }) => {
@@ -53,7 +57,7 @@ export const adoptDeadMembers = Effect.fnUntraced(function* (
 
   while (!broker.isClosing) {
     const now = scheduler.refresh()
-    const missing = clusteredNode.state === "member" ? absent() : []
+    const missing = clusteredNode.state === "member" ? absent().filter(usesGossip) : []
     for (const name of absentSince.keys()) {
       if (missing.includes(name)) continue
       absentSince.delete(name)
@@ -77,13 +81,14 @@ export const adoptDeadMembers = Effect.fnUntraced(function* (
 
 /** Tells the other members where the store of this node is, and records where their stores are. */
 const exchangeStores = Effect.fnUntraced(function* (
-  { services: { journal, settings } }: Broker,
+  { services: { journal } }: Broker,
   { introductions, links, membership }: ClusteredNode,
-  engine: Engine
+  engine: Engine,
+  ownSchema: string
 ) {
   const stores = new MemberStores(yield* readMemberStores(engine), journal)
   const { self } = links
-  const own = { schema: schemaOf(settings.store.url), storeMark: stores.all.get(self.name)?.storeMark ?? randomUUID() }
+  const own = { schema: ownSchema, storeMark: stores.all.get(self.name)?.storeMark ?? randomUUID() }
   // A node that was renamed must not try to adopt its own store.
   for (const [name, { schema }] of stores.all) if (schema === own.schema) stores.delete(name)
   yield* awaitBatch(journal, stores.set(self.name, { ...own, epoch: self.epoch }))
