@@ -4,9 +4,14 @@ import { Effect, type Scope } from "effect"
 import { type Engine, type StoreFailure, storeFailure } from "../Engine.ts"
 import { type DatabaseAccess, HeldLease } from "./HeldLease.ts"
 import { LeaseWatch } from "./LeaseWatch.ts"
+import type { OwnerTable } from "./OwnerTable.ts"
 import type { MemberRow } from "./SharedDatabase.ts"
 
-export type MemberEngine = Engine & { readonly lease: HeldLease; readonly whenLost: HeldLease["whenLost"] }
+export type MemberEngine = Engine & {
+  readonly lease: HeldLease
+  readonly owners: OwnerTable
+  readonly whenLost: HeldLease["whenLost"]
+}
 
 const callMillis = 200
 
