@@ -11,7 +11,7 @@ import type { Supervisor } from "../otp/Supervisor.ts"
 import { BridgeSession } from "../session/bridges/BridgeSession.ts"
 import type { BridgeSpread } from "../session/bridges/BridgeSpread.ts"
 import type { Sessions } from "../session/Sessions.ts"
-import { Lane, type LaneParts, type RunBeside } from "./Lane.ts"
+import { Lane, type LaneParts, type RunBeside, sessionRetryMillis } from "./Lane.ts"
 
 export interface BridgeLanesParts {
   readonly name: string
@@ -28,12 +28,8 @@ export interface Bar {
   readonly reason: string
 }
 
-export const openBridgeSession = (parts: ConsumerParts, supervisor: Supervisor, done: () => void): void =>
-  openSession(parts, supervisor, ({ failure }) => {
-    const fields = { client_id: parts.clientId, reason: failure }
-    if (failure !== undefined) parts.services.log.warning("bridge: no session yet", fields)
-    done()
-  })
+export const logNoSession = ({ clientId, services: { log } }: ConsumerParts, reason: string): void =>
+  log.warning("bridge: no session yet", { client_id: clientId, reason })
 
 export class BridgeLanes {
   readonly all: Array<Lane> = []
@@ -45,7 +41,7 @@ export class BridgeLanes {
   private wanted = 0
   /** Says whether the sessions of the bridge are on this node. */
   private place: "elsewhere" | "opening" | "here" = "elsewhere"
-  /** Called when the sessions have opened on this node, or when it turns out that another node runs the bridge. */
+  /** The callbacks of `open`. */
   private readonly awaiting = new Set<() => void>()
   private bar: Bar | undefined = { state: "stopped", reason: "it was not started yet" }
 
@@ -57,8 +53,8 @@ export class BridgeLanes {
   // --- where the bridge runs ---------------------------------------------------------------------------------------
 
   /**
-   * Opens the sessions, because this node has to run the bridge. Calls `done` once, when they are here or when another
-   * node runs the bridge. Returns false without calling `done` if the sessions were here already.
+   * Opens the sessions, because this node has to run the bridge. Calls `done` once: when they are here, when one is out
+   * of reach, or when another node runs the bridge. Returns false without calling `done` if they were here already.
    */
   open(done: () => void): boolean {
     if (this.place === "here") return false
@@ -155,7 +151,21 @@ export class BridgeLanes {
     const lanes = this.all.slice(first)
     let left = lanes.length
     const opened = () => void (--left > 0 || done())
-    for (const { consumer } of lanes) openBridgeSession(consumer, this.parts.supervisor, opened)
+    for (const lane of lanes) this.openSessionOf(lane, opened)
+  }
+
+  /** The session may be on a node that is down. Then the lane waits, and this asks again until the session is here. */
+  private openSessionOf(lane: Lane, opened: () => void, formerFailure?: string): void {
+    const { run, supervisor } = this.parts
+    const isWanted = () => this.place !== "elsewhere" && this.all.includes(lane)
+    openSession(lane.consumer, supervisor, ({ failure }) => {
+      if (failure === undefined) return opened()
+      if (!isWanted()) return
+      if (failure !== formerFailure) logNoSession(lane.consumer, failure)
+      lane.bar("connecting", failure)
+      this.answer()
+      run(Effect.sleep(sessionRetryMillis), () => isWanted() && this.openSessionOf(lane, opened, failure))
+    })
   }
 
   /** Spreads new messages over all sessions, which are here now. `before` is the former number of sessions. */

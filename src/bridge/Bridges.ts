@@ -16,6 +16,7 @@ import { peerLimits } from "../config/peerLimits.ts"
 import { formatDuration } from "../config/Quantity.ts"
 import type { BridgeSettings, Settings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
+import { openSession } from "../consumer/SessionOpener.ts"
 import type { Extension, ExtensionHost } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
@@ -25,7 +26,7 @@ import { later, type PublishResult } from "../publish/publish.ts"
 import type { Source } from "../publish/Source.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { Bridge } from "./Bridge.ts"
-import { type Bar, BridgeLanes, openBridgeSession } from "./BridgeLanes.ts"
+import { type Bar, BridgeLanes, logNoSession } from "./BridgeLanes.ts"
 import type { BridgeStatus } from "./BridgeStatus.ts"
 import { BridgeTally } from "./BridgeTally.ts"
 import { BridgeWatch } from "./BridgeWatch.ts"
@@ -242,7 +243,7 @@ export class Bridges implements Extension {
       messages += session.owed
       const zoned = zonedConnectionServices(services, this.settings, bridgeZone(name))
       const parts = { services: zoned, sessions, clientId, userName: "", subscriptions: [], expiryMillis: keptMillis }
-      openBridgeSession(parts, supervisor, () => {})
+      openSession(parts, supervisor, ({ failure }) => failure === undefined || logNoSession(parts, failure))
     }
     sessions.bridges.order(name, undefined)
     const kept = formatDuration(keptMillis)

@@ -42,6 +42,8 @@ export type RunBeside = <A, E extends Error>(
 /** Called when a connection comes or goes. Undefined: this node does not run the bridge any more. */
 export type OnState = (peerClientId: string, isConnected: boolean | undefined) => void
 
+type BarredState = Exclude<BridgeState, "connected" | "waiting">
+
 export interface LaneParts extends ConsumerParts {
   readonly settings: BridgeSettings
   /** The client id at the peer. */
@@ -62,6 +64,8 @@ export interface LaneParts extends ConsumerParts {
   readonly onState: OnState
 }
 
+/** The pause after this broker has refused the session of a lane, for example because its node is down. */
+export const sessionRetryMillis = 500
 /** After this time without a failure a connection counts as good, and the next pause is short again. */
 const goodAfterMillis = 10_000
 /** The interval at which a lazy bridge checks for waiting messages. */
@@ -90,7 +94,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private parts: LaneParts
   private services: ConnectionServices
   /** Why the lane must not connect. Undefined: it may. */
-  private barred: { readonly state: "stopped" | "elsewhere" | "idle"; readonly reason: string } | undefined
+  private barred: { readonly state: BarredState; readonly reason: string } | undefined
   private state: BridgeState = "stopped"
   private reason = ""
   private since: number
@@ -150,7 +154,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     this.wake()
   }
 
-  bar(state: "stopped" | "elsewhere" | "idle", reason: string): void {
+  bar(state: BarredState, reason: string): void {
     this.barred = { state, reason }
     this.wake()
   }
@@ -444,6 +448,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     if (ending.step === "connack" && ending.reasonCode !== undefined) this.habits.refused(ending.reasonCode)
     else if (ending.step !== "connected") this.habits.mayHaveNewSession = true
     if (!ending.isByPeer) {
+      if (ending.step === "session") this.retryAt = this.scheduler.now + sessionRetryMillis
       this.enter("connecting", ending.reason)
       return this.wake()
     }
