@@ -104,6 +104,25 @@ describe("damage", () => {
     if (place.engine === "sqlite") assert.strictEqual(place.count("damaged WHERE from_table = 'log'"), 1)
   })
 
+  inBoth("in deliveries of shared messages does not keep these messages for ever", function* (place) {
+    // Session 2 has more chunks than one step counts.
+    const batches = [sessions(3), queued([1, 2], () => [1, 2]), queued(numbers(100, 3), () => [2, 3])]
+    yield* place.crashAfter((engine) => Effect.forEach(batches, (batch) => engine.commit(batch, 1)))
+    yield* Effect.scoped(place.open({ chunkBytes: 1, smallChunkBytes: 1 }))
+    assert.strictEqual(place.count("queue WHERE session = 2"), 102)
+    place.sql("UPDATE queue SET body = substr(body, 2) WHERE session = 1 OR (session = 2 AND first = 1)")
+    const engine = yield* place.open()
+    const finish = Effect.fnUntraced(function* (number: number) {
+      const deliveriesDone = (yield* sequencesOf(engine, number)).map((sequence) => ({ session: number, sequence }))
+      yield* engine.commit(changes({ deliveriesDone }), 1)
+      while (yield* engine.tidy) continue
+      return [deliveriesDone.length, place.count("shared_message")]
+    })
+    assert.deepStrictEqual(yield* finish(1), [0, 101])
+    assert.deepStrictEqual(yield* finish(3), [100, 101])
+    assert.deepStrictEqual(yield* finish(2), [101, 0])
+  })
+
   inBoth("in the record of a new session leaves none of its rows behind", function* (place) {
     yield* fill(place, sessions(1))
     yield* place.crashAfter((engine) =>

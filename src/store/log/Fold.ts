@@ -10,6 +10,7 @@ import type { LogLimits } from "./limits.ts"
 import type { LogRecord } from "./LogRecord.ts"
 import type { Delivery, PendingQueue } from "./PendingQueue.ts"
 import { addTo, countUser, headsAtOnce, type Queues } from "./Queues.ts"
+import { Recount } from "./Recount.ts"
 import type { Chunk, ChunkHead, QueueRange, Step, Tables, Writes } from "./Tables.ts"
 import { PendingSession, type Tail } from "./Tail.ts"
 
@@ -85,6 +86,8 @@ export class Fold<Wait> {
   private readonly waiting: Array<QueueToFold>
   /** The shared messages that this fold has written. Their size is no work for further deliveries. */
   private readonly writtenMessages = new Set<number>()
+  /** Set if this fold has removed damaged deliveries of shared messages. */
+  private recount: Recount<Wait> | undefined
 
   /**
    * `through` is the last row of the log that the tail has. `queues` gives the shared messages that neither the tail
@@ -110,11 +113,15 @@ export class Fold<Wait> {
 
   /** Writes about `work` bytes. Returns true when the fold is finished. */
   *step(work: number): Step<Wait, boolean> {
+    if (this.recount !== undefined && this.waiting.length === 0) {
+      if (yield* this.recount.step()) this.recount = undefined
+      return false
+    }
     const records: Array<LogRecord> = []
     const rows = this.rows.filter(({ isDone }) => !isDone)
     const left = rows.reduce((rest, table) => table.take(records, rest), work)
     const passes = left > 0 ? yield* this.choosePasses(left) : []
-    const isLast = left > 0 && passes.length === 0
+    const isLast = left > 0 && passes.length === 0 && this.recount === undefined
     const queues = yield* this.rewrite(passes)
     yield* this.tables.write({
       rows: [...Map.groupBy(records, ({ operation }) => operation)].sort(([one], [other]) => one - other),
@@ -203,6 +210,8 @@ export class Fold<Wait> {
         deliveries.every(({ exchange, record }, index) => record === stored[index] && exchange < 0)
       if (isSame) continue
       removedChunks.push(...heads)
+      const shared = heads.reduce((sum, { deliveries, inline }) => sum + deliveries - inline, 0)
+      if (shared > 0 && stored.filter(isShared).length < shared) this.recount ??= new Recount(this.tables, this.queues)
       for (const record of stored) countUser(users, record, -1)
       for (const { message, record } of deliveries) {
         countUser(users, record, 1)

@@ -88,6 +88,8 @@ export interface QueueTables<Wait> {
   /** These two omit messages that do not exist. */
   readMessages(numbers: ReadonlyArray<number>): Step<Wait, ReadonlyMap<number, Uint8Array>>
   readUsers(numbers: ReadonlyArray<number>): Step<Wait, ReadonlyMap<number, number>>
+  /** The messages above `after`, ascending. The format 2 does not store their users. */
+  listUsers?(after: number, limit: number): Step<Wait, ReadonlyArray<MessageUsers>>
   countMessages(): Step<Wait, number>
 }
 
@@ -129,6 +131,8 @@ export const sumsIn = (row: Row): QueueSums => ({
   inline: Number(row["inline"]),
   owedBytes: Number(row["owed_bytes"])
 })
+
+export const usersIn = (row: Row): MessageUsers => ({ message: Number(row["message"]), users: Number(row["users"]) })
 
 export const headIn = (row: Row): ChunkHead => ({
   ...sumsIn(row),

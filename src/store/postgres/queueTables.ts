@@ -2,7 +2,15 @@
 import { Effect } from "effect"
 import { chunkOf, messageRecordOf, oldDeliveryOf, oldMessageOf } from "../log/format2.ts"
 import { recordsIn } from "../log/checksums.ts"
-import { type ChunkHead, headIn, type QueueRange, type QueueTables, sumsIn, type Writes } from "../log/Tables.ts"
+import {
+  type ChunkHead,
+  headIn,
+  type QueueRange,
+  type QueueTables,
+  sumsIn,
+  usersIn,
+  type Writes
+} from "../log/Tables.ts"
 import { fixedDeliveryBytes } from "../records/rows.ts"
 import { bigint, bigints, bodies, bytesIn, number, numbers, type PgStep, type Query, type Row } from "./sql.ts"
 
@@ -94,6 +102,16 @@ export const queueTables = (run: Query, schema: string): PgQueueTables => {
       `SELECT message::float8, users FROM ${messages} ${ofMessages}`,
       ({ users }) => Number(users)
     ),
+    listUsers: (after, limit) =>
+      Effect.map(
+        run(
+          `SELECT m.message::float8, users FROM ${messages} m WHERE m.message > ${bigint(1)} ` +
+            `ORDER BY m.message LIMIT ${bigint(2)}`,
+          number(after),
+          number(limit)
+        ),
+        (rows) => rows.map(usersIn)
+      ),
     countMessages: count(run, messages),
     write: Effect.fnUntraced(function* (writes: Writes) {
       const { addedChunks, addedMessages, changedMessages, removedChunks, removedMessages } = writes

@@ -1,7 +1,7 @@
 // Reads chunks and shared messages in SQLite: from the tables of today, or from those of the formats 1 and 2.
 import { chunkOf, messageRecordOf } from "../log/format2.ts"
 import { checksumSize } from "../log/LogRecord.ts"
-import { type ChunkHead, headIn, type OnDamage, type QueueTables, ready, sumsIn } from "../log/Tables.ts"
+import { type ChunkHead, headIn, type OnDamage, type QueueTables, ready, sumsIn, usersIn } from "../log/Tables.ts"
 import { fixedDeliveryBytes } from "../records/rows.ts"
 import { contentOf, openExchange } from "./checksum.ts"
 import { bytesIn, type Row, type Statements } from "./Statements.ts"
@@ -54,6 +54,15 @@ export const queueTables = (statements: Statements): QueueTables<never> => ({
     ),
   readMessages: byMessage(statements, "SELECT body FROM shared_message WHERE message = ?", ({ body }) => bytesIn(body)),
   readUsers: byMessage(statements, "SELECT users FROM shared_message WHERE message = ?", ({ users }) => Number(users)),
+  listUsers: (after, limit) =>
+    ready(
+      statements.all(
+        "SELECT message, users FROM shared_message WHERE message > ? ORDER BY message LIMIT ?",
+        after,
+        limit
+      )
+        .map(usersIn)
+    ),
   countMessages: count(statements, "shared_message")
 })
 
