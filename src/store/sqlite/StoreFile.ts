@@ -23,6 +23,8 @@ import { takeLock } from "./takeLock.ts"
  * syncs faster than a file that grows.
  */
 const checkpointPages = 1024
+/** The first checkpoint comes earlier, because a new write-ahead log has no room that it could use again. */
+const firstCheckpointPages = 64
 /** Number of free pages that one maintenance step returns to the file system. */
 const vacuumPages = 256
 /** From this part of `store.max_size` on, each commit is folded at once. So the size has no finished messages in it. */
@@ -44,6 +46,7 @@ export class StoreFile {
   private readonly damaged: Array<Damaged> = []
   /** The size after the last commit or step of maintenance. */
   private usedBytes = 0
+  private checkpointAt = firstCheckpointPages
   /** Only the first failure of maintenance is logged, until it succeeds again. */
   private isMaintenanceFailing = false
 
@@ -87,8 +90,10 @@ export class StoreFile {
       const { statements, store, tables } = opened
       store.catchUp()
       this.usedBytes = statements.usedBytes
-      if (tables.pagesWritten >= checkpointPages) this.checkpointNow(opened)
-      else if (store.isFoldDue) runNow(store.foldStep())
+      if (tables.pagesWritten >= this.checkpointAt) {
+        this.checkpointAt = checkpointPages
+        this.checkpointNow(opened)
+      } else if (store.isFoldDue) runNow(store.foldStep())
     })
   }
 
@@ -113,6 +118,16 @@ export class StoreFile {
     this.maintain((opened) => this.checkpointNow(opened))
   }
 
+  /**
+   * Lets the file grow to the size of the database. If another program fills the disk before that, no checkpoint is
+   * possible, and so the write-ahead log has no room for connects and acknowledgements.
+   */
+  claimSpace(): void {
+    this.maintain((opened) => {
+      if (this.missingPages(opened.statements) > 0) this.checkpointNow(opened)
+    })
+  }
+
   /** Leaves an empty log, so the next start has nothing to replay. */
   close(): void {
     this.maintain((opened) => {
@@ -133,6 +148,11 @@ export class StoreFile {
     return Math.floor(statements.pragma("freelist_count") - kept)
   }
 
+  /** The number of pages by which the next checkpoint makes the file grow. */
+  private missingPages(statements: Statements): number {
+    return statements.pragma("page_count") - Math.floor(fs.statSync(this.options.file).size / statements.pageBytes)
+  }
+
   private vacuum({ tables }: Opened, pages: number): void {
     if (pages <= 0) return
     // SQLite frees one page for each row that is read, and Deno's `exec` reads only one row.
@@ -149,10 +169,7 @@ export class StoreFile {
     this.ifDiskIsFull(checkpoint, () => {
       // The file cannot grow. It need not, if the log has acknowledgements that free enough pages.
       runNow(store.foldAll())
-      this.vacuum(
-        opened,
-        statements.pragma("page_count") - Math.floor(fs.statSync(this.options.file).size / statements.pageBytes)
-      )
+      this.vacuum(opened, this.missingPages(statements))
     })
     tables.pagesWritten = 0
   }

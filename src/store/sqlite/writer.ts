@@ -9,6 +9,7 @@ import { StoreFile } from "./StoreFile.ts"
 let opened: OpenOptions | undefined
 let store: StoreFile | undefined
 let idle: ReturnType<typeof setTimeout> | undefined
+let quiet: ReturnType<typeof setTimeout> | undefined
 
 const say = (message: FromWriter, transfer: ReadonlyArray<ArrayBuffer> = []): void =>
   parentPort?.postMessage(message, [...transfer])
@@ -31,6 +32,7 @@ const answerTo = (ask: Ask): Answer => {
       return store.tidy()
     case "Close":
       clearTimeout(idle)
+      clearTimeout(quiet)
       store.close()
       store = opened = undefined
       return null
@@ -47,6 +49,11 @@ const checkpointSoon = (): void => {
   }, 1_000)
 }
 
+const claimSpaceWhenQuiet = (): void => {
+  clearTimeout(quiet)
+  quiet = setTimeout(() => store?.claimSpace(), 100)
+}
+
 parentPort?.on("message", ({ ask, id }: ToWriter) => {
   try {
     const answer = answerTo(ask)
@@ -58,5 +65,6 @@ parentPort?.on("message", ({ ask, id }: ToWriter) => {
   }
   if (ask._tag !== "Commit") return
   store?.afterCommit()
+  claimSpaceWhenQuiet()
   if (opened?.sync === false) checkpointSoon()
 })

@@ -5,7 +5,9 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import { DatabaseSync } from "node:sqlite"
 import { sourceProgram } from "../../support/brokerCommand.ts"
+import { eventually } from "../../support/eventually.ts"
 import { numbers } from "../rows.ts"
 import { sqliteFolder } from "../sqliteFolder.ts"
 
@@ -95,6 +97,17 @@ class Committer {
 const committer = (file: string, fault = "") =>
   Effect.acquireRelease(Effect.sync(() => new Committer(file, fault)), (made) => made.end)
 
+const commitAll = Effect.fnUntraced(function* (process: Committer, all: ReadonlyArray<number>) {
+  for (const number of all) assert.deepStrictEqual(yield* process.commit(number), { committed: number })
+})
+
+const hasAllPages = (file: string): boolean => {
+  const database = new DatabaseSync(file, { readOnly: true })
+  const pages = Number(database.prepare("PRAGMA page_count").get()?.["page_count"])
+  database.close()
+  return fs.statSync(file).size >= pages * 4096
+}
+
 /** The batches that a store opened anew has, each proved whole. */
 const groupsIn = Effect.fnUntraced(function* (open: ReturnType<typeof openOf>) {
   const engine = yield* open
@@ -148,9 +161,6 @@ describe("the disk", () => {
     "filled by another program: messages can be acknowledged, and their space comes back",
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
-      const commitAll = Effect.fnUntraced(function* (process: Committer, all: ReadonlyArray<number>) {
-        for (const number of all) assert.deepStrictEqual(yield* process.commit(number), { committed: number })
-      })
       yield* Effect.scoped(Effect.gen(function* () {
         const process = yield* committer(folder.file)
         yield* process.next
@@ -162,6 +172,22 @@ describe("the disk", () => {
         assert.isBelow(fs.statSync(folder.file).size, size / 2)
       }))
       assert.deepStrictEqual(yield* groupsIn(folder.open()), [100])
+    })
+  )
+
+  test(
+    "filled before the first maintenance of a new store: messages can still be acknowledged",
+    Effect.gen(function* () {
+      const folder = yield* sqliteFolder
+      yield* Effect.scoped(Effect.gen(function* () {
+        const process = yield* committer(folder.file)
+        yield* process.next
+        yield* commitAll(process, numbers(60))
+        yield* Effect.promise(() => eventually("the file has all pages", () => hasAllPages(folder.file)))
+        process.fault("filled")
+        yield* commitAll(process, numbers(59).flatMap((number) => [-number, -number]))
+      }))
+      assert.deepStrictEqual(yield* groupsIn(folder.open()), [60])
     })
   )
 
