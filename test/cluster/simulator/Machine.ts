@@ -2,6 +2,7 @@
 // The broker has the default time-outs. Its store is on the machine's disk, or in the shared database.
 import { Cause, Effect, Exit, Logger, References, Scope } from "effect"
 import { Broker } from "../../../src/app/Broker.ts"
+import { adoptLostMembers } from "../../../src/app/cluster/adoption/adoptLostMembers.ts"
 import { logSink } from "../../../src/app/makeFoundation.ts"
 import { defaultListener, defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { openOwnStore } from "../../../src/store/shared/openMemberStore.ts"
@@ -174,9 +175,6 @@ export class Machine {
     const exit = ({ message }: { readonly message: string }) => this.exit(message)
     const broker = this.broker = yield* Effect.catch(Broker.start(settings, openOwnStore(access, name)), exit)
     yield* Effect.forkScoped(Effect.catch(broker.engine.whenLost, exit))
-    const { adoptLostMembers } = yield* Effect.promise(() =>
-      import("../../../src/app/cluster/adoption/adoptLostMembers.ts")
-    )
     yield* Effect.forkScoped(adoptLostMembers(broker, broker.clusteredNode, broker.engine.lease))
   })
 

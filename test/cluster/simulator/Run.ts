@@ -44,7 +44,9 @@ export class Run {
     simulated.epochs.clear()
     this.history = new RunHistory(world)
     const names = ["a", "b", "c", "d"].slice(0, world.chance(0.25) ? 4 : 3)
-    this.database = mode.hasDatabase ? new Database(network, (clientId) => checkOwner(this.brokers, this.database, clientId)) : undefined
+    this.database = mode.hasDatabase
+      ? new Database(network, (clientId) => checkOwner(this.brokers, this.database, clientId))
+      : undefined
     const site = { names, network, history: this.history, database: this.database }
     this.machines = names.map((name) => new Machine(name, site))
     this.faults = new Faults(site, this.machines)

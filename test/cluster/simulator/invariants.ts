@@ -67,7 +67,9 @@ export const checkCluster = (brokers, database): void => {
       if (lazyOutgoing !== null) checkOutgoing(lazyOutgoing)
       rule(!(connected && isOutdated), `${clientId} has no outdated session`)
       rule(lazyMove?.isHolding !== true, `${clientId} holds no messages back after its move`)
-      const owner = database === undefined ? holderInDirectory(nodes, self, clientId) : database.owners.get(clientId)?.node
+      const owner = database === undefined
+        ? holderInDirectory(nodes, self, clientId)
+        : database.owners.get(clientId)?.node
       same(owner, self, `the owner of ${clientId}`)
     }
     for (const [name, other] of nodes) {
