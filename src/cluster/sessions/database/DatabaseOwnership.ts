@@ -3,6 +3,7 @@
 // RemoteSessions in its own turn, and they post their work. All other code runs in the cluster's turns.
 // Invariant: a durable client gets no session without the database, and no second one while its owner is out of reach.
 import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
+import { isSuperseded } from "../../../session/move/outdatedConnect.ts"
 import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../../session/Sessions.ts"
 import { type Bus, FrameKind, type Peer } from "../../Bus.ts"
@@ -19,7 +20,7 @@ export interface DatabaseOwnershipOptions extends Omit<OwnerBatchesOptions, "pos
   readonly bus: Bus
   readonly members: { readonly seesMajority: boolean }
   readonly sessions: Sessions
-  readonly reconciler: Pick<ClusterReconciler, "absences" | "isSuperseded">
+  readonly reconciler: ClusterReconciler
   /** After this time a CONNECT gets "server unavailable". */
   readonly claimMillis: number
 }
@@ -82,10 +83,10 @@ export class DatabaseOwnership implements Ownership {
   }
 
   claim(request: ClaimRequest, answer: (claimed: Claimed) => void): void {
-    const { askedAt, clientId } = request
+    const { clientId } = request
     this.takeover.whenConsulted(clientId, () => {
       // The CONNECT may have waited in its socket during a pause. Its claim would close the client's later connection.
-      if (this.options.reconciler.isSuperseded(clientId, askedAt)) answer({ _tag: "Superseded" })
+      if (isSuperseded(this.options.reconciler, request)) answer({ _tag: "Superseded" })
       else this.serveWithoutDatabase(this.open(clientId, { _tag: "Connect", request, answer }))
     })
   }
