@@ -23,9 +23,8 @@ export class Service {
   readonly data: string
   /** Each start has a process. The last one is the present one. */
   readonly processes: Array<EmqttdProcess> = []
-  /** The exit codes that the test has not caused. */
-  readonly crashes: Array<number | null> = []
   isWanted = false
+  private readonly badEnds: Array<string> = []
   private setup: Setup = {}
 
   /** The node uses three ports from `port` on. */
@@ -71,6 +70,11 @@ ${tables}`
     return this.processes.at(-1)?.stderr ?? ""
   }
 
+  /** The ends that the test has not caused, and the defects in the log. */
+  get crashes(): ReadonlyArray<string> {
+    return [...this.badEnds, ...this.processes.flatMap(({ stderr }) => stderr.match(/.*(?:defect|"crashed").*/g) ?? [])]
+  }
+
   /** Counts the lines of the node itself, and not those of its stand-ins. */
   count(message: string, fields = ""): number {
     const isWanted = (line: string) => line.includes(`msg="${message}"`) && line.includes(fields)
@@ -85,12 +89,12 @@ ${tables}`
     this.processes.at(-1)?.signal(signal)
   }
 
-  /** Returns the exit code. */
-  async stop(signal: "SIGTERM" | "SIGKILL"): Promise<number | null | undefined> {
+  async stop(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     const process = this.processes.at(-1)
     this.isWanted = false
     process?.signal(signal)
-    return (await process?.ended)?.code
+    const ended = await process?.ended
+    if (signal === "SIGTERM" && ended?.code !== 0) this.badEnds.push(`${this.name} stopped with code ${ended?.code}`)
   }
 
   async leave(): Promise<void> {
@@ -104,10 +108,10 @@ ${tables}`
       environment: { EMQTTD_HTTP__ENABLED: "true" }
     })
     this.processes.push(process)
-    void process.ended.then(({ code }) => {
+    void process.ended.then(({ code, stderr }) => {
       if (!this.isWanted) return
       if (code === storeIsInUse) this.spawn()
-      else this.crashes.push(code)
+      else this.badEnds.push(`${this.name} ended with code ${code}: ${stderr.slice(-300)}`)
     })
   }
 }

@@ -15,7 +15,6 @@ import { Service, type Setup } from "./Service.ts"
 
 export interface Outcome extends Verdict {
   readonly withoutSession: ReadonlyArray<string>
-  /** Nodes that have ended by themselves, and defects in the logs. */
   readonly crashes: ReadonlyArray<string>
 }
 
@@ -75,8 +74,7 @@ export class Site {
       this.fleet.sleep()
       this.tell(`STEP ${node.name} ${leavesFirst ? "leaves and stops" : "stops"}`)
       if (leavesFirst) await node.leave()
-      const code = await node.stop("SIGTERM")
-      if (code !== 0) node.crashes.push(code ?? null)
+      await node.stop("SIGTERM")
       await this.fleet.wake()
       this.start(node, setup)
       await this.healthy()
@@ -88,7 +86,8 @@ export class Site {
   async healthy(): Promise<void> {
     const running = this.nodes.filter(({ isWanted }) => isWanted)
     await eventually("all nodes are linked and ready", async () => {
-      for (const { crashes, log, name } of running) if (crashes.length > 0) throw new Error(`${name} ended: ${log}`)
+      const [crash] = this.nodes.flatMap(({ crashes }) => crashes)
+      if (crash !== undefined) throw new Error(crash)
       const up = await this.proxy.serversUp()
       return running.every((node) => up.includes(node.name) && running.every((to) => to === node || node.hasLinkTo(to)))
     })
@@ -137,10 +136,7 @@ export class Site {
       verdict = this.verdict()
       if (verdict.lost.length < missing) progressAt = performance.now()
     }
-    const crashes = [
-      ...this.nodes.flatMap(({ crashes, name }) => crashes.map((code) => `${name} ended with ${code}`)),
-      ...this.logLines.filter((line) => /\bdefect\b/.test(line))
-    ]
+    const crashes = this.nodes.flatMap(({ crashes }) => crashes)
     return { ...verdict, withoutSession: this.fleet.withoutSession, crashes }
   }
 
