@@ -220,6 +220,14 @@ describe("MemberTable", () => {
     assert.strictEqual(table.get("x")?.since, 5_000)
   })
 
+  it("a member that restarts gets its new address, although its link is up before the address is known", () => {
+    const table = new MemberTable(10, 1e9)
+    table.apply(entry(1, 0, "dead"), 1)
+    table.apply({ ...entry(2, 0, "alive"), address: "" }, 2)
+    table.apply({ ...entry(2, 0, "alive"), address: "h:2" }, 3)
+    assert.strictEqual(table.get("x")?.address, "h:2")
+  })
+
   it("the digest depends only on the members that are present", () => {
     const [one, other] = [new MemberTable(10, 1e9), new MemberTable(10, 1e9)]
     one.apply(entry(1, 0, "alive"), 1)

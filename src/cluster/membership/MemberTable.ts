@@ -109,7 +109,8 @@ export class MemberTable {
     known.epoch = news.epoch
     known.incarnation = news.incarnation
     known.status = news.status
-    if (news.address !== "") known.address = news.address
+    // An address holds for one epoch. The member's first frame on a link brings the new one.
+    if (news.address !== "" || before.epoch !== news.epoch) known.address = news.address
     this.changed(before, known)
     return { member: known, before: before.status, isNewEpoch: before.epoch !== news.epoch }
   }
