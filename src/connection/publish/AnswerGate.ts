@@ -91,13 +91,17 @@ export class AnswerGate {
    * Called while the store accepts no changes. PUBACKs and PUBRECs that wait for the store become refusals, which need
    * not wait. Their messages are withdrawn. A PUBCOMP has no reason code for that and still waits. Returns the packet
    * identifiers of the refused PUBRECs.
+   *
+   * With `isDurable`, PUBRECs wait too. Their messages may arrive in spite of a refusal, and a client that misses the
+   * refusal repeats them on its next connection.
    */
-  refuse(reasonCode: number): ReadonlyArray<number> {
+  refuse(reasonCode: number, isDurable = false): ReadonlyArray<number> {
     const { committed } = this.journal
     const pubrecs: Array<number> = []
     for (const one of this.held) {
       isReady(one, committed)
       if (one.batch <= committed || one.type === PacketType.Pubcomp) continue
+      if (isDurable && one.type === PacketType.Pubrec) continue
       one.batch = 0
       one.forward = null
       one.reasonCode = reasonCode

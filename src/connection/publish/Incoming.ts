@@ -395,7 +395,7 @@ export class Incoming implements PublishHandler, RateOwner {
 
   private refuseHeld(gate: AnswerGate): boolean {
     if (this.version !== 5 || this.isOfBridge) return false
-    for (const packetIdentifier of gate.refuse(ReasonCode.QuotaExceeded)) {
+    for (const packetIdentifier of gate.refuse(ReasonCode.QuotaExceeded, this.isDurable)) {
       // [MQTT5-4.3.3-9] The identifier of a refused message is free again.
       this.session.awaitingPubrel.release(packetIdentifier)
     }

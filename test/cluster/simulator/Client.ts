@@ -195,7 +195,8 @@ export class Client {
       case PacketType.Puback:
       case PacketType.Pubrec: {
         const sent = this.unfinished.get(identifier)
-        if (sent === undefined || (end > start + 2 && bytes[start + 2] >= 0x80)) return this.finish(identifier)
+        if (sent === undefined) return
+        if (end > start + 2 && bytes[start + 2] >= 0x80) return this.refused(sent)
         this.world.trace?.(`${this.id} has the acknowledgement of ${sent.payload}`)
         sent.acknowledgedAt = this.world.now
         return sent.qos === 1 ? this.finish(identifier) : this.send(sent)
@@ -213,6 +214,14 @@ export class Client {
       case PacketType.Disconnect:
         return this.lost()
     }
+  }
+
+  /** The client gives a refused message up. But it repeats its status as long as the connection lasts. */
+  private refused({ identifier, payload, qos, retain, topic }: Sent): void {
+    const { socket, world } = this
+    world.trace?.(`${this.id} has a refusal of ${payload}`)
+    if (retain) world.after(500, () => socket === this.socket && this.publish(topic, payload, qos, retain))
+    this.finish(identifier)
   }
 
   private finish(identifier: number): void {

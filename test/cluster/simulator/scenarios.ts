@@ -2,6 +2,7 @@
 // simulator.test.ts runs this file. It prints one line for each scenario, and arguments choose some by their names.
 import assert from "node:assert/strict"
 import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
+import { databaseScenarios } from "./databaseScenarios.ts"
 import { replacePlatform } from "./platform.ts"
 import type { Stage } from "./Stage.ts"
 
@@ -373,12 +374,12 @@ const chosen = process.argv.slice(2)
 const { SEED, SEEDS, TRACE } = process.env
 const seeds = Array.from({ length: Number(SEEDS || 1) }, (_, index) => Number(SEED || 1) + index)
 let failed = 0
-for (const [name, play] of Object.entries(scenarios)) {
+for (const [name, play] of Object.entries({ ...scenarios, ...databaseScenarios })) {
   if (chosen.length > 0 && !chosen.some((part) => name.includes(part))) continue
   const before = failed
   for (const seed of seeds) {
     try {
-      const stage = await openStage(seed, false, TRACE ? console.log : undefined)
+      const stage = await openStage(seed, name in databaseScenarios, TRACE ? console.log : undefined)
       await play(stage)
       assert.deepEqual(stage.history.errors, [])
     } catch (error) {
