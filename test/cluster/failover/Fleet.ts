@@ -25,7 +25,7 @@ interface Device {
 }
 
 const devicesOfEachKind = 6
-const tickMillis = 10
+const tickMillis = 20
 /** A move goes on for a moment after its CONNACK. */
 const moveMillis = 1_000
 
