@@ -39,6 +39,9 @@ export const FrameKind = {
   AllGapsReported: 0x35,
   GapsFilled: 0x36,
   EarlyCopy: 0x37,
+  /** Messages for absent nodes. 0x90 to 0x97 */
+  Holders: 0x90,
+  Backlog: 0x91,
   /** Directory and take-over. 0x40 to 0x5f */
   Claim: 0x40,
   ClaimAnswer: 0x41,

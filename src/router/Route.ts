@@ -12,6 +12,8 @@ export interface Subscriber {
   readonly connected: boolean
   /** Not null: messages with QoS 1 and 2 for this session are stored before the publisher gets its acknowledgement. */
   readonly durable?: object | null
+  /** In a cluster, the later connection of a client id has the greater token. */
+  readonly token?: number
   /**
    * Puts the message into the inbox of the session. It never blocks and never throws. `route` has the QoS and the
    * subscription identifiers, and may be kept.

@@ -103,6 +103,14 @@ export class RouteTable {
     return leaf.routes.reduce<RouteLevel | 0>((level, route) => Math.max(level, levelOf(route)) as RouteLevel, 0)
   }
 
+  /** The sessions for which `levelOf` a filter is Durable. Undefined: it has more than `most` subscribers. */
+  durableSubscribers(filter: string, most: number): ReadonlyArray<Subscriber> | undefined {
+    const leaf = this.trie.get(filter)
+    if (leaf instanceof FilterSubscribers && leaf.size > most) return undefined
+    const routes = leaf instanceof Route ? [leaf] : leaf?.routes ?? noRoutes
+    return routes.filter((route) => levelOf(route) === RouteLevel.Durable).map(({ subscriber }) => subscriber)
+  }
+
   /** Counts the subscribers of one filter, without its prefixes. Undefined: there are none. */
   useOf(filter: string, local: boolean): FilterUse | undefined {
     const leaf = (local ? this.localTrie : this.trie).get(filter)

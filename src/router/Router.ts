@@ -262,7 +262,7 @@ export class Router extends MailboxActor<Request> {
   }
 
   /** Delivers a message that these sessions have missed on their former nodes. */
-  publishTo(message: Message, clientIds: ReadonlySet<string>): void {
+  publishTo(message: Message, clientIds: Pick<ReadonlySet<string>, "has">): void {
     for (const route of this.match(message.topicName).forwardedRoutes) {
       const { clientId } = route.subscriber
       if (!clientIds.has(clientId)) continue
@@ -279,6 +279,10 @@ export class Router extends MailboxActor<Request> {
 
   levelOf(filter: string): RouteLevel | 0 {
     return this.table.levelOf(filter)
+  }
+
+  durableSubscribers(filter: string, most: number): ReadonlyArray<Subscriber> | undefined {
+    return this.table.durableSubscribers(filter, most)
   }
 
   sharedGroups(): IterableIterator<SharedGroup> {

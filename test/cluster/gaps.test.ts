@@ -89,7 +89,10 @@ class Node implements LocalRouter {
     return 0
   }
 
-  publishTo({ payload, topic }: Message, clientIds: ReadonlySet<string>): void {
+  readonly match = () => ({ forwardedRoutes: [] })
+  readonly durableSubscribers = () => undefined
+
+  publishTo({ payload, topic }: Message, clientIds: Pick<ReadonlySet<string>, "has">): void {
     for (const [clientId, { filters, got }] of this.sessions) {
       if (!clientIds.has(clientId) || ![...filters].some((filter) => matches(filter, topic))) continue
       got.push(payload.toString())

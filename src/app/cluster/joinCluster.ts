@@ -15,7 +15,7 @@ import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
 import type { Core } from "../startCore.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
-import { restoreClusterRoutes } from "./makeClusterRoutes.ts"
+import { restoreClusterRoutes, sessionKnowledge } from "./makeClusterRoutes.ts"
 import { warnOfProtocol1 } from "./makeClusteredNode.ts"
 import { startReplication } from "./startReplication.ts"
 import { startTakeover } from "./startTakeover.ts"
@@ -31,6 +31,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   const { root, services, sessions } = core
   const { log, scheduler, settings, wheel } = services
   yield* startTakeover(clusteredNode, core, engine?.owners)
+  routes.sessions = sessionKnowledge(services)
   yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, engine)
   if (engine !== undefined) yield* restoreClusterRoutes(engine, routes, log)
   warnOfProtocol1(settings.cluster, log)

@@ -2,7 +2,14 @@
 // nodes are restored before the first link is up.
 import { Effect } from "effect"
 import type { Cluster } from "../../cluster/Cluster.ts"
-import { ClusterRoutes, groupKind, memberKind, peerKind } from "../../cluster/routes/ClusterRoutes.ts"
+import {
+  ClusterRoutes,
+  groupKind,
+  memberKind,
+  peerKind,
+  type SessionKnowledge
+} from "../../cluster/routes/ClusterRoutes.ts"
+import { listedKind } from "../../cluster/routes/HolderLists.ts"
 import { filledKind, gapKind } from "../../cluster/forward/gapFrames.ts"
 import { outboxKind, positionKind } from "../../cluster/forward/outboxRecords.ts"
 import type { Links } from "../../cluster/links/Links.ts"
@@ -54,14 +61,18 @@ export const makeClusterRoutes = (
         defect: String(defect)
       })
     },
-    onFull: (node, full) => {
-      if (!full) return log.info("cluster: outbox for a node has room again", { node })
+    onLoss: (node, subscription) =>
       log.warning("cluster: outbox for a node is full, messages are dropped", {
         node,
+        subscription,
         limit: "cluster.outbox_messages, cluster.outbox_size",
         policy: outboxWhenFull
-      })
-    },
+      }),
+    onRoom: (node, losses) =>
+      log.info("cluster: outbox for a node has room again", {
+        node,
+        dropped: Array.from(losses, ([subscription, messages]) => `${messages} for ${subscription}`).join("; ")
+      }),
     onDropped: (node, messages) =>
       log.warning("cluster: messages for a node that is gone were dropped", { node, messages })
   })
@@ -69,15 +80,25 @@ export const makeClusterRoutes = (
   membership.listen(routes.forwarder)
   membership.listen(routes.filler)
   membership.listen(routes.gaps)
+  membership.listen(routes.holders)
+  membership.listen(routes.absent)
   membership.listen({
     memberChanged: (name, status) => {
       if (status === "left" || status === "forgotten") journal.deleteRecordLazily(memberKind, name)
       else if (name !== membership.self) journal.putRecordLazily(memberKind, name, new Uint8Array(1))
     }
   })
-  cluster.add(routes, routes.routes, routes.forwarder, routes.filler, routes.gaps)
+  cluster.add(routes, routes.routes, routes.forwarder, routes.filler, routes.gaps, routes.holders, routes.absent)
   return routes
 }
+
+/** Answers the questions of the routes about sessions. */
+export const sessionKnowledge = ({ cluster }: SessionServices): SessionKnowledge => ({
+  hasEnded: ({ clientId, token }, node) => {
+    const fact = cluster.reconciler?.factOf(clientId)
+    return fact !== undefined && token < fact.endedBefore && fact.node !== node
+  }
+})
 
 /**
  * Restores the messages that wait for other nodes. Also restores how far this node had read the streams of those nodes.
@@ -99,6 +120,7 @@ export const restoreClusterRoutes = Effect.fnUntraced(function* (
     if (!routes.gaps.restore(key, value)) damaged++
   })
   yield* eachRecord(engine, filledKind, ({ key }) => routes.filler.restore(key))
+  yield* eachRecord(engine, listedKind, ({ key }) => routes.holders.restore(key))
   yield* eachRecord(engine, peerKind, ({ key }) => routes.expect(key))
   yield* eachRecord(engine, groupKind, ({ key }) => routes.expectGroup(key))
   yield* eachRecord(engine, memberKind, ({ key }) => routes.expectMember(key))

@@ -148,7 +148,7 @@ export interface PeerMessage {
 }
 
 /** The memory of an entry without its bytes. */
-export const entryBytes = 200
+const entryBytes = 200
 
 export class Entry extends Run implements Position {
   epoch: number
@@ -164,6 +164,8 @@ export class Entry extends Run implements Position {
   forward: Forward | null
   /** The batch of the journal that has the entry; 0: it is in memory only; -1: it was on disk at the start. */
   storedIn = 0
+  /** True once the entry is acknowledged or dropped. */
+  isGone = false
 
   constructor(
     position: Position,
@@ -199,7 +201,7 @@ export class Entry extends Run implements Position {
 
   /** The entry is kept for the peer while the peer is down. */
   get isOwed(): boolean {
-    return this.level === RouteLevel.Durable
+    return this.level === RouteLevel.Durable && !this.isGone
   }
 
   get isStored(): boolean {

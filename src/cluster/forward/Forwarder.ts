@@ -5,14 +5,16 @@
 // durable. The peer takes each message once. The messages of one publisher stay in order.
 import type { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
-import type { TopicTable } from "../../mqtt/TopicTable.ts"
+import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
 import { invariant } from "../../otp/invariant.ts"
 import type { Forward } from "../../router/Forward.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
-import { isAfter, nowhere, type PeerMessage, type Position, type Target } from "./Entry.ts"
-import { readMessages, readPosition, writePosition } from "./forwardFrames.ts"
+import { type Entry, isAfter, isGapKey, nowhere, type PeerMessage, type Position, type Target } from "./Entry.ts"
+import { messagesOf, readMessages, readPosition, writePosition } from "./forwardFrames.ts"
+import type { OutboxOwner } from "./Outbox.ts"
+import { severalSubscriptions } from "./OutboxShares.ts"
 import { type NodeNames, outboxEntry, outboxPlace, positionKind, positionOf } from "./outboxRecords.ts"
 import { PeerStream, type StreamCounts, type StreamLimits } from "./PeerStream.ts"
 import { Reception } from "./Reception.ts"
@@ -46,7 +48,10 @@ export interface ForwarderOptions {
   readonly wake: () => void
   /** A message could not be delivered to this node's sessions, and is dropped. */
   readonly onDefect: (message: Message, defect: unknown) => void
-  readonly onFull?: (peer: string, full: boolean) => void
+  /** Names the subscriptions of a peer that match the topic. A full outbox is shared fairly between these names. */
+  readonly subscriptionsOn?: (peer: string, topicName: TopicName) => string
+  readonly onLoss?: OutboxOwner["onLoss"]
+  readonly onRoom?: OutboxOwner["onRoom"]
   readonly onDropped?: (peer: string, messages: number) => void
   /** The numbers of the nodes, which `keep` uses. */
   readonly names?: NodeNames
@@ -61,6 +66,7 @@ export interface ForwarderOptions {
   readonly onOpen?: () => void
 }
 
+const ignore = (): void => {}
 const noNames: NodeNames = { nameOf: () => "", numberOf: () => -1 }
 
 /** The largest number of positions that are kept for peers that are gone. Membership limits the number of streams. */
@@ -130,12 +136,21 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   stream(peer: string): PeerStream {
     let stream = this.streams.get(peer)
     if (stream === undefined) {
-      const { bus, counts, giveBack, limits, onFull } = this.options
-      const owner = { giveBack, onFull: onFull ?? (() => {}), names: this.options.names ?? noNames }
+      const { bus, counts, giveBack, limits, names = noNames, onLoss = ignore, onRoom = ignore } = this.options
+      const owner = { giveBack, names, onLoss, onRoom, subscriptionsOf: this.subscriptionsOf.bind(this) }
       stream = new PeerStream(peer, bus.self.epoch, this.journal, limits, counts, owner)
       this.streams.set(peer, stream)
     }
     return stream
+  }
+
+  private subscriptionsOf(peer: string, entry: Entry): string {
+    const { subscriptionsOn, topics } = this.options
+    const groups = entry.target.groups.filter((key) => !isGapKey(key))
+    if (groups.length > 0 || subscriptionsOn === undefined) return groups.join(", ")
+    if (entry.count === 1) return subscriptionsOn(peer, entry.message.topicName)
+    const [name = "", ...others] = Array.from(messagesOf(entry, topics), (one) => subscriptionsOn(peer, one.topicName))
+    return others.every((other) => other === name) ? name : severalSubscriptions
   }
 
   /**

@@ -9,26 +9,14 @@ import type { Journal } from "../../store/Journal.ts"
 import type { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, FrameKind } from "../Bus.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
-import {
-  Entry,
-  entryBytes,
-  isAfter,
-  isGapKey,
-  nowhere,
-  type PeerMessage,
-  type Position,
-  type Target,
-  toRoutes
-} from "./Entry.ts"
+import { Entry, isAfter, isGapKey, nowhere, type PeerMessage, type Position, type Target, toRoutes } from "./Entry.ts"
 import { beginMessages, writeRun } from "./forwardFrames.ts"
 import { LooseRuns } from "./LooseRuns.ts"
 import { mergeCopies } from "./mergeCopies.ts"
+import { Outbox, type OutboxLimits, type OutboxOwner } from "./Outbox.ts"
 import { type NodeNames, outboxKey, outboxKind, outboxValue } from "./outboxRecords.ts"
 
-export interface StreamLimits {
-  readonly outboxMessages: number
-  readonly outboxBytes: number
-  readonly outboxWhenFull: "drop_oldest" | "drop_newest"
+export interface StreamLimits extends OutboxLimits {
   /** After this time without an answer of the peer, a message goes to disk and its publisher is answered. */
   readonly forwardTimeoutMillis: number
   /** A longer message does not fit into a frame and goes to no peer. */
@@ -45,16 +33,17 @@ export interface StreamCounts {
   forward_dropped_too_long_total: number
 }
 
-export interface StreamOwner {
+export interface StreamOwner extends OutboxOwner {
   /** Gives a message of shared groups to members on other nodes. Returns what to wait for. */
   giveBack(message: Message, groups: ReadonlyArray<string>, peer: string): Forward | null
-  onFull(peer: string, full: boolean): void
   readonly names: NodeNames
 }
 
 /** The size of a frame with several messages. A longer message has a frame of its own. */
 const frameBytes = 64 * 1024
 const closeGapFrom = 1_024
+/** How many entries one tick puts into their shares, so that little is left to do when the outbox is full. */
+const assignedATick = 5_000
 /** Many broken links are up again within this time. After it, messages go to disk at once, so that no publisher waits. */
 const brokenLinkMillis = 200
 /** A peer that acknowledges nothing for this long while messages wait may be frozen. It counts as away too. */
@@ -82,8 +71,11 @@ export class PeerStream {
   private reached: Position = nowhere
   /** The bytes of entries[first..kept) are no longer parts of larger chunks. */
   private kept = 0
-  private messages = 0
-  private bytes = 0
+  /** The entries before this index are in their shares of the outbox. */
+  private assigned = 0
+  /** Dropped entries keep their places for a while, marked as gone. These are their bytes. */
+  private goneBytes = 0
+  private readonly outbox: Outbox
   private readonly loose: LooseRuns
   /** The peer has told its position on this link. Nothing is sent before that. */
   private ready = false
@@ -94,7 +86,6 @@ export class PeerStream {
    * arrived since the last tick.
    */
   private silentSince = Infinity
-  private full = false
   /** Calls that wait until everything up to a position has been sent on this link. */
   private fences: Array<{ readonly after: Position; readonly run: () => void }> = []
   private readonly journal: Journal
@@ -117,15 +108,16 @@ export class PeerStream {
     this.counts = counts
     this.owner = owner
     this.loose = new LooseRuns(counts)
+    this.outbox = new Outbox(peer, limits, owner)
   }
 
   /** How many messages are kept for the peer. */
   get size(): number {
-    return this.messages
+    return this.outbox.messages
   }
 
   get byteSize(): number {
-    return this.bytes
+    return this.outbox.bytes
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------
@@ -151,9 +143,10 @@ export class PeerStream {
       return null
     }
     invariant(sequence > this.sequence, "the positions in a stream grow")
-    const size = message.end - message.start
+    const { outbox } = this
     const isStored = storeFirst && this.journal.enabled
-    if (!isStored && this.next < this.entries.length && this.fits(size)) {
+    // A run is dropped as a whole, whatever its topics are. So no run grows while the outbox may become full.
+    if (!isStored && this.next < this.entries.length && !outbox.isHalfFull && !outbox.hasShares) {
       const last = this.entries[this.entries.length - 1]
       if (
         last !== undefined && last.level === level && last.storedIn === 0 && last.forward !== null &&
@@ -161,22 +154,23 @@ export class PeerStream {
         (forward === null || forward === last.forward) && last.follows(message, target, sequence, recipients)
       ) {
         this.sequence = sequence
-        this.messages++
-        this.bytes += size
+        outbox.add(1, message.end - message.start)
         return last.forward
       }
     }
-    if (this.isTooLong(message) || !this.makeRoom(size + entryBytes)) return null
+    if (this.isTooLong(message)) return null
     const waited = forward ?? new Forward()
     waited.open++
     this.sequence = sequence
     const entry = new Entry({ epoch: this.epoch, sequence }, message, target, level, now, waited, recipients)
-    if (this.messages === 0) this.silentSince = now
+    if (outbox.messages === 0) this.silentSince = now
     this.add(entry)
+    if (outbox.isOverfull) this.makeRoom(entry)
+    if (entry.isGone) return null
     // Once the publisher's packet identifier is on disk, a crash of this node must not lose or repeat the QoS 2
     // message.
     if (isStored) this.store(entry)
-    if (this.isAway(now)) this.tick(now)
+    if (this.isAway(now)) this.secureOverdue(now)
     return waited
   }
 
@@ -190,16 +184,15 @@ export class PeerStream {
 
   private add(entry: Entry): void {
     this.entries.push(entry)
-    this.messages += entry.count
-    this.bytes += entry.bytes
+    this.outbox.add(entry.count, entry.bytes)
   }
 
   /** The entries that were not sent on this link. */
   get unsent(): ReadonlyArray<Entry> {
-    return this.entries.slice(this.next).filter((entry) => entry !== undefined)
+    return this.entries.slice(this.next).filter(isKept)
   }
 
-  /** Returns at most `most` entries after this position. */
+  /** Returns at most `most` entries after this position. Some of them may be gone. */
   entriesAfter(position: Position, most: number): ReadonlyArray<Entry> {
     let low = this.first
     for (let high = this.entries.length; low < high;) {
@@ -220,20 +213,8 @@ export class PeerStream {
     copies: ReadonlyArray<{ readonly entry: Entry; readonly isStored: boolean }>,
     nextSequence: () => number
   ): void {
-    const taken: Array<Entry> = []
-    const stored: Array<Entry> = []
-    for (const { entry, isStored } of copies) {
-      if (this.fits(entry.bytes)) {
-        this.messages += entry.count
-        this.bytes += entry.bytes
-        taken.push(entry)
-        if (isStored && this.journal.enabled) stored.push(entry)
-      } else {
-        if (!this.full) this.setFull(true)
-        this.counts.forward_dropped_full_total += entry.count
-        entry.forward?.settle()
-      }
-    }
+    const taken = copies.map(({ entry }) => entry)
+    for (const { bytes, count } of taken) this.outbox.add(count, bytes)
     const { entries, late } = mergeCopies(taken, this.entries.slice(this.next), this.reached, this.epoch)
     for (const entry of late) {
       this.sequence = nextSequence()
@@ -245,40 +226,15 @@ export class PeerStream {
     this.entries = [...this.entries.slice(0, this.next), ...entries]
     this.secured = Math.min(this.secured, this.next)
     this.kept = Math.min(this.kept, this.next)
-    for (const entry of stored) this.store(entry)
+    this.forgetShares()
+    if (this.outbox.isOverfull) this.makeRoom(undefined)
+    for (const { entry, isStored } of copies) if (isStored && this.journal.enabled && !entry.isGone) this.store(entry)
   }
 
   private isTooLong(message: Message): boolean {
     if (message.end - message.start <= this.limits.mostMessageBytes) return false
     this.counts.forward_dropped_too_long_total++
     return true
-  }
-
-  private fits(bytes: number): boolean {
-    return this.messages < this.limits.outboxMessages && this.bytes + bytes <= this.limits.outboxBytes
-  }
-
-  private makeRoom(bytes: number): boolean {
-    const { outboxBytes, outboxMessages, outboxWhenFull } = this.limits
-    if (this.fits(bytes)) {
-      if (this.full && this.size * 2 < outboxMessages && this.bytes * 2 < outboxBytes) this.setFull(false)
-      return true
-    }
-    if (!this.full) this.setFull(true)
-    if (outboxWhenFull === "drop_newest") {
-      this.counts.forward_dropped_full_total++
-      return false
-    }
-    while (!this.fits(bytes) && this.first < this.entries.length) {
-      this.counts.forward_dropped_full_total += this.entries[this.first]?.count ?? 0
-      this.shift()
-    }
-    return true
-  }
-
-  private setFull(full: boolean): void {
-    this.full = full
-    this.owner.onFull(this.peer, full)
   }
 
   /** Calls `run` when all current entries have been sent. If the link breaks first, `run` is not called. */
@@ -329,9 +285,10 @@ export class PeerStream {
     for (let index = this.first; index < this.entries.length; index++) {
       const entry = this.entries[index]
       if (entry === undefined || entry.epoch !== former) continue
-      if (entry.isStored) this.journal.deleteRecord(outboxKind, outboxKey(this.peer, entry))
+      const isStored = entry.isStored && !entry.isGone
+      if (isStored) this.journal.deleteRecord(outboxKind, outboxKey(this.peer, entry))
       entry.epoch = epoch
-      if (entry.isStored) this.store(entry)
+      if (isStored) this.store(entry)
     }
   }
 
@@ -342,7 +299,7 @@ export class PeerStream {
       this.silentSince = Infinity
       this.shift()
     }
-    if (this.full && this.messages === 0) this.setFull(false)
+    this.outbox.reportRoom()
   }
 
   get isReady(): boolean {
@@ -383,6 +340,7 @@ export class PeerStream {
     for (; index < this.entries.length && writer.length < frameBytes; index++) {
       const entry = this.entries[index]
       if (entry === undefined || entry.epoch !== epoch || entry.storedIn > this.journal.committed) break
+      if (entry.isGone) continue
       writeRun(writer, entry, entry.sequence - base, now)
       if (isAfter(entry, this.sentTo)) sent += entry.count
       else resent += entry.count
@@ -421,14 +379,21 @@ export class PeerStream {
   private isAway(now: number): boolean {
     if (this.isDown || now - this.brokenSince >= brokenLinkMillis) return true
     // Publishers have to slow down if the outbox is more than half full and the peer still has a link.
-    const { outboxBytes, outboxMessages } = this.limits
-    return now - this.silentSince >= silentMillis && this.messages * 2 < outboxMessages && this.bytes * 2 < outboxBytes
+    return now - this.silentSince >= silentMillis && !this.outbox.isHalfFull
+  }
+
+  tick(now: number): void {
+    const { outbox } = this
+    if (!outbox.isHalfFull) this.forgetShares()
+    else if (!this.ready) this.assignShares(assignedATick)
+    outbox.reportRoom()
+    this.secureOverdue(now)
   }
 
   /** Answers publishers that have waited too long, after their messages are on disk. */
-  tick(now: number): void {
+  private secureOverdue(now: number): void {
     for (; this.kept < this.entries.length; this.kept++) this.entries[this.kept]?.detach()
-    if (this.messages > 0) this.silentSince = Math.min(this.silentSince, now)
+    if (this.size > 0) this.silentSince = Math.min(this.silentSince, now)
     const deadline = now - this.limits.forwardTimeoutMillis
     const isAway = this.isAway(now)
     for (; this.secured < this.entries.length; this.secured++) {
@@ -443,19 +408,14 @@ export class PeerStream {
   /** The peer counts as dead. Messages for durable sessions go to disk now, all others are dropped. */
   down(now: number): void {
     this.isDown = true
-    const lost = this.entries.slice(this.first).filter((entry) => entry !== undefined)
-    const kept = lost.filter((entry) => entry.isOwed && !this.returns(entry))
-    this.entries = kept
-    this.first =
-      this.next =
-      this.secured =
-      this.kept =
-        0
+    const lost = this.takeAll()
+    const stays = (entry: Entry) => entry.isOwed && !this.returns(entry)
+    this.entries = lost.filter(stays)
     // All go into one batch, so that a crash cannot keep the later ones and lose the earlier ones.
-    this.tick(now)
-    for (const entry of lost) {
+    this.secureOverdue(now)
+    for (const entry of lost.filter((one) => !stays(one))) {
       if (this.returns(entry)) this.giveBack(entry)
-      else if (!entry.isOwed) {
+      else {
         this.counts.forward_dropped_dead_total += entry.count
         this.release(entry)
       }
@@ -464,19 +424,23 @@ export class PeerStream {
 
   /** The peer will never come back. Returns how many messages were dropped. */
   drop(): number {
-    const lost = this.entries.slice(this.first).filter((entry) => entry !== undefined)
-    this.entries = []
-    this.first =
-      this.next =
-      this.secured =
-      this.kept =
-        0
+    const lost = this.takeAll()
     this.loose.forget()
     for (const entry of lost) {
       if (this.returns(entry)) this.giveBack(entry)
       else this.release(entry)
     }
     return lost.reduce((sum, entry) => this.returns(entry) ? sum : sum + entry.count, 0)
+  }
+
+  /** Empties the queue. The outbox still counts the entries. */
+  private takeAll(): ReadonlyArray<Entry> {
+    const all = this.entries.filter(isKept)
+    this.entries = []
+    this.moveIndexes(() => 0)
+    this.goneBytes = 0
+    this.forgetShares()
+    return all
   }
 
   // [MQTT5-4.8.2-5] A QoS 2 message that was sent to one member must not go to another.
@@ -518,26 +482,69 @@ export class PeerStream {
     const entry = this.entries[this.first]
     this.entries[this.first++] = undefined
     if (this.next < this.first) this.next = this.first
+    if (this.assigned < this.first) this.assigned = this.first
     if (this.secured < this.first) this.secured = this.first
     if (this.kept < this.first) this.kept = this.first
     invariant(entry !== undefined, "an entry leaves its stream once")
-    this.release(entry)
+    if (entry.isGone) this.goneBytes -= entry.bytes
+    else this.release(entry)
     if (this.first < closeGapFrom && this.first < this.entries.length) return
     if (this.first * 2 < this.entries.length) return
-    this.entries = this.entries.slice(this.first)
-    this.next -= this.first
-    this.secured -= this.first
-    this.kept -= this.first
-    this.first = 0
+    const { first } = this
+    this.entries = this.entries.slice(first)
+    this.moveIndexes((index) => index - first)
+  }
+
+  private moveIndexes(moved: (index: number) => number): void {
+    this.first = moved(this.first)
+    this.next = moved(this.next)
+    this.secured = moved(this.secured)
+    this.kept = moved(this.kept)
+    this.assigned = moved(this.assigned)
   }
 
   private release(entry: Entry): void {
-    this.messages -= entry.count
-    this.bytes -= entry.bytes
-    invariant(this.messages > 0 || this.bytes === 0, "a stream without messages has no bytes")
+    this.outbox.remove(entry)
     if (entry.isStored) this.journal.deleteRecordLazily(outboxKind, outboxKey(this.peer, entry))
     const { forward } = entry
+    entry.isGone = true
     entry.forward = null
     forward?.settle()
   }
+
+  // --- a full outbox -----------------------------------------------------------------------------------------------
+
+  /** Drops entries until the others fit. `newest` has just been added. */
+  private makeRoom(newest: Entry | undefined): void {
+    const { outbox } = this
+    this.assignShares(Infinity)
+    for (let entry = outbox.nextLoss(newest); entry !== undefined; entry = outbox.nextLoss(newest)) {
+      this.counts.forward_dropped_full_total += entry.count
+      this.goneBytes += entry.bytes
+      this.release(entry)
+    }
+    if (this.goneBytes * 8 > outbox.bytes) this.removeGone()
+  }
+
+  private assignShares(most: number): void {
+    const end = Math.min(this.entries.length, this.assigned + most)
+    for (; this.assigned < end; this.assigned++) {
+      const entry = this.entries[this.assigned]
+      if (isKept(entry)) this.outbox.assign(entry)
+    }
+  }
+
+  private forgetShares(): void {
+    this.outbox.forgetShares()
+    this.assigned = this.first
+  }
+
+  private removeGone(): void {
+    const { entries } = this
+    this.entries = entries.filter(isKept)
+    this.moveIndexes((index) => entries.slice(0, index).filter(isKept).length)
+    this.goneBytes = 0
+  }
 }
+
+const isKept = (entry: Entry | undefined): entry is Entry => entry?.isGone === false

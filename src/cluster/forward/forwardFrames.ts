@@ -83,6 +83,16 @@ export const readMessages = (body: Buffer, topics: TopicTable, now: number, take
   }
 }
 
+/** The messages of a run that this node keeps. A bridge mark is still among their properties. */
+export function* messagesOf(run: Run, topics: TopicTable): IterableIterator<Message> {
+  const { buffer, end, expiresAt, publisher, receivedAt, shape } = run
+  for (let at = run.start; at < end;) {
+    const message = packetAt(buffer, at, end, shape, publisher, receivedAt, expiresAt, topics)
+    at = message.end
+    yield message
+  }
+}
+
 const copyOf = (body: Buffer, start: number, size: number): Buffer => {
   const copy = Buffer.allocUnsafeSlow(size)
   body.copy(copy, 0, start, start + size)

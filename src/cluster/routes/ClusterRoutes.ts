@@ -9,6 +9,8 @@ import type { TopicName } from "../../mqtt/TopicTable.ts"
 import type { Forward } from "../../router/Forward.ts"
 import type { GroupElsewhere } from "../../router/GroupElsewhere.ts"
 import { type ForwardResult, type Place, type RemoteRoutes, RouteLevel } from "../../router/RemoteRoutes.ts"
+import type { Matches } from "../../router/Matches.ts"
+import type { Subscriber } from "../../router/Route.ts"
 import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
 import type { BusPart, Members } from "../Bus.ts"
 import {
@@ -24,6 +26,8 @@ import { GapFiller } from "../forward/GapFiller.ts"
 import type { PeerStream } from "../forward/PeerStream.ts"
 import { type ForwardCounts, Forwarder, type ForwarderOptions } from "../forward/Forwarder.ts"
 import { SessionGaps } from "../forward/SessionGaps.ts"
+import { AbsentSubscribers, type AbsentSubscribersOptions } from "./AbsentSubscribers.ts"
+import { HolderLists } from "./HolderLists.ts"
 import type { RemoteGroup } from "./RemoteGroup.ts"
 import { RemoteTable } from "./RemoteTable.ts"
 import { groupKey, groupState, isGroupKey } from "./routeKey.ts"
@@ -32,19 +36,26 @@ import { here, type Nodes, SharedPick } from "./SharedPick.ts"
 import { SubscribePacer } from "./SubscribePacer.ts"
 import { setPlace } from "../../store/messagePlace.ts"
 
+type ClientIds = Pick<ReadonlySet<string>, "has">
+
 /** The router of this node. */
 export interface LocalRouter {
   /** Delivers to the sessions of this node, but not to shared groups. Returns how many got the message. */
   publishHere(message: Message, isForwarded: boolean): number
   /** Delivers to these sessions only, if they have a matching subscription. */
-  publishTo(message: Message, clientIds: ReadonlySet<string>): void
+  publishTo(message: Message, clientIds: ClientIds): void
+  match(topicName: TopicName): Pick<Matches, "forwardedRoutes">
+  durableSubscribers(filter: string, most: number): ReadonlyArray<Pick<Subscriber, "clientId" | "token">> | undefined
   levelOf(filter: string): number
   filters(): Iterable<string>
   sharedGroups(): Iterable<SharedGroup>
 }
 
+/** The knowledge of the registry about sessions. */
+export type SessionKnowledge = Pick<AbsentSubscribersOptions, "hasEnded">
+
 export interface ClusterRoutesOptions
-  extends Omit<ForwarderOptions, "deliver" | "giveBack" | "wake" | "names" | "mayOpen" | "isBusy"> {
+  extends Omit<ForwarderOptions, "deliver" | "giveBack" | "wake" | "names" | "mayOpen" | "isBusy" | "subscriptionsOn"> {
   readonly counts: ForwardCounts & { cluster_gaps_dropped_total: number; forward_filled_total: number }
   readonly members: Pick<Members, "status" | "present">
   readonly strategy: SharedStrategy
@@ -59,6 +70,8 @@ export interface ClusterRoutesOptions
 const noRouter: LocalRouter = {
   publishHere: () => 0,
   publishTo: () => {},
+  match: () => ({ forwardedRoutes: [] }),
+  durableSubscribers: () => [],
   levelOf: () => 0,
   filters: () => [],
   sharedGroups: () => []
@@ -102,6 +115,10 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   readonly forwarder: Forwarder
   readonly filler: GapFiller
   readonly gaps: SessionGaps
+  readonly holders: HolderLists
+  readonly absent: AbsentSubscribers
+  /** Set before the first link is up. */
+  sessions: SessionKnowledge = { hasEnded: () => false }
   /** The result of `publish`, used again for each message. */
   private readonly result = { receivers: 0, forward: null as Forward | null }
   private readonly options: ClusterRoutesOptions
@@ -139,7 +156,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       table,
       onDurable: (name, owed) => this.remember(name, owed),
       onCurrent: () => this.forwarder.wake(),
-      keepsRemoved: () => this.forwarder.isClosed
+      keepsRemoved: () => this.forwarder.isClosed,
+      onFlush: (keys) => this.holders.changed(keys)
     })
     const flush = () => {
       this.forwarder.flush()
@@ -153,7 +171,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       names: this.routes,
       mayOpen: (peer, upMillis) => this.mayOpen(peer, upMillis),
       isBusy: () => this.filler.isBusy,
-      onOpen: () => this.routes.release()
+      onOpen: () => this.routes.release(),
+      subscriptionsOn: (peer, topicName) => this.absent.subscriptionsOn(peer, topicName)
     })
     const { counts, journal, now, topics } = options
     const { forwarder, routes } = this
@@ -178,6 +197,20 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       others: () => this.others(),
       fill: (gap) => this.filler.fill(bus.self.name, [gap]),
       counts
+    })
+    this.holders = new HolderLists({
+      bus,
+      journal,
+      holdersOf: (filter, most) =>
+        this.router.durableSubscribers(filter, most)?.map(({ clientId, token = 0 }) => ({ clientId, token }))
+    })
+    this.absent = new AbsentSubscribers({
+      bus,
+      members: options.members,
+      routes,
+      lists: this.holders,
+      routesHere: (topicName) => this.router.match(topicName).forwardedRoutes,
+      hasEnded: (holder, node) => this.sessions.hasEnded(holder, node)
     })
   }
 
@@ -207,7 +240,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   /** The store has a record of this peer. Called before the first message. */
   expect(name: string): void {
     this.expected.add(name)
-    this.routes.expect(name)
+    this.routes.expect(name, this.holders.ofPeers.get(name)?.keys())
   }
 
   /** Like `expect`, but this node keeps no messages for the member. Sessions that move wait for its messages. */
@@ -246,6 +279,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
         this.options.journal.deleteRecordLazily(memberKind, name)
         this.routes.memberChanged(name, "forgotten")
         this.forwarder.memberChanged(name, "forgotten")
+        this.holders.memberChanged(name, "forgotten")
       } else if (now - this.startedAt > silentMillis && !this.silent.has(name)) {
         this.silent.add(name)
         this.forwarder.memberChanged(name, "dead")
@@ -444,7 +478,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return isOwn && place?.sequence === forwarder.lastSequence ? place.sequence : forwarder.nextSequence()
   }
 
-  fillGap(message: Message, clientIds: ReadonlySet<string>, place: Place | undefined): void {
+  fillGap(message: Message, clientIds: ClientIds, place: Place | undefined): void {
     this.placed = message
     this.place = place
     this.router.publishTo(message, clientIds)
@@ -548,6 +582,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   /** Delivers a peer's message. Returns what must finish before the peer gets its acknowledgement. */
   deliver(message: Message, { groups, hops, routes }: Target): Forward | null {
     if (routes) {
+      this.absent.latestTopic = message.topicName
       this.spreading = true
       try {
         this.router.publishHere(message, true)

@@ -14,10 +14,17 @@ import { groupOf, isGroupKey } from "./routeKey.ts"
  * has tens of nodes.
  */
 interface WildcardRoute {
+  readonly filter: string
   node: number
   level: number
   marked: boolean
   next: WildcardRoute | undefined
+}
+
+export interface RemoteRow {
+  readonly node: number
+  readonly level: number
+  readonly filter: string
 }
 
 /** The groups of one filter. */
@@ -79,6 +86,8 @@ export class RemoteTable {
   private readonly sets = new Map<string, ReadonlyArray<number>>()
   private readonly foundWildcards: Array<WildcardRoute> = []
   private readonly foundGroups: Array<GroupsOfFilter> = []
+  /** By node, the filters that `match` leaves out. */
+  private readonly unneeded = new Map<number, ReadonlySet<string>>()
   /** Called when a group appears, and when it is gone. */
   onGroup: (group: RemoteGroup, there: boolean) => void = () => {}
 
@@ -115,6 +124,14 @@ export class RemoteTable {
       this.countSystem(node, key, before, state)
     }
     return before
+  }
+
+  /** No session on the node needs the messages of these filters any more. The rows stay, but they match nothing. */
+  leaveOut(node: number, filters: ReadonlySet<string>): void {
+    const before = this.unneeded.get(node) ?? new Set<string>()
+    if (filters.size === 0) this.unneeded.delete(node)
+    else this.unneeded.set(node, filters)
+    for (const filter of [...before, ...filters]) if (before.has(filter) !== filters.has(filter)) this.changed(filter)
   }
 
   /** The node has removed the filter, but it still gets matching messages until `release`. */
@@ -195,6 +212,41 @@ export class RemoteTable {
     return answer
   }
 
+  /** Returns the level of a node's filter, or 0 if the node does not have it. */
+  levelOf(node: number, filter: string): number {
+    let found = 0
+    if (isWildcard(filter)) {
+      for (let route = this.wildcards.get(filter); route !== undefined; route = route.next) {
+        if (route.node === node) found = route.level
+      }
+    } else {
+      this.hash.of(filter)
+      this.exact.each(this.hash, (row, level) => found = row === node ? level : found)
+    }
+    return found
+  }
+
+  /** Returns the rows of all nodes that match a topic, without shared groups. Nothing is cached. */
+  rowsOf(topic: string): ReadonlyArray<RemoteRow> {
+    const rows: Array<RemoteRow> = []
+    this.eachRow(topic, (node, level, filter) => rows.push({ node, level, filter }))
+    return rows
+  }
+
+  private eachRow(topic: string, take: (node: number, level: number, filter: string) => void): void {
+    this.hash.of(topic)
+    this.exact.each(this.hash, (row, level) => take(row & ~formerly, level, topic))
+    const { foundWildcards } = this
+    foundWildcards.length = 0
+    this.wildcards.match(topic, foundWildcards)
+    for (const first of foundWildcards) {
+      for (let route: WildcardRoute | undefined = first; route !== undefined; route = route.next) {
+        take(route.node & ~formerly, route.level, route.filter)
+      }
+    }
+    foundWildcards.length = 0
+  }
+
   private setExact(node: number, filter: string, state: number, marked: boolean): number {
     this.hash.of(filter)
     return state === 0 ? this.exact.delete(this.hash, node) : this.exact.set(this.hash, node, state, marked)
@@ -219,7 +271,7 @@ export class RemoteTable {
       route.level = level
       route.marked = marked
     } else {
-      this.wildcards.set(filter, { node, level, marked, next: first })
+      this.wildcards.set(filter, { filter, node, level, marked, next: first })
       this.wildcardRoutes++
     }
     return before
@@ -288,25 +340,15 @@ export class RemoteTable {
   private answer(topic: string): RemoteAnswer {
     const nodes: Array<number> = []
     const levels: Array<RouteLevel> = []
-    const take = (row: number, level: number): void => {
-      const node = row & ~formerly
+    this.eachRow(topic, (node, level, filter) => {
+      if (this.unneeded.get(node)?.has(filter) === true) return
       const position = nodes.indexOf(node)
       if (position < 0) {
         nodes.push(node)
         levels.push(level as RouteLevel)
       } else if ((levels[position] ?? 0) < level) levels[position] = level as RouteLevel
-    }
-    this.hash.of(topic)
-    this.exact.each(this.hash, take)
-    const { foundGroups, foundWildcards } = this
-    foundWildcards.length = 0
-    this.wildcards.match(topic, foundWildcards)
-    for (const first of foundWildcards) {
-      for (let route: WildcardRoute | undefined = first; route !== undefined; route = route.next) {
-        take(route.node, route.level)
-      }
-    }
-    foundWildcards.length = 0
+    })
+    const { foundGroups } = this
     let groups = noGroups
     if (this.groupsByKey.size > 0) {
       foundGroups.length = 0

@@ -47,6 +47,8 @@ export interface RoutesOptions {
    * have moved to another node, so it is kept until `release`.
    */
   readonly keepsRemoved?: () => boolean
+  /** Called after each flush with all keys that were touched, even if their rows have stayed the same. */
+  readonly onFlush?: (keys: Iterable<string>) => void
 }
 
 /**
@@ -97,6 +99,9 @@ interface Transfer {
   waiting: { readonly body: Buffer; readonly head: RowsHead; readonly rows: number } | undefined
 }
 
+/** The filter that stands for the unknown routes of an expected peer. */
+export const everything = "#"
+
 /** How many frames of a complete set are sent in one turn. */
 const framesAtATime = 8
 
@@ -110,6 +115,7 @@ export class RouteExchange implements BusPart, MembersListener {
   private readonly onDurable: (name: string, hasDurable: boolean) => void
   private readonly onCurrent: (name: string) => void
   private readonly keepsRemoved: () => boolean
+  private readonly onFlush: (keys: Iterable<string>) => void
   /** The numbers of the peers whose removed filters are kept. */
   private readonly kept = new Set<number>()
   private readonly peers = new Map<string, PeerRoutes>()
@@ -124,7 +130,7 @@ export class RouteExchange implements BusPart, MembersListener {
   private readonly writer = new RowsWriter()
   private nextDigests = 0
 
-  constructor({ bus, digestMillis, keepsRemoved, onCurrent, onDurable, own, table }: RoutesOptions) {
+  constructor({ bus, digestMillis, keepsRemoved, onCurrent, onDurable, onFlush, own, table }: RoutesOptions) {
     this.bus = bus
     this.filters = own
     this.own = new AnnouncedFilters(bus.self.epoch)
@@ -133,6 +139,7 @@ export class RouteExchange implements BusPart, MembersListener {
     this.onDurable = onDurable ?? (() => {})
     this.onCurrent = onCurrent ?? (() => {})
     this.keepsRemoved = keepsRemoved ?? (() => false)
+    this.onFlush = onFlush ?? (() => {})
   }
 
   // --- this node's set ---------------------------------------------------------------------------------------------
@@ -179,8 +186,9 @@ export class RouteExchange implements BusPart, MembersListener {
       for (const peer of this.peers.values()) peer.transfer?.changed.add(key)
       if (writer.isFull) send()
     }
-    this.changed.clear()
     send()
+    this.onFlush(this.changed)
+    this.changed.clear()
   }
 
   // --- what others see ---------------------------------------------------------------------------------------------
@@ -330,12 +338,13 @@ export class RouteExchange implements BusPart, MembersListener {
   /**
    * For a member that was in the cluster before this node started. Its durable sessions may need any message. So this
    * node keeps every message for the member until the member's set arrives. The member drops the messages that none of
-   * its sessions needs.
+   * its sessions needs. The `known` filters only tell its subscriptions apart in a full outbox.
    */
-  expect(name: string): void {
+  expect(name: string, known: Iterable<string> = []): void {
     const peer = this.peer(name)
     peer.hasDurable = true
-    if (peer.version < 0 && peer.whole === undefined) this.table.set(peer.number, everything, RouteLevel.Durable)
+    if (peer.version >= 0 || peer.whole !== undefined) return
+    for (const filter of [everything, ...known]) this.table.set(peer.number, filter, RouteLevel.Durable)
   }
 
   /** Returns true if the known set of this peer is not older than its link. */
@@ -500,8 +509,6 @@ export class RouteExchange implements BusPart, MembersListener {
     return peer
   }
 }
-
-const everything = "#"
 
 const owedBy = (key: string, state: number): number =>
   (isGroupKey(key) ? state !== 0 : state === RouteLevel.Durable) ? 1 : 0
