@@ -112,8 +112,10 @@ describe("a full outbox", () => {
   it("takes one message that is larger than itself, and keeps the others", () => {
     const { kept, publish } = outboxOf({ outboxBytes: 10_000 })
     publish("command 1")
-    for (let index = 0; index < 5; index++) publish(`large${index} ${"x".repeat(20_000 + index)}`)
-    assert.deepStrictEqual(kept().map(topicOf), ["command", "large0"])
+    for (let index = 0; index < 5; index++) {
+      publish(`large ${"x".repeat(20_000 + index)}`)
+      assert.deepStrictEqual(kept().map(({ length }) => length), [9, 20_006 + index])
+    }
   })
 
   it("names each subscription that loses messages once, and counts them", () => {

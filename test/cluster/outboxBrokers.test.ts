@@ -119,12 +119,14 @@ describe("messages for a dead node", { timeout: 120_000 }, () => {
 })
 
 describe("a flood in a full outbox", { timeout: 120_000 }, () => {
-  it.each([
-    ["drop_oldest", "messages", false],
-    ["drop_newest", "messages", true],
-    ["drop_oldest", "bytes", true],
-    ["drop_newest", "bytes", false]
-  ] as const)("pushes out no command (%s, by %s, restart %s)", async (outboxWhenFull, limit, restarts) => {
+  it.each(
+    [
+      ["drop_oldest", "messages", false],
+      ["drop_newest", "messages", true],
+      ["drop_oldest", "bytes", true],
+      ["drop_newest", "bytes", false]
+    ] as const
+  )("pushes out no command (%s, by %s, restart %s)", async (outboxWhenFull, limit, restarts) => {
     const limits = limit === "messages" ? { outboxMessages: 100 } : { outboxBytes: 100_000 }
     const [first, , c] = await start({ outboxWhenFull, ...limits })
     await subscribe(c, "backend", "device/+/telemetry")
@@ -137,21 +139,26 @@ describe("a flood in a full outbox", { timeout: 120_000 }, () => {
     await command(first, "before")
     if (restarts) await cluster.kill("a")
     const [a] = restarts ? await cluster.start("a") : [first]
-    const flood = numbered("x".repeat(1_000), 300)
+    const flood = numbered("x".repeat(limit === "bytes" ? 1_000 : 1), 300)
     await publishAll(await a.connect(5), (index) => `device/${index}/telemetry`, flood)
     await command(a, "between")
     await publishAll(await a.connect(5), (index) => `device/${index}/telemetry`, flood)
 
     const { bytes, messages } = a.remote.forwarder.owedTo("c")
     assert.isAtMost({ bytes, messages }[limit], Object.values(limits)[0])
-    assert.strictEqual(a.broker.counters.forward_dropped_full_total, 604 - messages)
+    // After its start, a node does not know that only a group wants the job, and keeps it twice.
+    const commands = restarts ? 5 : 4
+    assert.strictEqual(a.broker.counters.forward_dropped_full_total, 600 + commands - messages)
     const [back] = await cluster.start("c")
+    await until("c has all", () => a.remote.forwarder.owedTo("c").messages === 0)
     await command(a, "end")
     for (const clientId of ["device", "worker"]) {
       assert.deepStrictEqual(await takeUntil(await back.durable(clientId), "end"), ["before", "between", "end"])
     }
     await (await a.connect(5)).publish("device/0/telemetry", "end", { qos: 1 })
-    const kept = outboxWhenFull === "drop_oldest" ? flood.slice(4 - messages) : flood.slice(0, messages - 4)
+    const kept = outboxWhenFull === "drop_oldest"
+      ? flood.slice(commands - messages)
+      : flood.slice(0, messages - commands)
     assert.deepStrictEqual(await takeUntil(await back.durable("backend"), "end"), [...kept, "end"])
   })
 })

@@ -15,7 +15,15 @@ export const publishAll = async (
   for (let at = 0; at < payloads.length; at += window) {
     const packets = payloads.slice(at, at + window).map((payload, index) => {
       const messageId = client.nextPacketIdentifier()
-      return { cmd: "publish", topic: topicOf(at + index), payload, qos: 1, messageId, dup: false, retain: false } as const
+      return {
+        cmd: "publish",
+        topic: topicOf(at + index),
+        payload,
+        qos: 1,
+        messageId,
+        dup: false,
+        retain: false
+      } as const
     })
     client.send(...packets)
     for (const _ of packets) await client.receive("puback")

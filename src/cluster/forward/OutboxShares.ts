@@ -1,6 +1,6 @@
 // Decides which message a full outbox drops. Messages for the same subscriptions form a share, and the largest share
 // loses one. So a flood only pushes out its own messages. Plain code. A PeerStream makes it when its outbox fills up.
-// Invariant: entries are added in the order of their stream, and leave a share only at its ends.
+// Invariant: entries are added in the order of their stream, and no entry at an end of a share is gone.
 import { type Entry, isAfter, nowhere } from "./Entry.ts"
 import { Ranking } from "./Ranking.ts"
 
@@ -36,8 +36,8 @@ class Share {
   }
 
   remove(entry: Entry): void {
-    if (this.entries[this.first] === entry) this.first++
-    else this.entries.pop()
+    while (this.entries.at(-1)?.isGone === true) this.entries.pop()
+    while (this.entries[this.first]?.isGone === true) this.first++
     this.messages -= entry.count
     this.bytes -= entry.bytes
     if (this.first * 8 < this.entries.length) return
@@ -68,7 +68,7 @@ export class OutboxShares {
     this.rank(share)
   }
 
-  /** The entry was acknowledged or dropped. */
+  /** The entry is gone. */
   remove(entry: Entry): void {
     const share = this.byEntry.get(entry)
     if (share === undefined) return

@@ -504,10 +504,10 @@ export class PeerStream {
   }
 
   private release(entry: Entry): void {
+    entry.isGone = true
     this.outbox.remove(entry)
     if (entry.isStored) this.journal.deleteRecordLazily(outboxKind, outboxKey(this.peer, entry))
     const { forward } = entry
-    entry.isGone = true
     entry.forward = null
     forward?.settle()
   }
@@ -520,10 +520,15 @@ export class PeerStream {
     this.assignShares(Infinity)
     for (let entry = outbox.nextLoss(newest); entry !== undefined; entry = outbox.nextLoss(newest)) {
       this.counts.forward_dropped_full_total += entry.count
-      this.goneBytes += entry.bytes
-      this.release(entry)
+      this.discard(entry)
     }
-    if (this.goneBytes * 8 > outbox.bytes) this.removeGone()
+  }
+
+  /** Takes an entry out of any place in the queue. It may change all indexes. */
+  private discard(entry: Entry): void {
+    this.goneBytes += entry.bytes
+    this.release(entry)
+    if (this.goneBytes * 8 > this.outbox.bytes) this.removeGone()
   }
 
   private assignShares(most: number): void {

@@ -30,8 +30,8 @@ export const checkNode = (
   checkFacts(reconciler.facts)
 }
 
-const checkStream = ({ bytes, entries, first, messages, next, secured }): void => {
-  const kept = entries.slice(first)
+const checkStream = ({ entries, first, next, outbox: { bytes, messages }, secured }): void => {
+  const kept = entries.slice(first).filter(({ isGone }) => !isGone)
   same(messages, sum(kept, ({ count }) => count), "the number of messages in a stream")
   same(bytes, sum(kept, (entry) => entry.bytes), "the size of a stream")
   rule(first <= next && next <= entries.length, "a stream sends only entries that it keeps")
