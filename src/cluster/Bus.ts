@@ -93,6 +93,12 @@ export const FrameKind = {
   ApiCancel: 0x73,
   /** BridgePlaces.ts: the bridges of a node */
   Bridges: 0x74,
+  /** AwaitedMembers.ts and RollCalls.ts: sessions during a restart. 0x88 to 0x8f */
+  AwaitsMembers: 0x88,
+  Absence: 0x89,
+  StopNoted: 0x8a,
+  RollCall: 0x8b,
+  RollCallAnswer: 0x8c,
   /** Ownership by the database. 0x80 to 0x87 */
   OwnerOrder: 0x80,
   OwnerRefused: 0x81,

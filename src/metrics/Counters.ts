@@ -176,6 +176,8 @@ export class Counters {
   sessions_claimed_total = 0
   /** CONNECTs that got "server unavailable", because their session was out of reach. */
   sessions_unavailable_total = 0
+  /** New sessions for clients whose former session may be on a node that has missed `cluster.restart_timeout`. */
+  sessions_overdue_total = 0
   sessions_moved_in_total = 0
   sessions_moved_out_total = 0
   sessions_ended_total = 0

@@ -177,6 +177,15 @@ export class Sessions extends MailboxActor<SessionsMessage>
     return found
   }
 
+  /** The ids whose clients may find a session to resume on this node, also if a move fails or a claim brings one. */
+  resumableIds(): ReadonlyArray<string> {
+    const found = [...this.claiming.clientIds()]
+    for (const session of this.withDeparting()) {
+      if (session.isOfClient && session.expiryMillis > 0 && !session.isOutdated) found.push(session.clientId)
+    }
+    return found
+  }
+
   /** A CONNECT overtakes other requests, because a take-over has to be quick. Returns false if the mailbox is full. */
   request(message: OpenRequest): boolean {
     if (!this.cast(message)) return false

@@ -1,6 +1,6 @@
 // Lets a node leave its cluster, or stop. To leave, it refuses new clients, sends its clients to other nodes, and then
 // hands its sessions over. The bridges move before the clients. To stop, it waits for a moment, so that sessions can
-// follow clients that connect to other nodes. A session that no node takes stays in the store of this node, and the log
+// follow clients that connect to other nodes, and then tells its peers which sessions stay. A session that no node takes stays in the store of this node, and the log
 // says how many there are.
 import { Effect } from "effect"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
@@ -96,6 +96,8 @@ export const prepareLeaving = (
 }
 
 const lookMillis = 20
+/** A node that stops waits this long until its peers have the list of its sessions. */
+const noticeMillis = 2_000
 const mostHandOvers = 3
 /**
  * If messages still flow, a leaving node waits for the last ones. The limit is this number times `takeover_timeout`.
@@ -133,6 +135,28 @@ export const prepareStopping = (
       for (; look < looks && hasTakers() && !isDone(); look++) yield* Effect.sleep(lookMillis)
       if (look > 0) log.info("cluster: sessions have followed their clients", { moved: gone, of: awaited.length })
     })
-    return Effect.all([bridgesGone, clientsGone], { concurrency: "unbounded", discard: true })
+    return Effect.andThen(
+      Effect.all([bridgesGone, clientsGone], { concurrency: "unbounded" }),
+      announceStop(clusteredNode, takeover, sessions)
+    )
   }
 }
+
+/** Tells the peers which sessions stay on this node, so that their clients wait for its return. */
+const announceStop = Effect.fnUntraced(function* ({ later }: ClusteredNode, takeover: Takeover, sessions: Sessions) {
+  const awaited = later.reconciler?.awaited
+  if (awaited === undefined) return
+  let arrivedBefore = -1
+  const announce = () => {
+    // A session that arrives now is missing in the last list.
+    if (arrivedBefore === takeover.arrived) return
+    arrivedBefore = takeover.arrived
+    awaited.announceStop(sessions.resumableIds(), takeover.closing)
+  }
+  for (let looks = noticeMillis / lookMillis; looks > 0; looks--) {
+    takeover.post(announce)
+    yield* Effect.sleep(lookMillis)
+    if (awaited.isStopNoted && arrivedBefore === takeover.arrived) return
+  }
+  sessions.services.log.warning("cluster: a node has not confirmed the list of the sessions that stay here", {})
+})

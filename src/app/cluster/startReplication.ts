@@ -16,6 +16,7 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
+import { awaitedKind } from "../../cluster/sessions/reconcile/AwaitedMembers.ts"
 import { factKind } from "../../cluster/sessions/reconcile/ReplicatedFacts.ts"
 import { receiptsKind, StoredReceipts } from "../../session/move/Receipts.ts"
 
@@ -66,6 +67,7 @@ export const startReplication = Effect.fnUntraced(function* (
     if (later.reconciler !== undefined) {
       const receipts = new StoredReceipts()
       const records = (yield* restore(engine, later.reconciler.facts, factKind)) +
+        (yield* restore(engine, later.reconciler.awaited, awaitedKind)) +
         (yield* restore(engine, receipts, receiptsKind))
       if (records > 0) log.error("cluster: records in the store cannot be read", { records })
       later.reconciler.restored(receipts)

@@ -108,6 +108,12 @@ export const cluster = section({
     drainTimeoutMillis: setting("drain_timeout", duration("0s", "5m"), "3s")`
       After SIGTERM and the end of its connections, a node stays in the cluster for at most this time. So its sessions
       can move to the nodes to which their clients reconnect. It ends earlier if all have moved. {range}.`,
+    restartTimeoutMillis: setting("restart_timeout", duration("0s", "1d"), "5m", "uniform")`
+      While a node is stopped, a client whose session is on it gets "server unavailable" from the other nodes. After
+      this time the client gets a new session. {range}; "0s" = a new session at once. Only with ownership = "gossip".`,
+    waitAfterCrash: setting("wait_after_crash", trueOrFalse, false, "uniform")`
+      Clients also wait for a node that has crashed or is cut off, up to restart_timeout. Nobody knows the sessions of
+      such a node, so new clients without a clean start wait too. false = a new session at once.`,
     maxFrameBytes: setting("max_frame", size("256KiB", "512MiB"), "8MiB", "uniform")`
       The largest frame accepted from another node, {range}. A larger one closes the link. It must be larger than
       connection.max_packet_size.`,

@@ -18,6 +18,8 @@ import type { Granted } from "./Claims.ts"
 import { Confirmations, readWantedQuestion, type WantedQuestion } from "./Confirmations.ts"
 import { Directory, type DirectoryOptions } from "./Directory.ts"
 import { Orders } from "./Orders.ts"
+import { type ConnectClaim, Resumptions } from "./Resumptions.ts"
+import { rollCallKinds } from "./RollCalls.ts"
 import { UnlistedSessions } from "./UnlistedSessions.ts"
 
 /** How often one CONNECT follows a session that other claims take away. */
@@ -28,14 +30,15 @@ const mostSearches = 4
  */
 const answerMillis = 500
 
+const confirmationKinds = [FrameKind.AskWanted, FrameKind.SessionWanted, FrameKind.SessionUnwanted]
+
 export interface GossipOwnershipOptions extends Omit<DirectoryOptions, "judge" | "onYield"> {
   readonly sessions: Sessions
   readonly reconciler?: ClusterReconciler
 }
 
-/** A claim for a CONNECT, and how often it has asked all peers. */
-interface Search extends ClaimRequest {
-  readonly done: (claimed: Claimed) => void
+/** One attempt of a claim, and how often it has asked all peers. */
+interface Search extends ConnectClaim {
   readonly searches: number
 }
 
@@ -48,6 +51,7 @@ export class GossipOwnership implements Ownership {
   private readonly options: GossipOwnershipOptions
   private readonly orders: Orders
   private readonly confirmations: Confirmations
+  private readonly resumptions: Resumptions | undefined
   private readonly unlisted: UnlistedSessions
   /** Client ids whose sessions have ended, but the directory does not know it yet. */
   private readonly ending = new Set<string>()
@@ -57,7 +61,7 @@ export class GossipOwnership implements Ownership {
   constructor(takeover: Takeover, options: GossipOwnershipOptions) {
     this.takeover = takeover
     this.options = options
-    const { bus, sessions } = options
+    const { bus, reconciler, sessions } = options
     const directory = this.directory = new Directory({
       ...options,
       onYield: this.onYield.bind(this),
@@ -66,7 +70,14 @@ export class GossipOwnership implements Ownership {
       isInTransit: takeover.isInTransit.bind(takeover),
       judge: this.judgeUser.bind(this)
     })
-    this.kinds = [...directory.kinds, FrameKind.AskWanted, FrameKind.SessionWanted, FrameKind.SessionUnwanted]
+    this.kinds = [...directory.kinds, ...confirmationKinds, ...rollCallKinds]
+    this.resumptions = reconciler && new Resumptions({
+      ...options,
+      directory,
+      takeover,
+      members: reconciler.awaited,
+      claimAgain: this.attempt.bind(this)
+    })
     this.orders = new Orders({ ...options, directory, takeover })
     this.confirmations = new Confirmations({
       self: bus.self.name,
@@ -123,19 +134,26 @@ export class GossipOwnership implements Ownership {
   }
 
   claim(request: ClaimRequest, done: (claimed: Claimed) => void): void {
-    const { clientId, mark, resume } = request
-    const { directory } = this
-    const { unanswered } = directory
-    this.takeover.whenConsulted(clientId, () => {
-      if (isSuperseded(this.options.reconciler ?? null, request)) return done({ _tag: "Superseded" })
-      directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, (granted) => {
-        if (granted.token > 0 && directory.unanswered > unanswered) this.trouble()
-        this.answered({ ...request, done, searches: 0 }, granted)
-      })
-    })
+    const { claimMillis, now } = this.options
+    this.takeover.whenConsulted(
+      request.clientId,
+      () => this.attempt({ ...request, done, deadline: now() + claimMillis })
+    )
   }
 
   // --- claims ------------------------------------------------------------------------------------------------------
+
+  private attempt(claim: ConnectClaim): void {
+    const { clientId, done, mark, resume } = claim
+    if (isSuperseded(this.options.reconciler ?? null, claim)) return done({ _tag: "Superseded" })
+    if (this.resumptions?.admits(claim) === false) return
+    const { directory } = this
+    const { unanswered } = directory
+    directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, (granted) => {
+      if (granted.token > 0 && directory.unanswered > unanswered) this.trouble()
+      this.answered({ ...claim, searches: 0 }, granted)
+    })
+  }
 
   private answered(search: Search, granted: Granted): void {
     if (granted.refused === true) return search.done({ _tag: "Refused" })
@@ -155,16 +173,19 @@ export class GossipOwnership implements Ownership {
     const { directory, takeover } = this
     const { clientId, done, searches } = search
     const searchAnswered = (granted: Granted) => this.answered({ ...search, searches: searches + 1 }, granted)
-    if (this.needsSearch(search, from, state) && directory.search(clientId, searchAnswered)) {
-      if (state !== null) takeover.arrivals.adopt(state, token)
-      return
-    }
-    if (state !== null) {
+    const isSearching = this.needsSearch(search, from, state) && directory.search(clientId, searchAnswered)
+    if (!isSearching && state !== null && state.row.outdated !== true) {
       const installed = (batch: number) => this.installed({ clientId, token, peer: state.from.node }, batch)
       return done({ _tag: "Granted", token, state, from, installed })
     }
-    done({ _tag: "Granted", token, state, from })
-    takeover.post(() => takeover.departures.recall(clientId))
+    if (state !== null) takeover.arrivals.adopt(state, token)
+    if (isSearching) return
+    const serve = () => {
+      done({ _tag: "Granted", token, state: null, from })
+      takeover.post(() => takeover.departures.recall(clientId))
+    }
+    if (this.resumptions === undefined) serve()
+    else this.resumptions.confirm(search, serve)
   }
 
   private installed(move: MoveName, batch: number): void {
@@ -278,6 +299,7 @@ export class GossipOwnership implements Ownership {
   // --- frames ------------------------------------------------------------------------------------------------------
 
   receive(peer: Peer, kind: FrameKind, bytes: Buffer): void {
+    if (rollCallKinds.includes(kind)) return this.resumptions?.rollCalls.receive(peer.name, kind, bytes)
     if (kind === FrameKind.AskWanted) return this.confirmations.onQuestion(peer.name, readWantedQuestion(bytes))
     if (kind !== FrameKind.SessionWanted && kind !== FrameKind.SessionUnwanted) {
       return this.directory.receive(peer, kind, bytes)
@@ -293,6 +315,7 @@ export class GossipOwnership implements Ownership {
 
   linkDown(peer: Peer): void {
     this.directory.linkDown(peer)
+    this.resumptions?.rollCalls.linkDown(peer.name)
   }
 
   writable(peer: Peer): void {
@@ -301,6 +324,7 @@ export class GossipOwnership implements Ownership {
 
   memberChanged(name: string, status: string): void {
     this.directory.memberChanged(name, status)
+    this.options.reconciler?.awaited.memberChanged(name, status)
   }
 
   tick(now: number): void {
@@ -309,6 +333,7 @@ export class GossipOwnership implements Ownership {
       if (!this.directory.isClaiming(clientId)) this.unanswered.delete(clientId)
     }
     this.confirmations.look()
+    this.resumptions?.tick(now)
     this.unlisted.tick(now)
   }
 }

@@ -12,6 +12,7 @@ import type { BusPart, Members } from "../../Bus.ts"
 import { type HybridClock, stampsIn } from "../../HybridClock.ts"
 import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
+import { AwaitedMembers } from "./AwaitedMembers.ts"
 import { ReplicatedFacts } from "./ReplicatedFacts.ts"
 import { Consultation } from "./Consultation.ts"
 import { WillCopies } from "./WillCopies.ts"
@@ -38,6 +39,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
   readonly parts: ReadonlyArray<BusPart>
   readonly absences: Absences
   readonly facts: ReplicatedFacts
+  readonly awaited: AwaitedMembers
   readonly consultation: Consultation
   readonly receipts: ReceiptKeepers
   readonly placeOf: Reconciler["placeOf"]
@@ -57,6 +59,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
       mostFacts: cluster.maxFacts,
       onNews: (clientId) => sessions.reconcile(clientId)
     })
+    this.awaited = new AwaitedMembers({ ...options, facts })
     this.consultation = new Consultation({ ...options, absences, facts })
     this.receipts = new ReceiptKeepers(options.now, cluster.maxReceiptBlocks, counters)
     this.copies = new WillCopies({
@@ -69,7 +72,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
       absences,
       publish: (node, clientId, will) => this.execute(node, clientId, will)
     })
-    this.parts = [absences, facts, this.consultation, this.copies, executor, this]
+    this.parts = [absences, facts, this.awaited, this.consultation, this.copies, executor, this]
   }
 
   /** Called when the store has been read, before the first link is up. */

@@ -1,0 +1,138 @@
+// Keeps a client that wants to resume its session from getting a new one while a node restarts. Its CONNECT is repeated
+// while the session is between running nodes, and gets "server unavailable" while the session is on an awaited member
+// (../reconcile/AwaitedMembers.ts). Plain code in the cluster's turns.
+// Invariant: around a planned stop, such a client gets a new session only if no awaited member may have its session
+// and every peer has said that it has none.
+import { isOfClient, shownId } from "../../../config/sessionIds.ts"
+import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
+import type { Sessions } from "../../../session/Sessions.ts"
+import type { Bus } from "../../Bus.ts"
+import type { Absence } from "../reconcile/absenceFrames.ts"
+import type { AwaitedMembers } from "../reconcile/AwaitedMembers.ts"
+import type { Takeover } from "../Takeover.ts"
+import type { Directory } from "./Directory.ts"
+import { RollCalls } from "./RollCalls.ts"
+
+/** Nodes that start together, such as workers, meet within this time, in ms. A CONNECT waits for that. */
+const meetMillis = 10_000
+
+/** The claim of one CONNECT, over all its attempts. */
+export interface ConnectClaim extends ClaimRequest {
+  readonly done: (claimed: Claimed) => void
+  /** No attempt begins after this time, in ms. */
+  readonly deadline: number
+}
+
+export interface ResumptionsOptions {
+  readonly bus: Bus
+  readonly now: () => number
+  readonly sessions: Pick<Sessions, "get" | "services">
+  readonly takeover: Pick<Takeover, "closing" | "isMoving">
+  readonly directory: Pick<Directory, "announce" | "holds" | "view">
+  readonly members: AwaitedMembers
+  readonly claimAgain: (claim: ConnectClaim) => void
+}
+
+export class Resumptions {
+  readonly rollCalls: RollCalls
+  private readonly options: ResumptionsOptions
+  /** The claims that the next tick looks at again. */
+  private postponed: Array<ConnectClaim> = []
+
+  constructor(options: ResumptionsOptions) {
+    this.options = options
+    this.rollCalls = new RollCalls({ ...options, isHere: this.answerRollCall.bind(this) })
+  }
+
+  /** Returns false if the claim has to wait, because the client may have ended its session on an awaited member. */
+  admits(claim: ConnectClaim): boolean {
+    const outliver = resumes(claim) ? this.outliverOf(claim.clientId) : undefined
+    if (outliver !== undefined) this.postpone(claim, outliver)
+    return outliver === undefined
+  }
+
+  /** The claim has brought no session. Calls `serve` if there is none to wait for. */
+  confirm(claim: ConnectClaim, serve: () => void): void {
+    const { bus, directory, members, takeover } = this.options
+    const { clientId } = claim
+    if (!resumes(claim) || this.isResumable(clientId)) return serve()
+    if (!members.isWatchful && takeover.closing.size === 0) return this.serveAnew(clientId, serve)
+    if (this.mayBeOutOfSight(clientId)) return this.postpone(claim, members.holderOf(clientId))
+    const peers = [...bus.peers.keys()]
+    const absent = members.awaited.map(({ name }) => name)
+    this.rollCalls.ask(clientId, peers.filter((peer) => members.takesPart(peer)), absent, (isNowhere) => {
+      const hasNewPeer = [...bus.peers.keys()].some((peer) => !peers.includes(peer))
+      // Another claim may have taken the client id meanwhile.
+      const isSure = isNowhere && !hasNewPeer && directory.holds(clientId) && !this.mayBeOutOfSight(clientId)
+      if (isSure) this.serveAnew(clientId, serve)
+      else this.postpone(claim, members.holderOf(clientId))
+    })
+  }
+
+  tick(now: number): void {
+    this.rollCalls.tick(now)
+    const { postponed } = this
+    this.postponed = []
+    for (const claim of postponed) {
+      const { clientId } = claim
+      const member = this.isResumable(clientId) ? this.outliverOf(clientId) : this.options.members.holderOf(clientId)
+      if (member === undefined && !claim.isAbandoned()) this.options.claimAgain(claim)
+      else this.postpone(claim, member)
+    }
+  }
+
+  /** `member` is the absent member that the claim waits for. Undefined: the session may be on a running node. */
+  private postpone(claim: ConnectClaim, member: Absence | undefined): void {
+    const now = this.options.now()
+    const mayComeSoon = member === undefined || (member.cause === "unseen" && now - member.since < meetMillis)
+    if (mayComeSoon && now < claim.deadline && !claim.isAbandoned()) return void this.postponed.push(claim)
+    const reason = member === undefined
+      ? "its session may be on a node that has not handed it over in time (cluster.claim_timeout)"
+      : `its session waits for the return of the node ${member.name} (cluster.restart_timeout)`
+    claim.done({ _tag: "Unavailable", reason })
+  }
+
+  /** True if the session may be where a roll call does not find it. */
+  private mayBeOutOfSight(clientId: string): boolean {
+    const { bus, directory, members, takeover } = this.options
+    // A peer of an earlier release answers no roll call, so the directory has to know its sessions.
+    const isKnown = (peer: string) => members.takesPart(peer) || directory.view.hasAnnounced(peer)
+    return members.holderOf(clientId) !== undefined || takeover.isMoving(clientId) ||
+      ![...bus.peers.keys()].every(isKnown)
+  }
+
+  private serveAnew(clientId: string, serve: () => void): void {
+    const { members, sessions: { services: { counters, log } } } = this.options
+    const overdue = members.overdueHolderOf(clientId)
+    if (overdue !== undefined) {
+      counters.sessions_overdue_total++
+      log.warning("cluster: client gets a new session, because a node is not back in time", {
+        client_id: shownId(clientId),
+        node: overdue.name,
+        limit: "cluster.restart_timeout"
+      })
+    }
+    serve()
+  }
+
+  private answerRollCall(clientId: string): boolean {
+    const { directory, takeover } = this.options
+    if (!this.isResumable(clientId)) return takeover.isMoving(clientId)
+    // The next attempt finds the session only if the directory lists it.
+    directory.announce(clientId)
+    return true
+  }
+
+  private outliverOf(clientId: string): Absence | undefined {
+    const { bus, members } = this.options
+    return members.outliverOf(clientId, this.isResumable(clientId) ? bus.self.name : undefined)
+  }
+
+  private isResumable(clientId: string): boolean {
+    const session = this.options.sessions.get(clientId)
+    return session !== undefined && !session.isFinished && !session.isOutdated && session.expiryMillis > 0
+  }
+}
+
+/** Bridges and message rules do not wait. They go on with new messages, and the stored ones follow. */
+const resumes = ({ cleanStart, clientId }: ConnectClaim): boolean => !cleanStart && isOfClient(clientId)

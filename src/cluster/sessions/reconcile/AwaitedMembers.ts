@@ -1,0 +1,244 @@
+// Knows the absent members that are expected back, and which sessions they may have. A node that stops gives its peers
+// a list of its sessions, and running nodes pass such lists on to nodes that start. Plain code in the cluster's turns.
+// Invariant: lists are only in memory, because a member may have run again while this node was down. So after its own
+// stop, a node expects any session on each member, until it meets that member or a peer that knows better.
+import type { SessionServices } from "../../../session/SessionServices.ts"
+import { type Bus, type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
+import type { HybridClock } from "../../HybridClock.ts"
+import { FrameQueue } from "../gossip/FrameQueue.ts"
+import { type Absence, absenceFrames, AbsenceReader, causes } from "./absenceFrames.ts"
+import type { ReplicatedFacts } from "./ReplicatedFacts.ts"
+import { isListed, sessionListOf } from "./SessionList.ts"
+
+/** The kind of the records that name the members for which the next start has to wait. */
+export const awaitedKind = "cluster_awaited"
+
+/** After a member has returned or left, the directory needs less than this to list all sessions again, in ms. */
+const settleMillis = 30_000
+
+const empty = new Uint8Array(0)
+
+export interface AwaitedMembersOptions {
+  readonly bus: Bus
+  readonly clock: HybridClock
+  readonly now: () => number
+  readonly facts: Pick<ReplicatedFacts, "get">
+  readonly services: Pick<SessionServices, "counters" | "journal" | "settings">
+}
+
+export class AwaitedMembers implements BusPart, MembersListener {
+  readonly kinds = [FrameKind.AwaitsMembers, FrameKind.Absence, FrameKind.StopNoted]
+  private readonly options: AwaitedMembersOptions
+  private readonly settings: SessionServices["settings"]["cluster"]
+  private readonly frames: FrameQueue
+  private readonly absences = new Map<string, Absence>()
+  /** The peers whose release has this part. */
+  private readonly readers = new Map<string, AbsenceReader>()
+  /** A peer may report a member that has left, because it does not know this yet. */
+  private readonly left = new Set<string>()
+  /** The members that have a record in the store. */
+  private readonly stored = new Set<string>()
+  private settlesAt = 0
+  /** The notice of this node, once it stops. */
+  private notice: Absence | undefined
+  /** The peers that have not confirmed the notice yet. */
+  private readonly unconfirmed = new Set<string>()
+
+  constructor(options: AwaitedMembersOptions) {
+    this.options = options
+    this.settings = options.services.settings.cluster
+    this.frames = new FrameQueue(options.bus, options.services.counters)
+  }
+
+  // --- questions about sessions ------------------------------------------------------------------------------------
+
+  /** The members without a link whose deadline has not passed. */
+  get awaited(): ReadonlyArray<Absence> {
+    return this.expected.filter((absence) => !this.isOverdue(absence))
+  }
+
+  /** True while a session may exist although the directory does not list it, and its client must not lose it. */
+  get isWatchful(): boolean {
+    const { restartTimeoutMillis, waitAfterCrash } = this.settings
+    if (restartTimeoutMillis === 0) return false
+    return waitAfterCrash || this.options.now() < this.settlesAt || this.awaited.length > 0
+  }
+
+  /** Returns an awaited member that may have the client's session. */
+  holderOf(clientId: string): Absence | undefined {
+    return this.awaited.find((absence) => this.mayHave(absence, clientId))
+  }
+
+  /** Returns a member that may have the client's session, but is not awaited any more. */
+  overdueHolderOf(clientId: string): Absence | undefined {
+    return this.expected.find((absence) => this.isOverdue(absence) && this.mayHave(absence, clientId))
+  }
+
+  /** Returns an awaited member on which a client may have ended a session of this node, or of any running node. */
+  outliverOf(clientId: string, node: string | undefined): Absence | undefined {
+    return this.awaited.find((absence) =>
+      absence.outlived.some((name) => name === (node ?? name)) && this.mayHave(absence, clientId)
+    )
+  }
+
+  /** False for a peer of an earlier release, and until the first frame on a new link. */
+  takesPart(peer: string): boolean {
+    return this.readers.has(peer)
+  }
+
+  private get expected(): ReadonlyArray<Absence> {
+    return [...this.absences.values()].filter((absence) =>
+      this.isExpected(absence) && !this.options.bus.peers.has(absence.name)
+    )
+  }
+
+  private isExpected({ cause }: Absence): boolean {
+    return this.settings.restartTimeoutMillis > 0 && (cause !== "lost" || this.settings.waitAfterCrash)
+  }
+
+  private isOverdue({ since }: Absence): boolean {
+    return this.options.now() - since >= this.settings.restartTimeoutMillis
+  }
+
+  /** A clean start during the absence has ended the session there. */
+  private mayHave({ cause, sessions, token }: Absence, clientId: string): boolean {
+    return this.options.facts.get(clientId).endedBefore <= token &&
+      (cause !== "stopped" || isListed(sessions, clientId))
+  }
+
+  // --- this node stops and starts ----------------------------------------------------------------------------------
+
+  /** This node stops with these sessions. The peers in `closing` stop too, so they serve no more clients. */
+  announceStop(clientIds: ReadonlyArray<string>, closing: ReadonlySet<string>): void {
+    const { peers, self } = this.options.bus
+    for (const name of peers.keys()) this.store(name, !closing.has(name))
+    for (const { name, outlived } of this.awaited) this.store(name, outlived.includes(self.name))
+    this.notice = { ...this.beginning(self, "stopped"), sessions: sessionListOf(clientIds), told: [...peers.keys()] }
+    for (const name of this.readers.keys()) this.tellNotice(name)
+  }
+
+  /** True when all peers have the list of this node. */
+  get isStopNoted(): boolean {
+    return this.notice !== undefined && this.unconfirmed.size === 0
+  }
+
+  /** Takes a record of the store, before the first link is up. */
+  restore(name: string, value: Uint8Array): boolean {
+    const outlived = value[0] === 1 ? [this.options.bus.self.name] : []
+    this.stored.add(name)
+    this.absences.set(name, { ...this.beginning({ name, epoch: 0 }, "unseen"), outlived })
+    return true
+  }
+
+  private store(name: string, outlives: boolean): void {
+    this.stored.add(name)
+    this.options.services.journal.putRecord(awaitedKind, name, Uint8Array.of(outlives ? 1 : 0))
+  }
+
+  private tellNotice(peer: string): void {
+    if (this.notice === undefined) return
+    this.unconfirmed.add(peer)
+    this.tell(peer, this.notice)
+  }
+
+  // --- other members come and go -----------------------------------------------------------------------------------
+
+  linkUp({ name }: Peer): void {
+    this.left.delete(name)
+    this.forget(name)
+    if (this.settings.waitAfterCrash || this.notice !== undefined) this.store(name, this.notice !== undefined)
+    // The absences go first, so a peer that knows of this node's part has them too.
+    for (const absence of this.absences.values()) this.tell(name, absence)
+    this.frames.send(name, FrameKind.AwaitsMembers, empty)
+  }
+
+  linkDown(peer: Peer): void {
+    const { name } = peer
+    this.frames.linkDown(name)
+    this.readers.delete(name)
+    this.unconfirmed.delete(name)
+    if (this.left.has(name)) return
+    const absence = this.absences.get(name) ?? this.beginning(peer, "lost")
+    this.absences.set(name, absence)
+    for (const other of this.options.bus.peers.keys()) if (!absence.told.includes(other)) this.tell(other, absence)
+  }
+
+  memberChanged(name: string, status: string): void {
+    if (status !== "left" && status !== "forgotten") return void this.left.delete(name)
+    this.forget(name)
+    if (status === "forgotten") return
+    this.left.add(name)
+    this.settlesAt = this.options.now() + settleMillis
+  }
+
+  receive({ name }: Peer, kind: FrameKind, body: Buffer): void {
+    if (kind === FrameKind.StopNoted) return void this.unconfirmed.delete(name)
+    const reader = this.readers.get(name) ?? new AbsenceReader()
+    this.readers.set(name, reader)
+    if (kind === FrameKind.AwaitsMembers) return this.tellNotice(name)
+    const absence = reader.read(body, this.options.now())
+    if (absence !== undefined) this.learn(absence, name)
+  }
+
+  writable({ name }: Peer): void {
+    this.frames.writable(name)
+  }
+
+  tick(now: number): void {
+    const { options: { bus, services: { journal } }, settings } = this
+    this.frames.tick()
+    for (const { cause, name, since } of this.absences.values()) {
+      // Membership does not know an unseen member, so it never forgets it.
+      if (cause === "unseen" && now - since > settings.forgetAfterMillis) this.absences.delete(name)
+    }
+    if (this.stored.size === 0 || this.notice !== undefined) return
+    const awaited = new Set(this.awaited.map(({ name }) => name))
+    for (const name of this.stored) {
+      if (awaited.has(name) || (settings.waitAfterCrash && bus.peers.has(name))) continue
+      this.stored.delete(name)
+      journal.deleteRecordLazily(awaitedKind, name)
+    }
+  }
+
+  private learn(absence: Absence, from: string): void {
+    const { bus, clock } = this.options
+    const { name } = absence
+    if (name === from) this.frames.send(from, FrameKind.StopNoted, empty)
+    else if (name === bus.self.name || bus.peers.has(name) || this.left.has(name)) return
+    clock.observe(absence.token)
+    const known = this.absences.get(name)
+    this.absences.set(name, known === undefined ? absence : moreExact(known, absence))
+  }
+
+  private forget(name: string): void {
+    const absence = this.absences.get(name)
+    this.absences.delete(name)
+    if (absence !== undefined && this.isExpected(absence)) this.settlesAt = this.options.now() + settleMillis
+  }
+
+  private beginning({ epoch, name }: Pick<Peer, "epoch" | "name">, cause: Absence["cause"]): Absence {
+    const { clock, now } = this.options
+    return {
+      name,
+      epoch,
+      cause,
+      since: now(),
+      token: clock.next(),
+      sessions: sessionListOf([]),
+      told: [],
+      outlived: []
+    }
+  }
+
+  private tell(peer: string, absence: Absence): void {
+    for (const body of absenceFrames(absence, this.options.now())) this.frames.send(peer, FrameKind.Absence, body)
+  }
+}
+
+/** Chooses between two reports about one member. */
+const moreExact = (known: Absence, news: Absence): Absence => {
+  const order = news.epoch - known.epoch || causes.indexOf(news.cause) - causes.indexOf(known.cause)
+  if (order !== 0) return order > 0 ? news : known
+  if (news.cause === "stopped") return news.token > known.token ? news : known
+  return { ...known, outlived: [...new Set([...known.outlived, ...news.outlived])] }
+}
