@@ -145,7 +145,7 @@ export const prepareStopping = (
 /** Tells the peers which sessions stay on this node, so that their clients wait for its return. */
 const announceStop = Effect.fnUntraced(function* ({ later }: ClusteredNode, takeover: Takeover, sessions: Sessions) {
   const awaited = later.reconciler?.awaited
-  if (awaited === undefined) return
+  if (awaited === undefined || takeover.ownership.name === "database") return
   let arrivedBefore = -1
   const announce = () => {
     // A session that arrives now is missing in the last list.

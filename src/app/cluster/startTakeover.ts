@@ -41,6 +41,8 @@ export const startTakeover = Effect.fnUntraced(function* (
   })
   cluster.add(...reconciler.parts)
   membership.listen(reconciler.absences)
+  membership.listen(reconciler.awaited)
+  membership.isRemembered = (name) => routes.others().has(name) || reconciler.awaited.has(name)
   const ownership = yield* prepareOwnership({ clusteredNode, core, reconciler, owners, expectsPeers })
   const takeover: Takeover = new Takeover(
     {

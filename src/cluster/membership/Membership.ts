@@ -94,6 +94,8 @@ export class Membership implements BusPart, Members {
   private isLeaving = false
   /** True if more than half of the members that have not left are alive or suspect, this node included. */
   seesMajority = true
+  /** True for a member from before the start of this node. It is not in the table until somebody reports it. */
+  isRemembered: (name: string) => boolean = () => false
 
   constructor(options: MembershipOptions) {
     this.options = options
@@ -181,6 +183,7 @@ export class Membership implements BusPart, Members {
   /** Removes a dead member on all nodes. Returns undefined on success, or the reason why not. */
   remove(name: string): string | undefined {
     const member = this.table.get(name)
+    if (member === undefined && this.isRemembered(name)) return void this.removeRemembered(name)
     if (member === undefined || member.status === "left") return "no such member"
     if (member.status !== "dead") {
       return `this member is ${member.status}: only a dead member can be removed; a living one has to leave by itself`
@@ -188,6 +191,13 @@ export class Membership implements BusPart, Members {
     const { address, epoch, incarnation } = member
     this.learn({ name, epoch, incarnation: incarnation + 1, status: "left", address, ageSeconds: 0 })
     return undefined
+  }
+
+  /** Gossip carries only entries with an address, so the peers are told directly. */
+  private removeRemembered(name: string): void {
+    const entry: MemberEntry = { name, epoch: 0, incarnation: 0, status: "left", address: "", ageSeconds: 0 }
+    this.learn(entry)
+    for (const peer of this.bus.peers.keys()) this.sendState(peer, 0, [entry])
   }
 
   /**

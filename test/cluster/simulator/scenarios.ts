@@ -4,6 +4,7 @@ import assert from "node:assert/strict"
 import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
 import { databaseScenarios } from "./databaseScenarios.ts"
 import { replacePlatform } from "./platform.ts"
+import { restartScenarios } from "./restartScenarios.ts"
 import type { Stage } from "./Stage.ts"
 
 /** The directory names no holder, as after a change of the members. So each CONNECT has to search. */
@@ -57,6 +58,8 @@ const endLater = async (stage: Stage, how: "close" | "vanish"): Promise<void> =>
 }
 
 const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  ...restartScenarios,
+
   "one connection is left when connections with one client id race on starved nodes": async (stage) => {
     const { machines, world } = stage
     if (world.chance(0.5)) await stage.restart(stage.c)
@@ -112,6 +115,71 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     heal()
     await world.advance(20_000)
     assert.deepEqual(stage.statuses, ["online", "online", "online"])
+  },
+
+  "a device renews its status after an executor that only missed its node has published an old will": async (stage) => {
+    const { a, network, world } = stage
+    const [executor, other] = stage.executorFirst(a)
+    const device = stage.device()
+    device.terms = { ...device.terms, cleanStart: true, isDurable: false }
+    await stage.visit(device, a)
+    // The executor gets the new status through the third node, but not the news that the device's node is alive.
+    const { membership } = executor.broker.clusteredNode
+    membership.status = (name) => name === a.name ? "dead" : membership.table.get(name)?.status
+    const heal = network.cut([[a.name, executor.name], [executor.name, a.name]])
+    await world.advance(11_000)
+    await stage.visit(device, a)
+    Object.assign(device, { reconnects: true, nodes: [a.name] })
+    await world.advance(30_000)
+    assert.equal(stage.statuses[stage.machines.indexOf(other)], "offline")
+    delete membership.status
+    heal()
+    await world.advance(30_000)
+    assert.deepEqual(stage.statuses, ["online", "online", "online"])
+  },
+
+  "a will that waits for the facts survives a crash": async (stage) => {
+    const { a, world } = stage
+    const device = stage.device()
+    device.terms = { ...device.terms, cleanStart: true, isDurable: false }
+    await stage.visit(device, a)
+    // After its pause, the node waits in vain for the answers of its peers.
+    a.broker.clusteredNode.later.reconciler.consultation.receive = () => {}
+    a.process.frozen = []
+    await world.advance(2_000)
+    device.leave("close")
+    world.thaw(a.process)
+    await world.advance(1_000)
+    await stage.restart(a)
+    await world.advance(60_000)
+    assert.deepEqual(stage.statuses, ["offline", "offline", "offline"])
+  },
+
+  "a crash keeps a leaving session whose client has got a new one on the same node": async (stage) => {
+    const { a, b, world } = stage
+    const { view } = b.broker.clusteredNode.later.takeover.ownership.directory
+    const [mover, publisher] = [[..."stuvwxyz"].find((id) => view.memberFor(id) === b.name), "pub0"]
+      .map((id) => stage.client(id))
+    mover.topicFilter = "data"
+    await stage.visit(mover, b)
+    await stage.visit(publisher, b)
+    // The move to a hangs, so b gives the client a new session after `claim_timeout`.
+    a.broker.clusteredNode.later.takeover.onPart = () => {}
+    await stage.visit(mover, a, 100)
+    publisher.publish("data", "first", 1)
+    mover.topicFilter = undefined
+    await stage.visit(mover, b, 6_000)
+    assert.deepEqual([mover.isConnected, mover.visit.sessionPresent, b.broker.sessions.departingCount], [
+      true,
+      false,
+      1
+    ])
+    await stage.restart(b)
+    await stage.visit(mover, b, 5_000)
+    publisher.connect(b.name)
+    publisher.publish("data", "second", 1)
+    await world.advance(1_000)
+    assert.deepEqual(mover.received.map(({ payload }) => payload), ["first", "second"])
   },
 
   "a will that has moved still replaces the status of its own connection": async (stage) => {

@@ -324,7 +324,6 @@ export class GossipOwnership implements Ownership {
 
   memberChanged(name: string, status: string): void {
     this.directory.memberChanged(name, status)
-    this.options.reconciler?.awaited.memberChanged(name, status)
   }
 
   tick(now: number): void {

@@ -19,7 +19,7 @@ const meetMillis = 10_000
 /** The claim of one CONNECT, over all its attempts. */
 export interface ConnectClaim extends ClaimRequest {
   readonly done: (claimed: Claimed) => void
-  /** No attempt begins after this time, in ms. */
+  /** The CONNECT waits for a session on another node until this time, in ms. */
   readonly deadline: number
 }
 
@@ -73,23 +73,26 @@ export class Resumptions {
     this.rollCalls.tick(now)
     const { postponed } = this
     this.postponed = []
-    for (const claim of postponed) {
-      const { clientId } = claim
-      const member = this.isResumable(clientId) ? this.outliverOf(clientId) : this.options.members.holderOf(clientId)
-      if (member === undefined && !claim.isAbandoned()) this.options.claimAgain(claim)
-      else this.postpone(claim, member)
-    }
+    for (const claim of postponed) this.lookAgain(claim, now)
   }
 
   /** `member` is the absent member that the claim waits for. Undefined: the session may be on a running node. */
   private postpone(claim: ConnectClaim, member: Absence | undefined): void {
-    const now = this.options.now()
-    const mayComeSoon = member === undefined || (member.cause === "unseen" && now - member.since < meetMillis)
-    if (mayComeSoon && now < claim.deadline && !claim.isAbandoned()) return void this.postponed.push(claim)
-    const reason = member === undefined
-      ? "its session may be on a node that has not handed it over in time (cluster.claim_timeout)"
-      : `its session waits for the return of the node ${member.name} (cluster.restart_timeout)`
-    claim.done({ _tag: "Unavailable", reason })
+    const mayComeSoon = member === undefined ||
+      (member.cause === "unseen" && this.options.now() - member.since < meetMillis)
+    if (mayComeSoon) this.postponed.push(claim)
+    else refuse(claim, member)
+  }
+
+  private lookAgain(claim: ConnectClaim, now: number): void {
+    const { claimAgain, members } = this.options
+    const { clientId, deadline } = claim
+    const isHere = this.isResumable(clientId)
+    const member = isHere ? this.outliverOf(clientId) : members.holderOf(clientId)
+    const isLate = now >= deadline && (!isHere || member !== undefined)
+    if (isLate || claim.isAbandoned()) refuse(claim, member)
+    else if (member === undefined) claimAgain(claim)
+    else this.postpone(claim, member)
   }
 
   /** True if the session may be where a roll call does not find it. */
@@ -136,3 +139,11 @@ export class Resumptions {
 
 /** Bridges and message rules do not wait. They go on with new messages, and the stored ones follow. */
 const resumes = ({ cleanStart, clientId }: ConnectClaim): boolean => !cleanStart && isOfClient(clientId)
+
+const refuse = ({ done }: ConnectClaim, member: Absence | undefined): void =>
+  done({
+    _tag: "Unavailable",
+    reason: member === undefined
+      ? "its session may be on a node that has not handed it over in time (cluster.claim_timeout)"
+      : `its session waits for the return of the node ${member.name} (cluster.restart_timeout)`
+  })

@@ -3,7 +3,7 @@
 // Invariant: lists are only in memory, because a member may have run again while this node was down. So after its own
 // stop, a node expects any session on each member, until it meets that member or a peer that knows better.
 import type { SessionServices } from "../../../session/SessionServices.ts"
-import { type Bus, type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
+import { type Bus, type BusPart, FrameKind, type Members, type MembersListener, type Peer } from "../../Bus.ts"
 import type { HybridClock } from "../../HybridClock.ts"
 import { FrameQueue } from "../gossip/FrameQueue.ts"
 import { type Absence, absenceFrames, AbsenceReader, causes } from "./absenceFrames.ts"
@@ -20,6 +20,7 @@ const empty = new Uint8Array(0)
 
 export interface AwaitedMembersOptions {
   readonly bus: Bus
+  readonly members: Pick<Members, "status">
   readonly clock: HybridClock
   readonly now: () => number
   readonly facts: Pick<ReplicatedFacts, "get">
@@ -79,6 +80,10 @@ export class AwaitedMembers implements BusPart, MembersListener {
     return this.awaited.find((absence) =>
       absence.outlived.some((name) => name === (node ?? name)) && this.mayHave(absence, clientId)
     )
+  }
+
+  has(name: string): boolean {
+    return this.absences.has(name)
   }
 
   /** False for a peer of an earlier release, and until the first frame on a new link. */
@@ -157,10 +162,12 @@ export class AwaitedMembers implements BusPart, MembersListener {
     this.frames.linkDown(name)
     this.readers.delete(name)
     this.unconfirmed.delete(name)
-    if (this.left.has(name)) return
+    const { bus, members } = this.options
+    // A node that goes closes its links itself.
+    if (this.left.has(name) || members.status(bus.self.name) !== "alive") return
     const absence = this.absences.get(name) ?? this.beginning(peer, "lost")
     this.absences.set(name, absence)
-    for (const other of this.options.bus.peers.keys()) if (!absence.told.includes(other)) this.tell(other, absence)
+    for (const other of bus.peers.keys()) if (!absence.told.includes(other)) this.tell(other, absence)
   }
 
   memberChanged(name: string, status: string): void {

@@ -1,0 +1,160 @@
+// Scripted runs in which nodes stop and start while clients want their sessions. scenarios.ts plays them.
+import assert from "node:assert/strict"
+import type { Client } from "./Client.ts"
+import type { Machine } from "./Machine.ts"
+import type { Stage } from "./Stage.ts"
+
+const restartTimeoutMillis = 300_000
+
+/** Leaves a session on the machine. */
+const sleeper = async (stage: Stage, machine: Machine, id = "sub0"): Promise<Client> => {
+  const client = stage.client(id)
+  await stage.visit(client, machine)
+  client.leave("disconnect")
+  await stage.world.advance(100)
+  return client
+}
+
+const stop = ({ world }: Stage, ...machines: ReadonlyArray<Machine>): Promise<void> => {
+  for (const machine of machines) machine.stop(() => {})
+  return world.advance(4_000)
+}
+
+const start = ({ world }: Stage, ...machines: ReadonlyArray<Machine>): Promise<void> => {
+  for (const machine of machines) machine.start()
+  return world.advance(4_000)
+}
+
+/** The client connects and leaves again. */
+const answerTo = async (stage: Stage, client: Client, machine: Machine, millis = 6_000) => {
+  await stage.visit(client, machine, millis)
+  const { acceptedAt, endedAt, sessionPresent } = client.visit
+  client.leave("disconnect")
+  await stage.world.advance(100)
+  if (acceptedAt === Infinity) return endedAt === Infinity ? "no answer" : "refused"
+  return sessionPresent ? "resumed" : "new"
+}
+
+export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "restart: only the clients of the stopped node wait": async (stage) => {
+    const { a, b, c } = stage
+    const [own, other] = [await sleeper(stage, a), await sleeper(stage, b, "sub1")]
+    await stop(stage, a)
+    assert.equal(await answerTo(stage, own, b, 100), "refused")
+    assert.equal(await answerTo(stage, other, c, 100), "resumed")
+    assert.equal(await answerTo(stage, stage.client("sub2"), c, 100), "new")
+    await start(stage, a)
+    assert.equal(await answerTo(stage, own, b), "resumed")
+  },
+
+  "restart: the list of a stopped node outlasts the restarts of all others": async (stage) => {
+    const { a, b, c } = stage
+    const client = await sleeper(stage, a)
+    await stop(stage, a)
+    for (const machine of [b, c]) {
+      await stop(stage, machine)
+      await start(stage, machine)
+    }
+    assert.equal(await answerTo(stage, client, b), "refused")
+    assert.equal(await answerTo(stage, stage.client("sub1"), c), "new")
+  },
+
+  "restart: a clean start does not wait, and ends the session on the stopped node": async (stage) => {
+    const { a, b, c } = stage
+    const client = await sleeper(stage, a)
+    await stop(stage, a)
+    client.terms = { cleanStart: true, isDurable: false }
+    assert.equal(await answerTo(stage, client, b, 100), "new")
+    client.terms = { cleanStart: false, isDurable: false }
+    assert.equal(await answerTo(stage, client, c), "new")
+    await start(stage, a)
+    assert.equal(a.broker.sessions.size, 0)
+  },
+
+  "restart: after a stop of all nodes, the last one serves its own clients at once": async (stage) => {
+    const { a, b, c } = stage
+    const [first, last] = [await sleeper(stage, a), await sleeper(stage, c, "sub1")]
+    for (const machine of [a, b, c]) await stop(stage, machine)
+    await start(stage, c)
+    assert.deepEqual([await answerTo(stage, last, c), await answerTo(stage, first, c)], ["resumed", "refused"])
+    await start(stage, a, b)
+    assert.equal(await answerTo(stage, first, c), "resumed")
+  },
+
+  "restart: the first node does not resume a session that has ended on a later one": async (stage) => {
+    const { a, b, c } = stage
+    const client = await sleeper(stage, a)
+    await stop(stage, a)
+    client.terms = { cleanStart: true, isDurable: false }
+    await answerTo(stage, client, b)
+    await stop(stage, b, c)
+    await start(stage, a)
+    client.terms = { cleanStart: false, isDurable: true }
+    assert.equal(await answerTo(stage, client, a), "refused")
+    await start(stage, b, c)
+    assert.equal(await answerTo(stage, client, a), "new")
+  },
+
+  "restart: a CONNECT waits for nodes that start just after its own": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = await sleeper(stage, b)
+    await stop(stage, a, b, c)
+    a.start()
+    await world.advance(1_000)
+    world.after(3_000, () => [b, c].forEach((machine) => machine.start()))
+    assert.equal(await answerTo(stage, client, a), "resumed")
+  },
+
+  "restart: a client finds its session although the directory does not list it": async (stage) => {
+    const { a, b, c } = stage
+    const { directory } = a.broker.clusteredNode.later.takeover.ownership
+    const id = [..."stuvwxyz"].find((one) => directory.view.memberFor(one) === a.name)
+    const client = await sleeper(stage, b, id)
+    await stop(stage, c)
+    directory.table.drop(id)
+    assert.equal(await answerTo(stage, client, a), "resumed")
+  },
+
+  "restart: after the deadline a client gets a new session, which is counted": async (stage) => {
+    const { a, b, world } = stage
+    const client = await sleeper(stage, a)
+    await stop(stage, a)
+    await world.advance(restartTimeoutMillis - 15_000)
+    assert.equal(await answerTo(stage, client, b), "refused")
+    await world.advance(10_000)
+    assert.deepEqual([await answerTo(stage, client, b), await answerTo(stage, stage.client("sub1"), b)], ["new", "new"])
+    assert.equal(b.broker.counters.sessions_overdue_total, 1)
+  },
+
+  "restart: the removal of a member ends the waiting, also if no running node has met it": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = await sleeper(stage, a)
+    await stop(stage, a, b, c)
+    await start(stage, b, c)
+    assert.equal(await answerTo(stage, client, c), "refused")
+    world.after(0, () => assert.equal(b.broker.clusteredNode.membership.remove(a.name), undefined), b.process)
+    assert.equal(await answerTo(stage, client, c), "new")
+  },
+
+  "restart: nobody waits for a crashed node, also after a restart": async (stage) => {
+    const { a, b } = stage
+    const client = await sleeper(stage, a)
+    await stop(stage, b)
+    a.kill()
+    await start(stage, b)
+    assert.equal(await answerTo(stage, client, b, 1_000), "new")
+  },
+
+  "restart: with wait_after_crash, clients wait for a frozen node and for a killed one": async (stage) => {
+    const { a, b, c, world } = stage
+    for (const { broker } of [b, c]) broker.services.settings.cluster.waitAfterCrash = true
+    const [own, other] = [await sleeper(stage, a), await sleeper(stage, b, "sub1")]
+    a.process.frozen = []
+    assert.equal(await answerTo(stage, own, b, 11_000), "refused")
+    a.kill()
+    await world.advance(10_000)
+    assert.deepEqual([await answerTo(stage, own, c), await answerTo(stage, other, c)], ["refused", "resumed"])
+    await start(stage, a)
+    assert.equal(await answerTo(stage, own, c), "resumed")
+  }
+}
