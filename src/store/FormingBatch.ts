@@ -73,9 +73,9 @@ export class FormingBatch {
   }
 
   /** Records the end of a delivery that an earlier batch has stored. */
-  finish(delivery: { readonly session: number; readonly sequence: number }): void {
+  finish({ sequence, session }: { readonly session: number; readonly sequence: number }): void {
     this.bytes += rowBytes
-    this.done.push(delivery)
+    this.done.push({ session, sequence })
   }
 
   /** Null deletes the retained message. */
@@ -132,51 +132,76 @@ export class FormingBatch {
    */
   take(onUnstorable: (topic: string, defect: unknown) => void): Changes | undefined {
     const contents = new Contents(onUnstorable)
-    const { ended } = this
-    const lives = (row: { readonly session: number }) => !ended.has(row.session)
-    const unsubscriptions: Array<{ readonly session: number; readonly topicFilter: string }> = []
-    const subscriptions: Array<SubscriptionRow> = []
-    for (const { row, session, topicFilter } of this.subscriptions.values()) {
-      if (ended.has(session)) continue
-      if (row === null) unsubscriptions.push({ session, topicFilter })
-      else subscriptions.push(row)
-    }
-    const owed: Array<DurableDelivery> = []
-    for (const delivery of this.deliveries) {
-      if (delivery.done || delivery.recorded.withdrawn) continue
-      if (ended.size > 0 && ended.has(delivery.session)) delivery.recorded.users--
-      else owed.push(delivery)
-    }
-    const messages: Array<MessageRow> = []
-    for (const { message, recorded } of this.messages) {
-      if (recorded.users === 0 || recorded.withdrawn) continue
-      const content = contents.of(message)
-      if (content === undefined) recorded.users = 0
-      else messages.push(messageRowOf(recorded, content))
-    }
-    const retained: Array<Changes["retained"][number]> = []
-    this.retained.forEach((message, topic) => {
-      const content = message === null ? null : contents.of(message)
-      if (content !== undefined) retained.push({ topic, message: content })
-    })
+    if (this.ended.size > 0) this.dropDeliveriesOfEnded()
+    const subscriptions = this.ofLiving([...this.subscriptions.values()])
     const changes: Changes = {
-      sessionsEnded: [...ended],
-      sessions: [...this.sessions.values()].filter(lives),
-      unsubscriptions,
-      subscriptions,
-      messages,
-      deliveries: (contents.failed ? owed.filter(({ recorded }) => recorded.users > 0) : owed).map(rowOf),
-      // The state of a finished delivery no longer matters.
-      deliveryStates: this.states.filter((one) => !one.done && lives(one)).map(stateOf),
-      deliveriesDone: this.done.filter(lives).map(({ sequence, session }) => ({ session, sequence })),
-      awaitingPubrel: [...this.pubrels.values()].filter(lives),
-      retained,
+      sessionsEnded: [...this.ended],
+      sessions: this.ofLiving([...this.sessions.values()]),
+      unsubscriptions: subscriptions.flatMap(({ row, ...key }) => row === null ? key : []),
+      subscriptions: subscriptions.flatMap(({ row }) => row ?? []),
+      // This comes before the deliveries, which are skipped if their message is.
+      messages: this.messageRows(contents),
+      deliveries: this.deliveryRows(),
+      deliveryStates: this.stateRows(),
+      deliveriesDone: this.ofLiving(this.done),
+      awaitingPubrel: this.ofLiving([...this.pubrels.values()]),
+      retained: this.retainedRows(contents),
       records: [...this.records.values()]
     }
     for (const rows of Object.values(changes)) if (rows.length > 0) return changes
     return undefined
   }
+
+  private ofLiving<Row extends { readonly session: number }>(rows: ReadonlyArray<Row>): ReadonlyArray<Row> {
+    const { ended } = this
+    return ended.size === 0 ? rows : rows.filter(({ session }) => !ended.has(session))
+  }
+
+  private dropDeliveriesOfEnded(): void {
+    this.deliveries = this.deliveries.filter(({ done, recorded, session }) => {
+      if (!this.ended.has(session)) return true
+      if (!done) recorded.users--
+      return false
+    })
+  }
+
+  private messageRows(contents: Contents): ReadonlyArray<MessageRow> {
+    const rows: Array<MessageRow> = []
+    for (const { message, recorded } of this.messages) {
+      if (!isNeeded(recorded)) continue
+      const content = contents.of(message)
+      if (content === undefined) recorded.users = 0
+      else rows.push(messageRowOf(recorded, content))
+    }
+    return rows
+  }
+
+  private deliveryRows(): ReadonlyArray<DeliveryRow> {
+    const rows: Array<DeliveryRow> = []
+    for (const delivery of this.deliveries) {
+      if (!delivery.done && isNeeded(delivery.recorded)) rows.push(rowOf(delivery))
+    }
+    return rows
+  }
+
+  /** The state of a finished delivery no longer matters. */
+  private stateRows(): Changes["deliveryStates"] {
+    const rows: Array<Changes["deliveryStates"][number]> = []
+    for (const delivery of this.ofLiving(this.states)) if (!delivery.done) rows.push(stateOf(delivery))
+    return rows
+  }
+
+  private retainedRows(contents: Contents): Changes["retained"] {
+    const rows: Array<Changes["retained"][number]> = []
+    this.retained.forEach((message, topic) => {
+      const content = message === null ? null : contents.of(message)
+      if (content !== undefined) rows.push({ topic, message: content })
+    })
+    return rows
+  }
 }
+
+const isNeeded = ({ users, withdrawn }: Recorded): boolean => users > 0 && !withdrawn
 
 const sizeOf = ({ end, start }: Message): number => rowBytes + end - start
 
@@ -185,7 +210,6 @@ export const retainedBytes = (topic: string, message: Message | null): number =>
 
 /** A defect in one message must not prevent the other changes from being stored. */
 class Contents {
-  failed = false
   private readonly onUnstorable: (topic: string, defect: unknown) => void
 
   constructor(onUnstorable: (topic: string, defect: unknown) => void) {
@@ -196,7 +220,6 @@ class Contents {
     try {
       return contentOf(message)
     } catch (defect) {
-      this.failed = true
       this.onUnstorable(message.topic, defect)
       return undefined
     }
