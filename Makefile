@@ -64,7 +64,7 @@ test-cluster: $(READY) ## kill, restart and split real clusters under load; CLUS
 	@CLUSTER_ROUNDS=$${CLUSTER_ROUNDS:-3} $(MAKE) --no-print-directory test ARGS="test/cluster $(ARGS)"
 
 test-failover: build ## kill, freeze, restart and upgrade nodes behind HAProxy: SEEDS=5 FORMER=/path/to/emqttd; CASE=frozen SEED=3
-	@FAILOVER=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) test/cluster/failover $(ARGS)
+	@FAILOVER=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=3 test/cluster/failover $(ARGS)
 
 simulate: $(READY) ## simulate clusters with faults: SEEDS=10000; SEED=7 TRACE=1 shows one run
 	@$(BUN) test/cluster/simulator/main.ts

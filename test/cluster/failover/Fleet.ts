@@ -1,5 +1,6 @@
 // The clients of a run. Devices subscribe once and never again. Some stay connected, some take short naps all the time,
-// and some sleep when the test says so. Publishers send to single devices and to all of them, also from the bridge's peer.
+// some sleep when the test says so, and some sleep until the end. Publishers send to single devices and to all of them,
+// also from the bridge's peer.
 import { setTimeout as delay } from "node:timers/promises"
 import { Subscriber } from "../../crash/clients.ts"
 import type { Door } from "../../crash/MiniClient.ts"
@@ -24,7 +25,6 @@ interface Device {
   readonly wants: (topic: string) => boolean
 }
 
-const devicesOfEachKind = 6
 const tickMillis = 20
 /** A move goes on for a moment after its CONNACK. */
 const moveMillis = 1_000
@@ -47,6 +47,7 @@ export class Fleet {
   private readonly steady: ReadonlyArray<Device>
   private readonly nappers: ReadonlyArray<Device>
   private readonly sleepers: ReadonlyArray<Device>
+  private readonly absent: ReadonlyArray<Device>
   private readonly devices: ReadonlyArray<Device>
   private readonly atPeer: Device
   private ticks: ReturnType<typeof setInterval> | undefined
@@ -60,16 +61,17 @@ export class Fleet {
       const pattern = new RegExp(`^(?:${filters.join("|").replaceAll("+", "[^/]+")})$`)
       return { subscriber, line: lineOf(subscriber, door), qos, filters, wants: (topic) => pattern.test(topic) }
     }
-    const devices = (kind: string) =>
-      Array.from({ length: devicesOfEachKind }, (_, index) => {
+    const devices = (kind: string, length: number) =>
+      Array.from({ length }, (_, index) => {
         const name = `${kind}-${index}`
         return device(name, index < 4 ? 2 : 1, parts.cluster, [`+/${name}`, "+/all"])
       })
     this.senderLines = this.senders.map((one) => lineOf(one, one === this.remote ? parts.peer : parts.cluster))
-    this.steady = devices("steady")
-    this.nappers = devices("napper")
-    this.sleepers = devices("sleeper")
-    this.devices = [...this.steady, ...this.nappers, ...this.sleepers]
+    this.steady = devices("steady", 6)
+    this.nappers = devices("napper", 6)
+    this.sleepers = devices("sleeper", 6)
+    this.absent = devices("absent", 3)
+    this.devices = [...this.steady, ...this.nappers, ...this.sleepers, ...this.absent]
     this.atPeer = device("at-peer", 2, parts.peer, ["local/+"])
   }
 
@@ -87,6 +89,7 @@ export class Fleet {
     this.ticks = setInterval(() => this.publish(), tickMillis)
     await this.served()
     this.early = new Set(this.sent)
+    for (const { line } of this.absent) line.sleep()
     this.isNapping = true
     for (const { line } of this.nappers) void this.nap(line)
   }

@@ -14,8 +14,12 @@ failoverCase({
   always: true,
   missing: missingPostgres,
   play: async (run) => {
-    await run.site.begin(sharing(startPostgres(run)))
-    await run.site.fail(victimOf(run), "SIGKILL")
+    const { seed, site } = run
+    await site.begin(sharing(startPostgres(run)))
+    const victim = victimOf(run)
+    await site.fail(victim, "SIGKILL")
+    // The absent devices wake during the adoption or after it.
+    if (seed % 4 > 1) await site.noticed(victim, "cluster: member adopted")
   }
 })
 
