@@ -38,7 +38,9 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
     ],
     [
       "sessions",
-      `${status.sessions.held} on this node, ${status.sessions.known} in its part of the directory, ${status.sessions.moving} moving`
+      status.ownership === "database"
+        ? `${status.sessions.held} on this node, ${status.sessions.moving} moving; the database knows their owners`
+        : `${status.sessions.held} on this node, ${status.sessions.known} in its part of the directory, ${status.sessions.moving} moving`
     ],
     ...status.members.filter(({ link }) => link === "down").map(({ link_fault, name }) => [
       "no link",

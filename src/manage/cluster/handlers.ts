@@ -104,6 +104,7 @@ export const clusterStatus = ({ services }: ManagedNode, clusteredNode: Clustere
       .filter(({ name, status }) => status !== "left" || name === self)
       .sort((one, other) => one.name < other.name ? -1 : 1)
       .map((member) => memberOf(member, links, self, routes, toSystemTime)),
+    ownership: later.takeover?.ownership.name ?? "gossip",
     sessions: {
       held: later.takeover?.ownership.counts.held ?? 0,
       known: later.takeover?.ownership.counts.known ?? 0,

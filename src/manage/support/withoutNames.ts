@@ -24,7 +24,8 @@ const openFields: ReadonlySet<string> = new Set([
     "supervisor",
     "actor",
     "program",
-    "minority"
+    "minority",
+    "ownership"
   ]
 ])
 

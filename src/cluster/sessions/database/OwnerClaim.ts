@@ -244,7 +244,8 @@ export class OwnerClaim {
     if (phase === "storing" && !takeover.arrivals.has(clientId)) return this.finish(this.unavailable)
     // A move has its own time limit for each step.
     const isLate = now >= this.deadline && phase !== "fetching" && phase !== "storing"
-    if (isLate || connect?.request.isAbandoned() === true) this.answer(this.unavailable)
+    if (connect?.request.isAbandoned() === true) this.answer({ _tag: "Superseded" })
+    else if (isLate) this.answer(this.unavailable)
     else if (phase === "waiting" && now >= this.nextStepAt) this.ask("Read")
   }
 

@@ -1,0 +1,199 @@
+// Brokers in this process whose sessions are owned through a real PostgreSQL. They adopt nobody, so an owner that is
+// down stays down. The simulator has the races, and `make test-failover` the lost machines.
+import { Effect } from "effect"
+import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
+import type { Settings } from "../../src/config/Settings.ts"
+import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { type ConnectOptions, TestClient } from "../support/TestClient.ts"
+import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
+
+let server: PostgresServer
+let cluster: BrokerCluster
+let serial = 0
+
+const ownershipOf = (node: ClusteredBroker) => node.broker.clusteredNode.later.takeover.ownership
+
+const makeCluster = (change = (settings: Settings): Settings => settings) => {
+  const name = `test_${++serial}`
+  cluster = new BrokerCluster((settings) =>
+    change({
+      ...settings,
+      store: { ...settings.store, engine: "postgres", url: server.url(`${name}_${settings.node.name}`) },
+      cluster: { ...settings.cluster, name, ownership: "database" }
+    })
+  )
+}
+
+const settled = (nodes: ReadonlyArray<ClusteredBroker>) =>
+  until(
+    "the table is in use",
+    () => nodes.every((node) => ownershipOf(node).hasBegun && ownershipOf(node).checks.isIdle)
+  )
+
+const start = async (change?: (settings: Settings) => Settings) => {
+  makeCluster(change)
+  const nodes = await cluster.start("a", "b", "c")
+  await settled(nodes)
+  return nodes
+}
+
+/** Leaves the session "meter" on this node, with one message. */
+const sleepOn = async (node: ClusteredBroker, options: ConnectOptions = {}) => {
+  const meter = await node.durable("meter", options)
+  await meter.subscribe("commands", 2)
+  await meter.disconnect()
+  await (await node.connect(5, { clientId: "operator" })).publish("commands", "open", { qos: 2 })
+}
+
+const expectResumed = async (meter: TestClient) => {
+  expect(meter.connack.sessionPresent).toBe(true)
+  await meter.acknowledge(await meter.receive("publish", { payload: "open" }))
+  await meter.expectNothing()
+}
+
+const sendConnect = async (node: ClusteredBroker, options: ConnectOptions = {}, version: 4 | 5 = 5) => {
+  const client = await TestClient.open(node.broker.addresses[0].port, version)
+  node.clients.push(client)
+  const properties = version === 5 ? { properties: { sessionExpiryInterval: 1000 } } : {}
+  client.sendConnect({ clientId: "meter", clean: false, ...properties, ...options })
+  return client
+}
+
+describe.skipIf(missingPostgres)('cluster.ownership = "database"', { timeout: 60_000 }, () => {
+  beforeAll(() => void (server = PostgresServer.start()), 60_000)
+  afterEach(() => cluster.stop())
+  afterAll(() => server.stop())
+
+  it("[MQTT5-3.1.4-3] a session follows its client, and messages cause no query", async () => {
+    const nodes = await start()
+    const [a, b, c] = nodes
+    await sleepOn(a)
+    const meter = await b.durable("meter")
+    await expectResumed(meter)
+    const again = await c.durable("meter")
+    expect(again.connack.sessionPresent).toBe(true)
+    await meter.expectRefused(0x8e)
+    const operator = await a.connect(5, { clientId: "other" })
+    await until("the copies are gone", () => [a, b].every(({ broker }) => broker.sessions.departingCount === 0))
+    await settled(nodes)
+    const changes = () => nodes.map(({ broker }) => broker.counters.cluster_owner_changes_total)
+    const before = changes()
+    await operator.publish("commands", "close", { qos: 1 })
+    await again.receive("publish", { payload: "close" })
+    expect(changes()).toEqual(before)
+  })
+
+  it("[MQTT-3.2.2-4] a client whose owner is out of reach gets 'server unavailable', and later its session", async () => {
+    const [a, b] = await start((settings) => ({
+      ...settings,
+      cluster: { ...settings.cluster, claimTimeoutMillis: 1_000 }
+    }))
+    await sleepOn(a)
+    const heal = await cluster.part("a", "b")
+    await (await sendConnect(b)).expectConnectRefused(0x88)
+    await (await sendConnect(b, {}, 4)).expectConnectRefused(0x88, 3)
+    expect([b.broker.counters.sessions_unavailable_total, b.broker.sessions.size]).toEqual([2, 0])
+    await heal()
+    await expectResumed(await b.durable("meter"))
+  })
+
+  it("of two CONNECTs that wait for a node, the later one gets the session", async () => {
+    const [a, b, c] = await start((settings) => ({
+      ...settings,
+      cluster: { ...settings.cluster, claimTimeoutMillis: 30_000 }
+    }))
+    await sleepOn(a)
+    await cluster.kill("a")
+    const waits = (node: ClusteredBroker) => ownershipOf(node).claims.get("meter")?.[0].phase === "waiting"
+    const first = await sendConnect(b)
+    await until("b waits", () => waits(b))
+    const second = await sendConnect(c)
+    await until("c waits", () => waits(c))
+    await cluster.startOne("a")
+    await second.receive("connack", { sessionPresent: true })
+    await second.receive("publish", { payload: "open" })
+    await first.expectConnectRefused(0x88)
+  })
+
+  it("[MQTT5-3.1.2-4] a clean start ends a session on a dead node, even if all nodes forget their facts", async () => {
+    const [a, b] = await start()
+    await sleepOn(a)
+    await cluster.kill("a")
+    await (await b.connect(5, { clientId: "meter" })).disconnect()
+    await until("the row is gone", () => !ownershipOf(b).checks.held.has("meter"))
+    await cluster.kill("b")
+    await cluster.kill("c")
+    const returned = await cluster.startOne("a")
+    await until("the session has ended", () => returned.broker.sessions.get("meter") === undefined)
+    const meter = await returned.durable("meter")
+    expect(meter.connack.sessionPresent).toBe(false)
+    await meter.expectNothing()
+  })
+
+  it("another user does not get the session, and its client notices nothing", async () => {
+    const [a, b] = await start((settings) => ({
+      ...settings,
+      authentication: { ...settings.authentication, takeover: "same_user" }
+    }))
+    await sleepOn(a, { username: "ann" })
+    const ann = await a.durable("meter", { username: "ann" })
+    for (const clean of [false, true]) {
+      await (await sendConnect(b, { username: "eve", clean })).expectConnectRefused(0x85)
+    }
+    await expectResumed(ann)
+    expect((await b.durable("meter", { username: "ann" })).connack.sessionPresent).toBe(true)
+  })
+
+  it("while the database is down, clean clients connect, durable ones wait, and nobody is disconnected", async () => {
+    const nodes = await start((settings) => ({
+      ...settings,
+      cluster: { ...settings.cluster, claimTimeoutMillis: 30_000 }
+    }))
+    const [a, b, c] = nodes
+    await sleepOn(a)
+    const former = await a.connect(5, { clientId: "panel" })
+    server.pause()
+    const meter = await sendConnect(c)
+    const panel = await b.connect(5, { clientId: "panel" }).finally(() => server.resume())
+    await former.expectRefused(0x8e)
+    await meter.receive("connack", { sessionPresent: true })
+    await settled(nodes)
+    await panel.ping()
+    // The table has the clean session now, so another node finds it.
+    await c.connect(5, { clientId: "panel" })
+    await panel.expectRefused(0x8e)
+  })
+
+  it("many CONNECTs share few transactions, and ended sessions leave no rows", async () => {
+    const nodes = await start()
+    const [a] = nodes
+    const ids = [...Array.from({ length: 200 }, (_, index) => `sensor ${index}`), "'; \\ 温度 😀", "x".repeat(1_000)]
+    const clients = await Promise.all(ids.map(() => TestClient.open(a.broker.addresses[0].port, 5)))
+    await Promise.all(clients.map((client, index) => client.connect({ clientId: ids[index] })))
+    expect(a.broker.counters.cluster_owner_batches_total).toBeLessThan(ids.length / 2)
+    const rows = async () => (await Effect.runPromise(a.broker.engine.owners.readOwn("", 1_000))).length
+    expect(await rows()).toBe(ids.length)
+    for (const client of clients) client.drop()
+    await until("the sessions have ended", () => ownershipOf(a).counts.held === 0)
+    expect(await rows()).toBe(0)
+  })
+
+  it("a cluster goes over from gossip when its last node has the setting, and keeps its sessions", async () => {
+    const changed = new Set<string>()
+    makeCluster((settings) =>
+      changed.has(settings.node.name)
+        ? settings
+        : { ...settings, cluster: { ...settings.cluster, ownership: "gossip" } }
+    )
+    await sleepOn((await cluster.start("a", "b", "c"))[0])
+    const running = () => [...cluster.nodes.values()]
+    for (const name of ["a", "b", "c"]) {
+      expect(running().map((node) => ownershipOf(node).name)).toEqual(["gossip", "gossip", "gossip"])
+      await cluster.kill(name)
+      changed.add(name)
+      await cluster.start(name)
+    }
+    await settled(running())
+    await expectResumed(await cluster.nodes.get("c").durable("meter"))
+  })
+})
