@@ -19,7 +19,7 @@ import { ExitCode, exitWith } from "./Exit.ts"
 import { changeLogLevel, logLayer, logTail } from "./logLayer.ts"
 import { reloadSettings } from "./reloadSettings.ts"
 import { systemd } from "./systemd.ts"
-import { warnOfUnreadData } from "./workers/warnOfUnreadData.ts"
+import { fitStoresToWorkers } from "./workers/fitStoresToWorkers.ts"
 import { endWithParent, hearOfAllWorkers, tellParent } from "./workers/WorkerProcess.ts"
 
 /** The running broker as this file needs it. app/Broker.ts implements it. */
@@ -89,7 +89,7 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, vers
     if (isWorker) endWithParent()
     const hasAllWorkers = isWorker ? hearOfAllWorkers() : () => true
     const directory = yield* claimDataDirectory(settings.node.dataDir, isWorker)
-    if (!isWorker) yield* warnOfUnreadData(directory, 1)
+    if (!isWorker) yield* fitStoresToWorkers(settings)
     const broker = yield* startBroker(settings, (offered) => shutdown = offered).pipe(
       Effect.catch((error) => exitWith(error.exitCode, [`emqttd: ${error.message}`]))
     )

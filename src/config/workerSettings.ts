@@ -12,6 +12,13 @@ import { schemaOf, withSchema } from "./storeUrl.ts"
 export const workerDirectory = (dataDir: string, worker: number): string =>
   worker === 1 ? dataDir : path.join(dataDir, `worker-${worker}`)
 
+/** The upper limit of `node.workers`. */
+export const mostWorkers = 256
+
+/** The settings of a worker's store. Only one process can write to a schema in PostgreSQL. */
+export const storeOfWorker = ({ store }: Pick<Settings, "store">, worker: number): Settings["store"] =>
+  worker === 1 ? store : { ...store, url: withSchema(store.url, `${schemaOf(store.url)}_worker_${worker}`) }
+
 /** The file with the number of workers, for `emqttd ctl`. It exists while they run. */
 export const workersFile = (dataDir: string): string => path.join(dataDir, "workers")
 
@@ -30,7 +37,8 @@ export const otherWorkers = ({ node: { name, worker, workers } }: Pick<Settings,
   return Array.from({ length: workers }, (_, index) => nameOf(node, index + 1)).filter((one) => one !== name)
 }
 
-const isOnNetwork = ({ advertise, discovery, listen, peers }: ClusterSettings): boolean =>
+/** False if the node's cluster can only consist of its own workers. */
+export const isOnNetwork = ({ advertise, discovery, listen, peers }: ClusterSettings): boolean =>
   advertise !== "" || discovery !== "" || peers.length > 0 || (listen !== "" && !listen.startsWith("unix:"))
 
 /** Worker n uses the port of the first worker plus n - 1, or its own socket file next to the first one. */
@@ -80,7 +88,7 @@ export const workersFault = ({ cluster, listeners, node }: Settings): string | u
 
 /** The settings of the worker with the number `settings.node.worker`. */
 export const workerSettings = (settings: Settings): Settings => {
-  const { cluster, listeners, node, store } = settings
+  const { cluster, listeners, node } = settings
   const { worker, workers } = node
   if (worker === 0) return settings
   const others = Array.from({ length: workers }, (_, index) => index + 1).filter((one) => one !== worker)
@@ -94,8 +102,7 @@ export const workerSettings = (settings: Settings): Settings => {
       advertise: advertiseOf(cluster, worker),
       peers: [...cluster.peers, ...others.map((other) => peerOf(settings, other))]
     },
-    // Only one process can write to a schema in PostgreSQL.
-    store: worker === 1 ? store : { ...store, url: withSchema(store.url, `${schemaOf(store.url)}_worker_${worker}`) },
+    store: storeOfWorker(settings, worker),
     // Only one process can listen on a Unix socket.
     listeners: listeners.map((one) => worker > 1 && one.address.startsWith("unix:") ? { ...one, enabled: false } : one)
   }

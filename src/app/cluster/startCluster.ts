@@ -3,27 +3,34 @@
 import { Effect, type Scope } from "effect"
 import { isClustered } from "../../config/sections/cluster.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import { readStoredMember, storedMemberRecord } from "../../store/workers/storedMember.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { Core } from "../startCore.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import type { ClusterFailed } from "./ClusterFailed.ts"
+import { nextEpoch } from "./nextEpoch.ts"
 
 /**
  * Runs before the core, because the router asks the cluster for routes. Undefined means that this node is in no
  * cluster.
  */
-export const prepareCluster = (
+export const prepareCluster = Effect.fnUntraced(function* (
   foundation: Foundation,
   { engine, journal }: DurableStore
-): Effect.Effect<ClusteredNode | undefined, ClusterFailed> =>
-  isClustered(foundation.settings.cluster)
-    ? Effect.flatMap(
-      Effect.promise(() => import("./makeClusteredNode.ts")),
-      ({ makeClusteredNode }) => makeClusteredNode({ ...foundation, journal }, engine?.lease)
-    )
-    : Effect.undefined
+): Effect.fn.Return<ClusteredNode | undefined, ClusterFailed | StoreFailure> {
+  const { cluster, node } = foundation.settings
+  if (!isClustered(cluster)) return undefined
+  const { makeClusteredNode } = yield* Effect.promise(() => import("./makeClusteredNode.ts"))
+  // A restored store may come from a machine whose clock was ahead. With a lower epoch, new messages would count as old.
+  const former = engine === undefined ? undefined : yield* readStoredMember(engine)
+  if (former !== undefined && former.epoch >= Date.now()) yield* nextEpoch(node.dataDir, former.epoch)
+  const clusteredNode = yield* makeClusteredNode({ ...foundation, journal }, engine?.lease)
+  const { key, kind, value } = storedMemberRecord(clusteredNode.links.self)
+  journal.putRecord(kind, key, value)
+  return clusteredNode
+})
 
 /** Runs after the recovery, so that other nodes find the sessions of this one. */
 export const startCluster = (

@@ -13,7 +13,7 @@ import {
   type SettingsSource,
   valueAt
 } from "../../config/SettingsSource.ts"
-import { workerDirectory, workersFile } from "../../config/workerSettings.ts"
+import { mostWorkers, workerDirectory, workersFile } from "../../config/workerSettings.ts"
 import { adminSocketPath } from "../../manage/server/socket.ts"
 import { readDataFile } from "../../platform/dataFiles.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
@@ -50,8 +50,6 @@ export const locateNode = Effect.fnUntraced(function* (file: string | undefined,
   const settings: Settings | undefined = Result.getOrElse(decodeSettings(sources.map(withNeeded)), () => undefined)
   return settings
 })
-
-const mostWorkers = 256
 
 const workersIn = (dataDir: string): number => {
   try {

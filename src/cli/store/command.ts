@@ -43,23 +43,25 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
         yield* (yield* jobs).backup(yield* storeSettings, file)
       })
   ).pipe(
-    Command.withDescription("Copy the SQLite database in one consistent state. The broker may be running."),
-    Command.withShortDescription("Copy the SQLite database to a file"),
+    Command.withDescription(
+      "Copy the SQLite databases of the node and all its workers, as of one moment. The broker may be running."
+    ),
+    Command.withShortDescription("Copy the SQLite databases to one file"),
     Command.withExamples([{ command: "emqttd store backup /backup/emqttd.sqlite" }])
   )
 
   const restore = Command.make(
     "restore",
-    { file: file("file", "A file that `backup` created") },
+    { file: file("file", "A file that `backup` or `ctl cluster backup` created") },
     ({ file }) =>
       Effect.gen(function* () {
         yield* (yield* jobs).restore(yield* storeSettings, file)
       })
   ).pipe(
     Command.withDescription(
-      "Replace the SQLite database with a backup. Stop the broker first. The replaced database stays next to the new one."
+      "Replace the SQLite databases of the node and its workers with a backup. Stop the broker first. The replaced databases stay next to the new ones."
     ),
-    Command.withShortDescription("Replace the SQLite database with a backup")
+    Command.withShortDescription("Replace the SQLite databases with a backup")
   )
 
   const exportTo = Command.make(
@@ -93,7 +95,7 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
   )
 
   return Command.make("store").pipe(
-    Command.withDescription("Check, copy and move the stored data"),
+    Command.withDescription("Check, copy and move the stored data of a node and all its workers"),
     Command.withSubcommands([check, stats, backup, restore, exportTo, importFrom])
   )
 }

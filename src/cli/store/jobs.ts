@@ -1,32 +1,33 @@
-// Carries out `emqttd store`: each function opens the store that the settings name, does one job and prints the result.
+// Carries out `emqttd store`: each function opens the stores of the node and its workers, does one job and prints the
+// result.
 import { Clock, Console, Effect, Exit } from "effect"
 import * as fs from "node:fs"
 import type { Settings } from "../../config/Settings.ts"
+import { storeOfWorker, workerDirectory } from "../../config/workerSettings.ts"
+import type { LogSink } from "../../metrics/EventLog.ts"
+import { createDataFolder } from "../../platform/dataFiles.ts"
+import { backUpNode } from "../../store/backup/backUpNode.ts"
+import { restoreBackup } from "../../store/backup/restoreBackup.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
-import { openEngine, storeFile } from "../../store/openEngine.ts"
-import { openPostgresReader } from "../../store/postgres/PostgresEngine.ts"
-import { backupSqlite, restoreSqlite } from "../../store/sqlite/copyStore.ts"
-import { openSqliteReader } from "../../store/sqlite/openReader.ts"
-import type { OpenReader } from "../../store/StoreReader.ts"
+import { openEngine } from "../../store/openEngine.ts"
 import { exportStore } from "../../store/transfer/exportStore.ts"
-import { type ImportRefused, importStore } from "../../store/transfer/importStore.ts"
+import { type ImportRefused, importStores } from "../../store/transfer/importStore.ts"
 import type { Line } from "../../store/transfer/lines.ts"
+import { furtherWorkers, keepsNothing, openWorkerReader, openWorkerReaders } from "../../store/workers/workerStores.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
 import { linesOf } from "./linesOf.ts"
+import { megabytes, statsJson, statsLines } from "./statsText.ts"
 
 const orExit = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) =>
   Effect.catch(work, (failure) => exitWith(ExitCode.InputOutput, [`emqttd: ${failure.message}`]))
-
-const keepsNothing = ({ store }: Settings) => store.engine === "memory" || store.durability === "memory"
 
 const nothingKept = exitWith(ExitCode.Usage, [
   "emqttd: there is no store: with these values of store.engine and store.durability the node keeps its data in memory"
 ])
 
-const openReader = ({ node, store }: Settings): OpenReader =>
-  store.engine === "postgres" ? openPostgresReader(store.url, store.ca) : openSqliteReader(storeFile(node.dataDir))
+const log: LogSink = (_, message) => console.error(message)
 
 /** "2026-01-31T12-00-00.000Z", for the name of a file. */
 const stamp = Effect.map(
@@ -34,35 +35,35 @@ const stamp = Effect.map(
   (millis) => new Date(millis).toISOString().replaceAll(":", "-")
 )
 
-const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
-
+/** A store that cannot be read does not keep the others from being checked. */
 export const check = Effect.fnUntraced(function* (settings: Settings) {
   if (keepsNothing(settings)) return yield* nothingKept
-  const { description, faults, rows } = yield* orExit(Effect.scoped(Effect.gen(function* () {
-    const reader = yield* openReader(settings)
-    let rows = -1
-    yield* exportStore(reader, (lines) => Effect.sync(() => rows += lines.length))
-    const own = yield* reader.faults
-    const damaged = [...reader.damaged].map((row) => `damaged row: ${row}`)
-    return { description: reader.description, rows, faults: [...own, ...damaged] }
-  })))
-  if (faults.length === 0) return yield* Console.log(`ok: ${description}: ${rows} rows read`)
-  return yield* exitWith(ExitCode.InputOutput, faults.map((fault) => `emqttd: ${description}: ${fault}`))
+  const faults: Array<string> = []
+  for (const worker of [1, ...(yield* orExit(furtherWorkers(settings)))]) {
+    faults.push(...(yield* Effect.catch(checkStore(settings, worker), ({ message }) => Effect.succeed([message]))))
+  }
+  if (faults.length > 0) return yield* exitWith(ExitCode.InputOutput, faults.map((fault) => `emqttd: ${fault}`))
 })
+
+/** Returns the faults. */
+const checkStore = Effect.fnUntraced(function* (settings: Settings, worker: number) {
+  const reader = yield* openWorkerReader(settings, worker)
+  let rows = -1
+  yield* exportStore(reader, (lines) => Effect.sync(() => rows += lines.length))
+  const faults = [...(yield* reader.faults), ...[...reader.damaged].map((row) => `damaged row: ${row}`)]
+  if (faults.length === 0) yield* Console.log(`ok: ${reader.description}: ${rows} rows read`)
+  return faults.map((fault) => `${reader.description}: ${fault}`)
+}, Effect.scoped)
 
 export const stats = Effect.fnUntraced(function* (settings: Settings, json: boolean) {
   if (keepsNothing(settings)) return yield* nothingKept
-  const { counts, description, highest } = yield* orExit(Effect.scoped(Effect.gen(function* () {
-    const reader = yield* openReader(settings)
-    return { description: reader.description, highest: reader.highest, counts: yield* reader.stats }
-  })))
-  const lastCommit = highest.committedAt === 0 ? null : new Date(highest.committedAt).toISOString()
-  if (json) return yield* Console.log(JSON.stringify({ store: description, ...counts, last_commit: lastCommit }))
-  const { bytes, ...others } = counts
-  yield* Console.log(description)
-  for (const [name, count] of Object.entries(others)) yield* Console.log(`${name.padEnd(14)} ${count}`)
-  yield* Console.log(`${"size".padEnd(14)} ${megabytes(bytes)}`)
-  yield* Console.log(`${"last commit".padEnd(14)} ${lastCommit ?? "never"}`)
+  const stores = yield* orExit(Effect.scoped(Effect.flatMap(
+    openWorkerReaders(settings),
+    Effect.forEach(({ reader: { description, highest, stats }, worker }) =>
+      Effect.map(stats, (counts) => ({ worker, description, counts, committedAt: highest.committedAt }))
+    )
+  )))
+  yield* Console.log(json ? JSON.stringify(statsJson(stores)) : statsLines(stores).join("\n"))
 })
 
 const onlySqlite = (settings: Settings, instead: string) =>
@@ -74,16 +75,19 @@ const onlySqlite = (settings: Settings, instead: string) =>
 
 export const backup = Effect.fnUntraced(function* (settings: Settings, file: string) {
   yield* onlySqlite(settings, "pg_dump")
-  yield* orExit(backupSqlite(storeFile(settings.node.dataDir), file))
-  yield* Console.log(`${file}: ${megabytes(fs.statSync(file).size)}`)
+  const stores = yield* orExit(backUpNode(settings, file))
+  yield* Console.log(
+    `${file}: ${megabytes(fs.statSync(file).size)}${stores > 1 ? `, the stores of ${stores} workers` : ""}`
+  )
 })
 
-export const restore = Effect.fnUntraced(function* (settings: Settings, file: string) {
+export const restore = Effect.fnUntraced(function* (settings: Settings, from: string) {
   yield* onlySqlite(settings, "pg_restore")
   yield* prepared(settings)
-  const to = storeFile(settings.node.dataDir)
-  const kept = yield* orExit(restoreSqlite(file, to, yield* stamp))
-  yield* Console.log(`${to}: restored${kept === undefined ? "" : `. The replaced database is now ${kept}`}`)
+  for (const { file, isInBackup, kept } of yield* orExit(restoreBackup(settings, from, yield* stamp, log))) {
+    const replaced = kept === undefined ? "" : `. The replaced database is now ${kept}`
+    yield* Console.log(`${file}: ${isInBackup ? "restored" : "not in the backup"}${replaced}`)
+  }
 })
 
 const prepared = (settings: Settings) =>
@@ -104,7 +108,7 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
   if (keepsNothing(settings)) return yield* nothingKept
   const name = file ?? "stdout"
   const damaged = yield* orExit(Effect.scoped(Effect.gen(function* () {
-    const reader = yield* openReader(settings)
+    const stores = yield* openWorkerReaders(settings)
     const handle = file === undefined ? 1 : yield* Effect.acquireRelease(
       Effect.try({
         try: () => fs.openSync(file, "wx", 0o600),
@@ -117,11 +121,12 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
           if (Exit.isFailure(exit)) fs.rmSync(file, { force: true })
         })
     )
-    yield* exportStore(
-      reader,
-      (lines: ReadonlyArray<Line>) => writeAll(handle, lines.map((line) => `${JSON.stringify(line)}\n`).join(""), name)
+    const write = (lines: ReadonlyArray<Line>) =>
+      writeAll(handle, lines.map((line) => `${JSON.stringify(line)}\n`).join(""), name)
+    for (const { reader } of stores) yield* exportStore(reader, write, stores.map(({ worker }) => worker))
+    return stores.flatMap(({ reader, worker }) =>
+      [...reader.damaged].map((row) => stores.length > 1 ? `${row} of worker ${worker}` : row)
     )
-    return [...reader.damaged]
   })))
   if (damaged.length === 0) return
   return yield* exitWith(
@@ -134,7 +139,10 @@ export const importFrom = Effect.fnUntraced(function* (settings: Settings, file:
   if (keepsNothing(settings)) return yield* nothingKept
   yield* prepared(settings)
   const now = yield* Clock.currentTimeMillis
-  const { description, lines } = yield* orExit(Effect.scoped(Effect.gen(function* () {
+  const descriptions: Array<string> = []
+  const open = (worker: number) =>
+    Effect.tap(openForImport(settings, worker), ({ description }) => Effect.sync(() => descriptions.push(description)))
+  const lines = yield* orExit(Effect.scoped(Effect.gen(function* () {
     const handle = yield* Effect.acquireRelease(
       Effect.try({
         try: () => fs.openSync(file, "r"),
@@ -142,8 +150,16 @@ export const importFrom = Effect.fnUntraced(function* (settings: Settings, file:
       }),
       (opened) => Effect.sync(() => fs.closeSync(opened))
     )
-    const engine = yield* openEngine(settings.store, settings.node.dataDir, (_, message) => console.error(message))
-    return { description: engine.description, lines: yield* importStore(engine, linesOf(handle), now) }
+    return yield* importStores(open, linesOf(handle), now)
   })))
-  yield* Console.log(`${description}: ${lines} lines imported`)
+  yield* Console.log(`${descriptions.join(", ")}: ${lines} lines imported`)
+})
+
+const openForImport = Effect.fnUntraced(function* (settings: Settings, worker: number) {
+  const directory = workerDirectory(settings.node.dataDir, worker)
+  yield* Effect.try({
+    try: () => createDataFolder(directory),
+    catch: (error) => storeFailure("other", `cannot create ${directory}: ${fileErrorReason(error)}`)
+  })
+  return yield* openEngine(storeOfWorker(settings, worker), directory, log)
 })

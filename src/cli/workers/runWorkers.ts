@@ -12,7 +12,7 @@ import { claimDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { logLayer } from "../logLayer.ts"
 import { systemd } from "../systemd.ts"
-import { warnOfUnreadData } from "./warnOfUnreadData.ts"
+import { fitStoresToWorkers } from "./fitStoresToWorkers.ts"
 import { Restarts } from "./Restarts.ts"
 import { WorkerProcess } from "./WorkerProcess.ts"
 
@@ -32,7 +32,10 @@ export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<str
     const fault = workersFault(settings)
     if (fault !== undefined) return yield* exitWith(ExitCode.Configuration, [`emqttd: ${fault}`])
     yield* claimDataDirectory(dataDir)
-    yield* warnOfUnreadData(dataDir, workers)
+    const withData = yield* fitStoresToWorkers(settings)
+    // A new worker does not know that the others have sessions. It would not wait until they have read their stores.
+    const numbers = Array.from({ length: workers }, (_, index) => index + 1)
+    const newWorkers = withData.length === 0 ? [] : numbers.filter((worker) => !withData.includes(worker))
     const manager = yield* systemd(serviceEnvironment())
     const pool = new Map<number, WorkerProcess>()
     const endings = yield* Queue.unbounded<Ending>()
@@ -46,6 +49,7 @@ export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<str
       restarts.started(worker, performance.now())
       const one = new WorkerProcess(worker, workers, args, {
         ready: () => {
+          if (!isStopping && [...pool.values()].every(({ isReady }) => isReady)) newWorkers.splice(0).forEach(start)
           const all = [...pool.values()]
           if (all.length === workers && all.every(({ isReady }) => isReady)) {
             isComplete = true
@@ -105,7 +109,7 @@ export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<str
 
     return yield* Effect.gen(function* () {
       replaceDataFile(workersFile(dataDir), `${workers}\n`)
-      for (let worker = 1; worker <= workers; worker++) start(worker)
+      for (const worker of numbers) if (!newWorkers.includes(worker)) start(worker)
       yield* Effect.forkScoped(Effect.forever(Effect.map(hangUp, () => pool.forEach((one) => one.hangUp()))))
       const failed = yield* Effect.raceFirst(
         Effect.as(Deferred.await(allReady), undefined),

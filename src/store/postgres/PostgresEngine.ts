@@ -219,9 +219,9 @@ const leaving = (writer: PgConnector, lease: Lease): Effect.Effect<void> =>
 
 /**
  * Reads everything that was committed when it was opened. It needs no lock. To read one session, it replays the log,
- * which is bounded, and reads only the chunks of that session.
+ * which is bounded, and reads only the chunks of that session. With `snapshot`, it reads the state of that moment.
  */
-export const openPostgresReader = (url: string, ca = ""): OpenReader =>
+export const openPostgresReader = (url: string, ca = "", snapshot = ""): OpenReader =>
   Effect.gen(function* () {
     const address = yield* parseAddress(url, ca)
     const { name, schema } = address
@@ -234,6 +234,7 @@ export const openPostgresReader = (url: string, ca = ""): OpenReader =>
           return yield* Effect.fail(storeFailure("other", `store ${name}: there is no store in this schema`))
         }
         yield* connection.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
+        if (snapshot !== "") yield* connection.query(`SET TRANSACTION SNAPSHOT '${snapshot}'`, [], false)
       }), "export")
     yield* Effect.addFinalizer(() => reader.drop())
     const version = yield* reader.use((connection) => versionOf(connection, schema, name))

@@ -1,4 +1,4 @@
-// Opens the database for a command: one read-only connection on the caller's thread, in one transaction.
+// Opens databases for a command. Each gets one read-only connection on the caller's thread, in one transaction.
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import { DatabaseSync } from "node:sqlite"
@@ -9,20 +9,20 @@ import { PageReader } from "../log/PageReader.ts"
 import { type Damaged, runNow } from "../log/Tables.ts"
 import { troubleOf } from "./failures.ts"
 import { requireStore } from "./schema.ts"
+import { beginSnapshot, holdCommits } from "./snapshots.ts"
 import { SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
 
 /** Limit of problems that `integrity_check` lists. */
 const faultsAtMost = 20
 
+export const failureOf = (name: string) => (error: unknown): StoreFailure => {
+  const { kind, message } = troubleOf(name, error)
+  return storeFailure(kind, message)
+}
+
 export const attempt = <A>(name: string, work: () => A): Effect.Effect<A, StoreFailure> =>
-  Effect.try({
-    try: work,
-    catch: (error) => {
-      const { kind, message } = troubleOf(name, error)
-      return storeFailure(kind, message)
-    }
-  })
+  Effect.try({ try: work, catch: failureOf(name) })
 
 export const openDatabase = (file: string, readOnly: boolean) =>
   Effect.acquireRelease(
@@ -42,13 +42,33 @@ export const openDatabase = (file: string, readOnly: boolean) =>
     )
   )
 
+/** Returns a snapshot of each file, all of the same moment. Brokers may write to the files. */
+export const openSnapshots = Effect.fnUntraced(function* (files: ReadonlyArray<string>) {
+  const snapshots = yield* Effect.forEach(
+    files,
+    (file) => Effect.map(openDatabase(file, true), (database) => ({ database, file }))
+  )
+  yield* Effect.scoped(Effect.gen(function* () {
+    for (const file of files.length > 1 ? files : []) {
+      yield* Effect.acquireRelease(attempt(file, () => holdCommits(file)), (hold) => Effect.sync(() => hold.close()))
+    }
+    for (const { database, file } of snapshots) yield* attempt(file, () => beginSnapshot(database))
+  }))
+  return snapshots
+})
+
 export const openSqliteReader = (file: string): OpenReader =>
+  Effect.flatMap(
+    openDatabase(file, true),
+    (database) => Effect.andThen(attempt(file, () => beginSnapshot(database)), readSnapshot(database, file))
+  )
+
+/** Reads a database after `beginSnapshot`. */
+const readSnapshot = (database: DatabaseSync, file: string): OpenReader =>
   Effect.gen(function* () {
-    const database = yield* openDatabase(file, true)
     const damaged = new Set<string>()
     const onDamage = ({ key, table }: Damaged) => void damaged.add(`${table} ${key.join(" ")}`)
     const { statements, store } = yield* attempt(file, () => {
-      database.exec("BEGIN")
       const version = requireStore(database, file)
       const statements = new Statements(database)
       return {
@@ -66,3 +86,6 @@ export const openSqliteReader = (file: string): OpenReader =>
           .filter((line) => line !== "ok"))
     })
   })
+
+export const openReadersTogether = (files: ReadonlyArray<string>) =>
+  Effect.flatMap(openSnapshots(files), Effect.forEach(({ database, file }) => readSnapshot(database, file)))

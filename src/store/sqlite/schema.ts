@@ -42,7 +42,7 @@ CREATE TABLE delivery(session INTEGER NOT NULL, sequence INTEGER NOT NULL, messa
 CREATE TABLE retained(topic TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID;
 CREATE TABLE record(kind TEXT NOT NULL, key TEXT NOT NULL, body BLOB NOT NULL, PRIMARY KEY(kind, key)) WITHOUT ROWID;`
 
-const numberOf = (database: DatabaseSync, pragma: string): number =>
+export const numberOf = (database: DatabaseSync, pragma: string): number =>
   Number(Object.values(database.prepare(`PRAGMA ${pragma}`).get() ?? {})[0])
 
 /** Returns the version. Throws if the database is not a store, or if it has a newer version. */
@@ -71,6 +71,8 @@ export const prepareSchema = (
   const isNew = version === 0 && found === 0 && numberOf(database, "schema_version") === 0
   if (isNew) database.exec("PRAGMA auto_vacuum = INCREMENTAL")
   else requireStore(database, name)
+  // A backup holds the commits back for a moment (snapshots.ts).
+  database.exec("PRAGMA busy_timeout = 5000")
   database.exec("PRAGMA journal_mode = WAL")
   // In WAL mode, NORMAL may lose the last commits in a power failure but never damages the database.
   database.exec(`PRAGMA synchronous = ${sync ? "FULL" : "NORMAL"}`)

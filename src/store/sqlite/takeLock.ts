@@ -1,7 +1,8 @@
 // Ensures that only one broker uses a directory. The broker that holds the lock file may write to the database.
+import * as fs from "node:fs"
 import { DatabaseSync } from "node:sqlite"
 import { checkDataFile, createDataFile } from "../../platform/dataFiles.ts"
-import { StoreTrouble, troubleOpening } from "./failures.ts"
+import { StoreTrouble, troubleOf, troubleOpening } from "./failures.ts"
 import type { OpenOptions } from "./protocol.ts"
 
 const prepareLockFile = (file: string): void => {
@@ -33,5 +34,20 @@ export const takeLock = ({ file, name }: Pick<OpenOptions, "file" | "name">): Da
         `store ${name}: another emqttd uses this store; stop it, or start this one with another --data`
       )
       : trouble
+  }
+}
+
+/** True if a broker holds the lock. */
+export const isInUse = (file: string): boolean => {
+  if (!fs.existsSync(`${file}.lock`)) return false
+  const lock = new DatabaseSync(`${file}.lock`, { readOnly: true })
+  try {
+    lock.prepare("PRAGMA schema_version").get()
+    return false
+  } catch (error) {
+    if (troubleOf(file, error).kind === "locked") return true
+    throw error
+  } finally {
+    lock.close()
   }
 }

@@ -9,19 +9,22 @@ import {
   recordLine,
   retainedLine,
   sessionLine,
-  subscriptionLine
+  subscriptionLine,
+  versionWithWorkers
 } from "./lines.ts"
 
 const pageSize = 500
 
-/** Calls `write` with the lines of each page. */
+/** Calls `write` with the lines of each page. `workers` lists all workers whose stores are in the export. */
 export const exportStore = <E>(
   reader: StoreReader,
-  write: (lines: ReadonlyArray<Line>) => Effect.Effect<void, E>
+  write: (lines: ReadonlyArray<Line>) => Effect.Effect<void, E>,
+  workers: ReadonlyArray<number> = [1]
 ): Effect.Effect<void, E | StoreFailure> =>
   Effect.gen(function* () {
     const { committedAt, message, session } = reader.highest
-    yield* write([{ emqttd_store: { version: exportVersion, session, message, committed_at: committedAt } }])
+    const format = workers.length > 1 ? { version: versionWithWorkers, workers } : { version: exportVersion }
+    yield* write([{ emqttd_store: { ...format, session, message, committed_at: committedAt } }])
     let after = 0
     while (true) {
       const sessions = yield* reader.readSessions(after, pageSize)

@@ -1,4 +1,4 @@
-// Writes the lines of an export into an empty store, in batches. All numbers stay the same, because deliveries in
+// Writes the lines of an export into empty stores, in batches. All numbers stay the same, because deliveries in
 // flight refer to them.
 import { Data, Effect } from "effect"
 import {
@@ -10,15 +10,16 @@ import {
   noChanges,
   type StoreFailure
 } from "../Engine.ts"
+import { isEmpty } from "./emptyStore.ts"
 import {
   deliveryOf,
-  exportVersion,
   type Line,
   parseLine,
   recordOf,
   retainedOf,
   sessionOf,
-  subscriptionOf
+  subscriptionOf,
+  versionWithWorkers
 } from "./lines.ts"
 
 /** The message is one clear line, with the line number in the export. */
@@ -26,51 +27,95 @@ export class ImportRefused extends Data.TaggedError("ImportRefused")<{ readonly 
 
 const linesAtOnce = 1_000
 
-/** Returns the number of lines read. */
-export const importStore = (
-  engine: Engine,
-  lines: Iterable<string>,
+type Header = Extract<Line, { emqttd_store: unknown }>["emqttd_store"]
+
+const refused = (message: string) => new ImportRefused({ message })
+
+/**
+ * Returns the number of lines read. `open` opens the store of a worker. Nothing is written unless all stores that the
+ * export needs are empty.
+ */
+export const importStores = Effect.fnUntraced(function* <R>(
+  open: (worker: number) => Effect.Effect<Engine, StoreFailure, R>,
+  texts: Iterable<string>,
   now: number
-): Effect.Effect<number, StoreFailure | ImportRefused> =>
-  Effect.gen(function* () {
-    const { deliveries, records, retained, sessions } = yield* engine.stats
-    if (sessions + deliveries + retained + records > 0) {
-      return yield* new ImportRefused({ message: `${engine.description}: the store is not empty` })
+) {
+  const lines = new NumberedLines(texts)
+  const first = yield* lines.next
+  if (first === undefined) return yield* refused("the export is empty")
+  if (!("emqttd_store" in first) || first.emqttd_store.version > versionWithWorkers) {
+    return yield* refused(`line ${lines.number}: not an export, or one of a newer version`)
+  }
+  const engines = yield* Effect.forEach(
+    first.emqttd_store.workers ?? [1],
+    (worker) => Effect.tap(open(worker), requireEmpty)
+  )
+  let header: Header | undefined = first.emqttd_store
+  for (const engine of engines) {
+    if (header === undefined) return yield* refused(`the export is incomplete: it ends after line ${lines.number}`)
+    header = yield* fill(engine, header, lines, now)
+  }
+  if (header !== undefined) return yield* refused(`line ${lines.number}: another export begins here`)
+  return lines.number
+})
+
+/** Imports the export of one store. */
+export const importStore = (engine: Engine, texts: Iterable<string>, now: number) =>
+  importStores(() => Effect.succeed(engine), texts, now)
+
+class NumberedLines {
+  /** The number of the last line that was read. */
+  number = 0
+  private readonly texts: Iterator<string>
+
+  constructor(texts: Iterable<string>) {
+    this.texts = texts[Symbol.iterator]()
+  }
+
+  /** Skips empty lines. Returns undefined at the end. */
+  readonly next: Effect.Effect<Line | undefined, ImportRefused> = Effect.suspend(() => {
+    for (let read = this.texts.next(); read.done !== true; read = this.texts.next()) {
+      this.number++
+      if (read.value === "") continue
+      const line = parseLine(read.value)
+      return line === undefined
+        ? refused(`line ${this.number}: not a line of "emqttd store export"`)
+        : Effect.succeed(line)
     }
-    let number = 0
-    let highest = { session: 0, message: 0 }
-    let imported = 0
-    let batch = growingChanges()
-    let messages = new Map<number, MessageRow>()
-    const flush = Effect.suspend(() => {
-      const full = { ...batch, messages: [...messages.values()] }
-      batch = growingChanges()
-      messages = new Map()
-      return engine.commit(full, now)
-    })
-    for (const text of lines) {
-      number++
-      if (text === "") continue
-      const line = parseLine(text)
-      if (line === undefined) {
-        return yield* new ImportRefused({ message: `line ${number}: not a line of "emqttd store export"` })
-      }
-      if (number === 1) {
-        if (!("emqttd_store" in line) || line.emqttd_store.version > exportVersion) {
-          return yield* new ImportRefused({ message: `line 1: not an export, or one of a newer version` })
-        }
-        highest = line.emqttd_store
-        continue
-      }
-      put(batch, messages, line)
-      if ("session" in line) imported = Math.max(imported, line.session.session)
-      if (number % linesAtOnce === 0) yield* flush
-    }
-    if (number === 0) return yield* new ImportRefused({ message: "the export is empty" })
-    yield* flush
-    yield* keepHighest(engine, highest, imported, now)
-    return number
+    return Effect.undefined
   })
+}
+
+const requireEmpty = Effect.fnUntraced(function* (engine: Engine) {
+  if (!(yield* isEmpty(engine))) return yield* refused(`${engine.description}: the store is not empty`)
+})
+
+/** Imports the lines of one store. Returns the header of the next store, if one follows. */
+const fill = Effect.fnUntraced(function* (
+  engine: Engine,
+  header: Header,
+  lines: NumberedLines,
+  now: number
+): Effect.fn.Return<Header | undefined, StoreFailure | ImportRefused> {
+  let imported = 0
+  let batch = growingChanges()
+  let messages = new Map<number, MessageRow>()
+  const flush = Effect.suspend(() => {
+    const full = { ...batch, messages: [...messages.values()] }
+    batch = growingChanges()
+    messages = new Map()
+    return engine.commit(full, now)
+  })
+  let line = yield* lines.next
+  for (; line !== undefined && !("emqttd_store" in line); line = yield* lines.next) {
+    put(batch, messages, line)
+    if ("session" in line) imported = Math.max(imported, line.session.session)
+    if (lines.number % linesAtOnce === 0) yield* flush
+  }
+  yield* flush
+  yield* keepHighest(engine, header, imported, now)
+  return line?.emqttd_store
+})
 
 const put = (batch: GrowingChanges, messages: Map<number, MessageRow>, line: Line): void => {
   if ("session" in line) batch.sessions.push(sessionOf(line))

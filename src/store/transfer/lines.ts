@@ -3,15 +3,19 @@
 // delivery includes its message, so no line depends on another.
 import { Result, Schema } from "effect"
 import { shownId } from "../../config/sessionIds.ts"
+import { mostWorkers } from "../../config/workerSettings.ts"
 import type { DeliveryRow, MessageRow, RecordRow, SessionRow, SubscriptionRow } from "../Engine.ts"
 import type { RetainedMessage } from "../records/rows.ts"
 
 /** Version 2 added records. */
 export const exportVersion = 2
+/** An export of several stores has this version, so that a release that knows only one store refuses it. */
+export const versionWithWorkers = 3
 
 const Number0 = Schema.Number
 const EndlessNumber = Schema.NullOr(Schema.Number)
 const Bytes = Schema.String
+const WorkerNumber = Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: mostWorkers }))
 
 const message = {
   packet: Bytes,
@@ -23,7 +27,14 @@ const message = {
 
 const Line = Schema.Union([
   Schema.Struct({
-    emqttd_store: Schema.Struct({ version: Number0, session: Number0, message: Number0, committed_at: Number0 })
+    emqttd_store: Schema.Struct({
+      version: Number0,
+      session: Number0,
+      message: Number0,
+      committed_at: Number0,
+      /** The workers whose stores follow each other in the export. Each store begins with such a line. */
+      workers: Schema.optionalKey(Schema.Array(WorkerNumber))
+    })
   }),
   Schema.Struct({
     session: Schema.Struct({

@@ -1,0 +1,137 @@
+// Runs a broker without listeners on each store of a regrouping, all in this process and under their former names. They
+// form a cluster, also if the node is in none, and exchange the messages that they have kept for each other. Then some
+// of them leave, which moves their sessions, and all of them stop.
+import { Effect } from "effect"
+import { join } from "node:path"
+import { bucketCount, type ReplicaStamps } from "../../cluster/replicas/ReplicaStamps.ts"
+import { clusterListensOn } from "../../config/nodeAddresses.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { isOnNetwork, workerSettings } from "../../config/workerSettings.ts"
+import { invariant } from "../../otp/invariant.ts"
+import { createDataFolder } from "../../platform/dataFiles.ts"
+import { errorMessage } from "../../platform/errors.ts"
+import { hostPort, unixPath } from "../../platform/Tcp.ts"
+import { Broker, BrokerStartFailed } from "../Broker.ts"
+import { memberStoreKind } from "../cluster/adoption/MemberStores.ts"
+import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
+import type { Regrouping, StoreOwner } from "./Regrouping.ts"
+
+interface Member extends StoreOwner {
+  readonly broker: Broker
+  readonly node: ClusteredNode
+}
+
+const lookMillis = 20
+/** A wait ends when nothing has advanced for this time, in ms. Replicas compare their content every 10 s. */
+const patienceMillis = 15_000
+/** A result that is on its way to a sink would be written again after the move. A sink may be down, though. */
+const sinkMillis = 3_000
+
+/** Returns the leaving stores that may have retained messages or records which the others lack. */
+export const handOverStores = Effect.fnUntraced(function* (settings: Settings, regrouping: Regrouping) {
+  const start = (owners: ReadonlyArray<StoreOwner>) =>
+    Effect.forEach(owners, (owner) => startMember(settingsOf(settings, regrouping, owner), owner), {
+      concurrency: "unbounded"
+    })
+  const [staying, leaving] = yield* Effect.all([start(regrouping.staying), start(regrouping.leaving)], {
+    concurrency: "unbounded"
+  })
+  const all = [...staying, ...leaving]
+  if (!(yield* untilNone(() => unfinishedPairs(all)))) {
+    return yield* new BrokerStartFailed({
+      message: "the stores of former workers cannot be taken over: their members do not reach each other, see the log",
+      exitCode: 69
+    })
+  }
+  yield* untilNone(() => sum(leaving, waitingResults), sinkMillis)
+
+  const unsure: Array<number> = []
+  for (const member of leaving) {
+    if (!(yield* passReplicas(member, staying))) unsure.push(member.worker)
+    const { membership } = member.node
+    yield* member.node.leave(membership.present.filter((name) => !staying.some((one) => one.name === name)))
+    for (const { broker } of staying) broker.services.journal.deleteRecord(memberStoreKind, member.name)
+  }
+  // Without other nodes, no message for a former name is left now. So the workers can forget these names.
+  const renamed = isOnNetwork(settings.cluster) ? [] : staying.filter(({ name, nextName }) => name !== nextName)
+  for (const { node } of renamed) node.cluster.post(() => node.membership.leave())
+  const gone = [...leaving, ...renamed]
+  yield* untilNone(() => sum(staying, (one) => sum(gone, ({ name }) => Number(knows(one, name)))))
+  return regrouping.leaving.filter(({ worker }) => unsure.includes(worker))
+}, Effect.scoped)
+
+const startMember = Effect.fnUntraced(function* (settings: Settings, owner: StoreOwner) {
+  yield* Effect.try({
+    try: () => createDataFolder(settings.node.dataDir),
+    catch: (error) => new BrokerStartFailed({ message: errorMessage(error), exitCode: 74 })
+  })
+  const broker = yield* Effect.annotateLogs(Broker.start(settings), { worker: owner.worker })
+  yield* Effect.addFinalizer(() => broker.shutdown)
+  invariant(broker.clusteredNode !== undefined, "a worker is in a cluster")
+  return { ...owner, broker, node: broker.clusteredNode }
+})
+
+/** A former worker opens its links itself, because its port may have another use by now. */
+const settingsOf = (settings: Settings, { staying }: Regrouping, { name, worker }: StoreOwner): Settings => {
+  const workers = Math.max(...staying.map((one) => one.worker))
+  const own = workerSettings({ ...settings, node: { ...settings.node, worker, workers } })
+  const { host } = clusterListensOn(own.cluster)
+  const listen = unixPath(host) === undefined ? hostPort(host, 0) : `unix:${join(own.node.dataDir, "cluster.sock")}`
+  return {
+    ...own,
+    // All members share the memory of this process, and nothing has to wait for clients or a load balancer.
+    node: { ...own.node, name, workers: 1, shutdownDelayMillis: 0 },
+    admin: worker === 1 ? own.admin : { socket: "" },
+    listeners: own.listeners.map((listener) => ({ ...listener, enabled: false })),
+    cluster: { ...own.cluster, drainTimeoutMillis: 0, ...(worker > workers && { listen, advertise: "" }) }
+  }
+}
+
+const sum = <A>(all: ReadonlyArray<A>, count: (one: A) => number): number =>
+  all.reduce((total, one) => total + count(one), 0)
+
+/** Counts the missing links between these members, and the messages that they still owe each other. */
+const unfinishedPairs = (all: ReadonlyArray<Member>): number =>
+  sum(all, (one) =>
+    sum(all, ({ name }) =>
+      name === one.name
+        ? 0
+        : Number(!one.node.links.peers.has(name)) + one.node.routes.forwarder.owedTo(name).messages))
+
+const waitingResults = ({ broker }: Member): number =>
+  sum(broker.messageRules.current?.list() ?? [], ({ stored }) => stored)
+
+const knows = (member: Member, name: string): boolean =>
+  name !== member.name && member.node.membership.status(name) !== undefined
+
+/** Waits until the staying members have all retained messages and records of this one. Returns false if they lack some. */
+const passReplicas = Effect.fnUntraced(function* ({ node }: Member, staying: ReadonlyArray<Member>) {
+  const lacking = staying.flatMap(({ node: { later } }) => [
+    newsIn(node.later.retained?.stamps, later.retained?.stamps),
+    newsIn(node.later.records?.stamps, later.records?.stamps)
+  ])
+  return yield* untilNone(() => sum(lacking, (count) => count()))
+})
+
+/** The returned function counts the keys whose change has not reached `to` yet. */
+const newsIn = (from: ReplicaStamps | undefined, to: ReplicaStamps | undefined): () => number => {
+  invariant(from !== undefined && to !== undefined, "a member that has started has its replicas")
+  const isNews = (key: string) => {
+    const stamp = from.get(key)
+    return stamp !== undefined && to.isNews(key, stamp)
+  }
+  let keys = Array.from({ length: bucketCount }, (_, bucket) => Array.from(from.bucket(bucket), ([key]) => key)).flat()
+  return () => (keys = keys.filter(isNews)).length
+}
+
+/** Waits until the count is 0. Returns false if it has not become smaller for `millis`. */
+const untilNone = Effect.fnUntraced(function* (count: () => number, millis = patienceMillis) {
+  let least = Infinity
+  for (let idleMillis = 0; idleMillis < millis; idleMillis += lookMillis) {
+    const left = count()
+    if (left === 0) return true
+    if (left < least) [least, idleMillis] = [left, 0]
+    yield* Effect.sleep(lookMillis)
+  }
+  return false
+})

@@ -1,0 +1,93 @@
+// Runs before a node starts, and decides which stores have to give their content away because the number of workers has
+// changed. app/workers/ moves the content. Used by start.ts and runWorkers.ts.
+// Invariant: no client can connect to this node before that has ended. After a kill, the next start goes on with it.
+import { Effect } from "effect"
+import type { Regrouping, StoreOwner } from "../../app/workers/Regrouping.ts"
+import { nodeNameOf } from "../../config/nodeAddresses.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { isOnNetwork, nodeOfWorker, workerSettings } from "../../config/workerSettings.ts"
+import { isEmpty } from "../../store/transfer/emptyStore.ts"
+import { readStoredMember } from "../../store/workers/storedMember.ts"
+import { furtherWorkers, keepsNothing, openWorkerReader } from "../../store/workers/workerStores.ts"
+import { ExitCode, exitWith } from "../Exit.ts"
+
+/** Returns the workers that have data afterwards. */
+export const fitStoresToWorkers = Effect.fnUntraced(
+  function* (settings: Settings) {
+    // If the database owns the sessions, the other members adopt the store of a missing worker.
+    if (keepsNothing(settings) || settings.cluster.ownership === "database") return []
+    const { workers } = settings.node
+    let stores = yield* storesWithData(settings)
+    const [first] = stores
+    if (first?.worker === 1 && isOnNetwork(settings.cluster) && differsByWorker(first.name, nameAtStart(settings, 1))) {
+      // Other nodes keep messages for the former name. So that member leaves, and the first store begins anew.
+      const keeps = (worker: number) => worker >= 2 && worker <= Math.max(2, workers)
+      yield* regroup(settings, groupsOf(settings, stores, keeps))
+      stores = yield* storesWithData(settings)
+    }
+    const hasSurplus = stores.some(({ worker }) => worker > workers)
+    const isRenamed = stores.some(({ name, worker }) => worker > 1 && name !== nameAtStart(settings, worker))
+    if (hasSurplus || (isRenamed && !isOnNetwork(settings.cluster))) {
+      yield* regroup(settings, groupsOf(settings, stores, (worker) => worker <= workers))
+    }
+    return stores.map(({ worker }) => worker).filter((worker) => worker <= workers)
+  },
+  Effect.catch((failure) =>
+    exitWith("exitCode" in failure ? failure.exitCode : ExitCode.InputOutput, [`emqttd: ${failure.message}`])
+  )
+)
+
+const regroup = (settings: Settings, groups: Regrouping) =>
+  Effect.flatMap(
+    Effect.promise(() => import("../../app/workers/regroupStores.ts")),
+    ({ regroupStores }) => regroupStores(settings, groups)
+  )
+
+const nameAsWorker = (settings: Settings, worker: number): string =>
+  workerSettings({ ...settings, node: { ...settings.node, worker } }).node.name
+
+const nameAtStart = (settings: Settings, worker: number): string =>
+  settings.node.workers === 1 && worker === 1 ? nodeNameOf(settings) : nameAsWorker(settings, worker)
+
+/** True for "n@host" and "n-1@host". */
+const differsByWorker = (one: string, other: string): boolean =>
+  nodeOfWorker(one) === other || nodeOfWorker(other) === one
+
+/** `keeps` selects the workers that get the content of the other stores. */
+const groupsOf = (
+  settings: Settings,
+  stores: ReadonlyArray<StoreOwner>,
+  keeps: (worker: number) => boolean
+): Regrouping => {
+  const ownerOf = (worker: number): StoreOwner => {
+    const nextName = nameAtStart(settings, worker)
+    return stores.find((store) => store.worker === worker) ?? { worker, name: nextName, nextName }
+  }
+  const workers = Array.from({ length: Math.max(2, settings.node.workers) }, (_, index) => index + 1)
+  return { staying: workers.filter(keeps).map(ownerOf), leaving: stores.filter(({ worker }) => !keeps(worker)) }
+}
+
+/** A node that has no workers and had none does not look into its store here. */
+const storesWithData = Effect.fnUntraced(function* (settings: Settings) {
+  const further = (yield* Effect.forEach(yield* furtherWorkers(settings), (worker) =>
+    // The worker itself repairs a damaged store, or reports why it cannot.
+    Effect.orElseSucceed(readOwner(settings, worker, true), () => [unrecordedOwner(settings, worker, true)]))).flat()
+  if (further.length === 0 && settings.node.workers === 1) return []
+  const first = yield* Effect.orElseSucceed(readOwner(settings, 1, further.length > 0), () => [])
+  return [...first, ...further]
+})
+
+/** Returns nothing for an empty store. */
+const readOwner = Effect.fnUntraced(function* (settings: Settings, worker: number, hadWorkers: boolean) {
+  const reader = yield* openWorkerReader(settings, worker)
+  if (yield* isEmpty(reader)) return []
+  const assumed = unrecordedOwner(settings, worker, hadWorkers)
+  return [{ ...assumed, name: (yield* readStoredMember(reader))?.name ?? assumed.name }]
+}, Effect.scoped)
+
+/** Earlier releases did not record the name. It follows from the settings, unless these have changed too. */
+const unrecordedOwner = (settings: Settings, worker: number, hadWorkers: boolean): StoreOwner => ({
+  worker,
+  name: hadWorkers ? nameAsWorker(settings, worker) : nodeNameOf(settings),
+  nextName: nameAtStart(settings, worker)
+})

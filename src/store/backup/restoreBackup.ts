@@ -1,0 +1,97 @@
+// Puts the stores of a backup in place of those of a node. The next start takes over the stores for which the node has
+// no worker.
+// Invariants: no store is replaced before all new ones are complete. Each replaced store is kept.
+import { Effect } from "effect"
+import * as fs from "node:fs"
+import * as path from "node:path"
+import { DatabaseSync } from "node:sqlite"
+import type { Settings } from "../../config/Settings.ts"
+import type { LogSink } from "../../metrics/EventLog.ts"
+import { createDataFolder, createFreshDataFile } from "../../platform/dataFiles.ts"
+import { eachSession } from "../eachSession.ts"
+import { growingChanges } from "../Engine.ts"
+import { attempt } from "../sqlite/openReader.ts"
+import { requireStore } from "../sqlite/schema.ts"
+import { openSqlite } from "../sqlite/SqliteEngine.ts"
+import { takeLock } from "../sqlite/takeLock.ts"
+import { fileOfWorker, furtherWorkers } from "../workers/workerStores.ts"
+import { type Backup, openBackup, removeDatabase, syncFile } from "./backupFile.ts"
+
+export interface RestoredStore {
+  readonly file: string
+  /** False if the backup has no store for this worker, so the former one was only set aside. */
+  readonly isInBackup: boolean
+  /** The path of the replaced store. Undefined if there was none. */
+  readonly kept: string | undefined
+}
+
+/** `stamp` becomes a part of the names of the replaced stores. */
+export const restoreBackup = Effect.fnUntraced(
+  function* (settings: Settings, from: string, stamp: string, log: LogSink) {
+    const backup = yield* openBackup(from)
+    const present = backup.isWholeNode ? [1, ...(yield* furtherWorkers(settings))] : []
+    const stores = [...new Set([...backup.workers, ...present])].map((worker) => ({
+      worker,
+      file: fileOfWorker(settings, worker),
+      isInBackup: backup.workers.includes(worker)
+    }))
+    for (const { file } of stores) yield* lock(file)
+    for (const { file, isInBackup, worker } of stores) if (isInBackup) yield* prepare(backup, worker, file, log)
+    return yield* Effect.forEach(stores, ({ file, isInBackup }) =>
+      attempt(file, (): RestoredStore => {
+        const kept = fs.existsSync(file) ? `${file}.replaced-${stamp}` : undefined
+        for (const ending of ["", "-wal", "-shm"]) {
+          if (kept !== undefined && fs.existsSync(file + ending)) fs.renameSync(file + ending, kept + ending)
+        }
+        if (isInBackup) fs.renameSync(preparedFor(file), file)
+        return { file, isInBackup, kept }
+      }))
+  },
+  Effect.scoped
+)
+
+const lock = (file: string) =>
+  Effect.acquireRelease(
+    attempt(file, () => {
+      createDataFolder(path.dirname(file))
+      return takeLock({ file, name: file })
+    }),
+    (lock) => Effect.sync(() => lock.close())
+  )
+
+const preparedFor = (file: string): string => `${file}.restored`
+
+/** Writes the new store beside the present one. It is removed if the scope ends before it is in place. */
+const prepare = Effect.fnUntraced(function* (backup: Backup, worker: number, file: string, log: LogSink) {
+  const prepared = preparedFor(file)
+  yield* Effect.addFinalizer(() => Effect.sync(() => removeDatabase(prepared)))
+  yield* attempt(file, () => {
+    removeDatabase(prepared)
+    createFreshDataFile(prepared, "", fs.statSync(file, { throwIfNoEntry: false }))
+    backup.extract(worker, prepared)
+    const database = new DatabaseSync(prepared)
+    try {
+      requireStore(database, file)
+      database.exec("DROP TABLE IF EXISTS backup")
+    } finally {
+      database.close()
+    }
+  })
+  if (backup.wasInUse) yield* forgetAwaitedPubrels(prepared, log)
+  yield* attempt(file, () => syncFile(prepared))
+})
+
+/**
+ * The clients have finished these QoS 2 exchanges after the backup, and use their packet identifiers again. The broker
+ * would acknowledge such a new message and drop it as a repetition.
+ */
+const forgetAwaitedPubrels = Effect.fnUntraced(function* (file: string, log: LogSink) {
+  const engine = yield* openSqlite({ file, durability: "fsync", log })
+  const changes = growingChanges()
+  yield* eachSession(engine, ({ awaitingPubrel, row: { session } }) => {
+    for (const { packetIdentifier } of awaitingPubrel) {
+      changes.awaitingPubrel.push({ session, packetIdentifier, since: 0 })
+    }
+  })
+  yield* engine.commit(changes, engine.highest.committedAt)
+}, Effect.scoped)

@@ -1,0 +1,31 @@
+// Takes snapshots of stores that brokers write to. Sessions and messages move between the stores of a cluster, so
+// snapshots of different moments could all miss one of them.
+// Invariant: the commits of all stores are held back until each store has its snapshot. The snapshots together then show
+// what a power failure at that moment would have left, and a cluster recovers from that.
+import { DatabaseSync } from "node:sqlite"
+import { troubleOf } from "./failures.ts"
+
+/** How long a commit of the broker may take before `holdCommits` gives up, in ms. */
+const patienceMillis = 1_500
+
+/** The broker's commits wait until the returned connection is closed, or until this process ends. */
+export const holdCommits = (file: string): DatabaseSync => {
+  const hold = new DatabaseSync(file)
+  // A busy broker leaves only short gaps between its commits. SQLite's own waiting would look for one too rarely.
+  for (const deadline = performance.now() + patienceMillis;;) {
+    try {
+      hold.exec("PRAGMA busy_timeout = 1; BEGIN IMMEDIATE")
+      return hold
+    } catch (error) {
+      if (troubleOf(file, error).kind === "locked" && performance.now() < deadline) continue
+      hold.close()
+      throw error
+    }
+  }
+}
+
+/** From now on, this connection sees no later commit. */
+export const beginSnapshot = (database: DatabaseSync): void => {
+  database.exec("BEGIN")
+  database.prepare("PRAGMA schema_version").get()
+}

@@ -1,0 +1,33 @@
+// Says whether a store is empty, and empties a store whose content is elsewhere now.
+import { Effect } from "effect"
+import { eachRecord } from "../eachRecord.ts"
+import { eachSession } from "../eachSession.ts"
+import { type Engine, growingChanges, type StoreFailure } from "../Engine.ts"
+
+const pageSize = 1_000
+
+export const isEmpty = Effect.fnUntraced(function* (
+  store: Pick<Engine, "readRetained" | "readSessions" | "recordKinds">
+): Effect.fn.Return<boolean, StoreFailure> {
+  return (yield* store.recordKinds).length === 0 && (yield* store.readSessions(0, 1)).length === 0 &&
+    (yield* store.readRetained("", 1)).length === 0
+})
+
+/**
+ * Deletes everything in one commit. The store keeps its highest numbers, because other nodes may remember the numbers
+ * of its sessions.
+ */
+export const emptyStore = Effect.fnUntraced(function* (engine: Engine, now: number) {
+  const changes = growingChanges()
+  yield* eachSession(engine, ({ row }) => changes.sessionsEnded.push(row.session))
+  for (let after: string | undefined = ""; after !== undefined;) {
+    const page: ReadonlyArray<{ readonly topic: string }> = yield* engine.readRetained(after, pageSize)
+    for (const { topic } of page) changes.retained.push({ topic, message: null })
+    after = page.at(-1)?.topic
+  }
+  for (const kind of yield* engine.recordKinds) {
+    yield* eachRecord(engine, kind, ({ key }) => changes.records.push({ kind, key, value: null }))
+  }
+  yield* engine.commit(changes, now)
+  yield* Effect.repeat(engine.tidy, { while: (hasMore) => hasMore })
+})

@@ -1,0 +1,26 @@
+// The record in which a store says under which name and epoch it last took part in a cluster. Other stores keep messages
+// for that name. The name changes with the number of workers, and a backup may be restored under another one.
+import { Effect, Option, Schema } from "effect"
+import type { Engine, RecordRow, StoreFailure } from "../Engine.ts"
+
+const kind = "cluster_self"
+
+const StoredMember = Schema.Struct({ name: Schema.String, epoch: Schema.Finite })
+export type StoredMember = typeof StoredMember.Type
+
+const decode = Schema.decodeUnknownOption(Schema.fromJsonString(StoredMember))
+
+export const storedMemberRecord = ({ epoch, name }: StoredMember): RecordRow => ({
+  kind,
+  key: "member",
+  value: Buffer.from(JSON.stringify({ name, epoch }))
+})
+
+/** Undefined if the store was in no cluster, or only with an earlier release. */
+export const readStoredMember = (
+  store: Pick<Engine, "readRecords">
+): Effect.Effect<StoredMember | undefined, StoreFailure> =>
+  Effect.map(
+    store.readRecords(kind, "", 1),
+    ([row]) => row && Option.getOrUndefined(decode(Buffer.from(row.value).toString()))
+  )
