@@ -22,6 +22,7 @@ const flags = [
 /** Modules that run in their own thread need their own entry point (see src/platform/threadUrl.ts). */
 const threads = [
   "src/store/sqlite/writer.ts",
+  "src/store/backup/copierThread.ts",
   "src/app/watchdog/watchdogThread.ts",
   "src/access/authentication/passwords/bcryptThread.ts",
   "src/plugin/pluginThread.ts"

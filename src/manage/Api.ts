@@ -5,6 +5,7 @@
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { RulesApi } from "./accessRules/api.ts"
+import { BackupsApi } from "./backups/api.ts"
 import { BansApi } from "./bans/api.ts"
 import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
@@ -56,6 +57,7 @@ export const resources = [
   resource(MetricsApi, () => import("./metrics/handlers.ts")),
   resource(MessagesApi, () => import("./messages/handlers.ts")),
   resource(ClusterApi, () => import("./cluster/handlers.ts")),
+  resource(BackupsApi, () => import("./backups/handlers.ts")),
   resource(BridgesApi, () => import("./bridges/handlers.ts")),
   resource(MessageRulesApi, () => import("./messageRules/handlers.ts")),
   resource(PluginsApi, () => import("./plugins/handlers.ts")),

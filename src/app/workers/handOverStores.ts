@@ -19,6 +19,7 @@ import type { Regrouping, StoreOwner } from "./Regrouping.ts"
 interface Member extends StoreOwner {
   readonly broker: Broker
   readonly node: ClusteredNode
+  readonly stop: Effect.Effect<void>
 }
 
 const lookMillis = 20
@@ -57,6 +58,7 @@ export const handOverStores = Effect.fnUntraced(function* (settings: Settings, r
   for (const { node } of renamed) node.cluster.post(() => node.membership.leave())
   const gone = [...leaving, ...renamed]
   yield* untilNone(() => sum(staying, (one) => sum(gone, ({ name }) => Number(knows(one, name)))))
+  yield* Effect.forEach(all, ({ stop }) => stop, { concurrency: "unbounded", discard: true })
   return regrouping.leaving.filter(({ worker }) => unsure.includes(worker))
 }, Effect.scoped)
 
@@ -66,9 +68,10 @@ const startMember = Effect.fnUntraced(function* (settings: Settings, owner: Stor
     catch: (error) => new BrokerStartFailed({ message: errorMessage(error), exitCode: 74 })
   })
   const broker = yield* Effect.annotateLogs(Broker.start(settings), { worker: owner.worker })
-  yield* Effect.addFinalizer(() => broker.shutdown)
+  const stop = yield* Effect.cached(broker.shutdown)
+  yield* Effect.addFinalizer(() => stop)
   invariant(broker.clusteredNode !== undefined, "a worker is in a cluster")
-  return { ...owner, broker, node: broker.clusteredNode }
+  return { ...owner, broker, node: broker.clusteredNode, stop }
 })
 
 /** A former worker opens its links itself, because its port may have another use by now. */
@@ -92,11 +95,14 @@ const sum = <A>(all: ReadonlyArray<A>, count: (one: A) => number): number =>
 
 /** Counts the missing links between these members, and the messages that they still owe each other. */
 const unfinishedPairs = (all: ReadonlyArray<Member>): number =>
-  sum(all, (one) =>
-    sum(all, ({ name }) =>
-      name === one.name
-        ? 0
-        : Number(!one.node.links.peers.has(name)) + one.node.routes.forwarder.owedTo(name).messages))
+  sum(
+    all,
+    (one) =>
+      sum(all, ({ name }) =>
+        name === one.name
+          ? 0
+          : Number(!one.node.links.peers.has(name)) + one.node.routes.forwarder.owedTo(name).messages)
+  )
 
 const waitingResults = ({ broker }: Member): number =>
   sum(broker.messageRules.current?.list() ?? [], ({ stored }) => stored)

@@ -20,7 +20,10 @@ import type { Regrouping, StoreOwner } from "./Regrouping.ts"
 export const regroupStores = Effect.fnUntraced(function* (settings: Settings, regrouping: Regrouping) {
   const { leaving, staying } = regrouping
   const names = (owners: ReadonlyArray<StoreOwner>) => owners.map(({ name }) => name).join(", ")
-  yield* Effect.logInfo("workers: taking over the stores of former members", { from: names(leaving), to: names(staying) })
+  yield* Effect.logInfo("workers: taking over the stores of former members", {
+    from: names(leaving),
+    to: names(staying)
+  })
   const unsure = yield* handOverStores(settings, regrouping)
   const log = yield* logSink
   const open = (worker: number) =>

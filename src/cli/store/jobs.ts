@@ -11,7 +11,7 @@ import { restoreBackup } from "../../store/backup/restoreBackup.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import { openEngine } from "../../store/openEngine.ts"
 import { exportStore } from "../../store/transfer/exportStore.ts"
-import { type ImportRefused, importStores } from "../../store/transfer/importStore.ts"
+import { type ImportRefused, importStores, requireEmpty } from "../../store/transfer/importStore.ts"
 import type { Line } from "../../store/transfer/lines.ts"
 import { furtherWorkers, keepsNothing, openWorkerReader, openWorkerReaders } from "../../store/workers/workerStores.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
@@ -156,6 +156,10 @@ export const importFrom = Effect.fnUntraced(function* (settings: Settings, file:
 })
 
 const openForImport = Effect.fnUntraced(function* (settings: Settings, worker: number) {
+  // The engine would migrate the store of an earlier release. A reader fails if there is no store yet.
+  yield* Effect.scoped(Effect.flatMap(openWorkerReader(settings, worker), requireEmpty)).pipe(
+    Effect.catchTag("StoreFailure", () => Effect.void)
+  )
   const directory = workerDirectory(settings.node.dataDir, worker)
   yield* Effect.try({
     try: () => createDataFolder(directory),

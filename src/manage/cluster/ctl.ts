@@ -6,6 +6,7 @@ import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
+import { backupVerb } from "../backups/ctl.ts"
 import type { ClusterStatus } from "./api.ts"
 
 const states: { readonly [State in ClusterStatus["state"]]: string } = {
@@ -136,5 +137,5 @@ const remove = Command.make("remove", {
 export const clusterCommand = Command.make("cluster").pipe(
   Command.withDescription("Show and change the cluster of this node"),
   Command.withExamples([{ command: "emqttd ctl cluster status", description: "List the members" }]),
-  Command.withSubcommands([status, join, leave, remove])
+  Command.withSubcommands([status, join, leave, remove, backupVerb])
 )

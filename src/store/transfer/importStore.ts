@@ -10,6 +10,7 @@ import {
   noChanges,
   type StoreFailure
 } from "../Engine.ts"
+import type { StoreReader } from "../StoreReader.ts"
 import { isEmpty } from "./emptyStore.ts"
 import {
   deliveryOf,
@@ -36,7 +37,7 @@ const refused = (message: string) => new ImportRefused({ message })
  * export needs are empty.
  */
 export const importStores = Effect.fnUntraced(function* <R>(
-  open: (worker: number) => Effect.Effect<Engine, StoreFailure, R>,
+  open: (worker: number) => Effect.Effect<Engine, StoreFailure | ImportRefused, R>,
   texts: Iterable<string>,
   now: number
 ) {
@@ -86,8 +87,8 @@ class NumberedLines {
   })
 }
 
-const requireEmpty = Effect.fnUntraced(function* (engine: Engine) {
-  if (!(yield* isEmpty(engine))) return yield* refused(`${engine.description}: the store is not empty`)
+export const requireEmpty = Effect.fnUntraced(function* (store: Engine | StoreReader) {
+  if (!(yield* isEmpty(store))) return yield* refused(`${store.description}: the store is not empty`)
 })
 
 /** Imports the lines of one store. Returns the header of the next store, if one follows. */

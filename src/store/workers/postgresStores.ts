@@ -7,7 +7,7 @@ import { openPostgresReader } from "../postgres/PostgresEngine.ts"
 
 const connect = ({ ca, url }: StoreSettings) =>
   Effect.acquireRelease(
-    Effect.map(parseAddress(url, ca), (address) => new PgConnector(address, () => Effect.void)),
+    Effect.map(parseAddress(url, ca), (address) => new PgConnector(address, () => Effect.void, "export")),
     (connector) => connector.drop()
   )
 

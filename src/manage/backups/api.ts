@@ -1,0 +1,88 @@
+// The endpoints for a backup of all members of a cluster. A backup has all payloads and the hashes of all passwords, so
+// only administrators may read it. No request names a file.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { alone } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { NotFound, Refused } from "../faults.ts"
+
+export const BackupStore = Schema.Struct({
+  member: Schema.String,
+  /** The node to which the member belongs, and its number there. A node without workers has the worker 1. */
+  node: Schema.String,
+  worker: Schema.Int
+})
+
+export const BackupBegun = Schema.Struct({ id: Schema.String, stores: Schema.Array(BackupStore) })
+
+export const BackupPiece = Schema.Struct({
+  /** The size of the whole store. Null while the member still copies it. */
+  size: Schema.NullOr(Schema.Int),
+  /** Up to 1 MiB, in base64. */
+  bytes: Schema.String
+})
+
+const BackupStep = Schema.Literals(["prepare", "hold", "release", "end"])
+
+export const StepTaken = Schema.Struct({
+  ...BackupStore.fields,
+  /** All other members that this one knows, also absent ones. */
+  others: Schema.Array(Schema.String)
+})
+
+export type BackupStore = typeof BackupStore.Type
+export type BackupBegun = typeof BackupBegun.Type
+export type BackupPiece = typeof BackupPiece.Type
+export type BackupStep = typeof BackupStep.Type
+export type StepTaken = typeof StepTaken.Type
+
+const id = Schema.String
+
+export const BackupsApi = group("backups", {
+  prefix: "/api/v1/backups",
+  summary: "Backups",
+  description: "A copy of the SQLite stores of all members of the cluster, as of one moment."
+}, [
+  endpoint(HttpApiEndpoint.post("begin", "/", { success: BackupBegun, error: Refused }), {
+    summary: "Begin a backup of the cluster",
+    description:
+      "Each member copies its store. The request fails if a member is missing. A member drops its copy after 30 s without a request for it.",
+    combining: alone
+  }),
+  endpoint(
+    HttpApiEndpoint.get("read", "/:id/stores/:member", {
+      params: { id, member: Schema.String },
+      query: { position: Schema.optional(Schema.Int.check(Schema.isGreaterThanOrEqualTo(0))) },
+      success: BackupPiece,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Read a piece of a member's store",
+      description: "The pieces together are a database of SQLite. While size is null, ask again.",
+      roles: ["administrator"],
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.delete("end", "/:id", { params: { id }, success: HttpApiSchema.NoContent, error: Refused }),
+    {
+      summary: "End a backup",
+      description: "All members drop their copies.",
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.post("step", "/:id/steps", {
+      params: { id },
+      payload: Schema.Struct({ step: BackupStep }),
+      success: StepTaken,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Take one step of a backup on this member",
+      description:
+        "The member that begins a backup sends these requests. From hold to release the store takes no commit, for 3 s at most.",
+      combining: alone
+    }
+  )
+])

@@ -1,0 +1,103 @@
+// Leads a backup of the cluster, and passes the copies of other members on to the caller.
+// Invariant: no member lets its commits go on before all members have their snapshots (store/sqlite/snapshots.ts).
+// Otherwise the backup fails.
+import { Effect, Schema } from "effect"
+import { randomUUID } from "node:crypto"
+import { Author } from "../Caller.ts"
+import { Refused } from "../faults.ts"
+import { type Handlers, logChange } from "../server/Handlers.ts"
+import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import { jsonOf, type OtherNodes, whyRefused } from "../server/OtherNodes.ts"
+import { BackupPiece, type BackupsApi, type BackupStep, StepTaken } from "./api.ts"
+import { MemberBackup } from "./MemberBackup.ts"
+
+const ownPartOf = oncePerNode((node) => new MemberBackup(node))
+
+export const handlers: Handlers<typeof BackupsApi> = (node) => {
+  const cluster = node.clusteredNode === undefined
+    ? Effect.fail(noCluster)
+    : Effect.succeed(node.clusteredNode.otherNodes)
+  return {
+    begin: Effect.fnUntraced(function* () {
+      const nodes = yield* cluster
+      const id = randomUUID()
+      const taken = yield* Effect.onError(takeSnapshots(node, nodes, id), () => end(node, nodes, id))
+      yield* logChange(node, "cluster: backup begun", { members: taken.length })
+      return { id, stores: taken.map(({ member, node, worker }) => ({ member, node, worker })) }
+    }),
+    read: Effect.fnUntraced(function* ({ params: { id, member }, query: { position = 0 } }) {
+      const nodes = yield* cluster
+      if (member === nodes.self) return yield* ownPartOf(node).read(id, position)
+      const path = `${pathOf(id)}/stores/${encodeURIComponent(member)}?position=${position}`
+      return yield* Effect.mapError(ask(nodes, member, path, undefined, BackupPiece), (reason) => failed([reason]))
+    }),
+    end: ({ params: { id } }) => Effect.flatMap(cluster, (nodes) => end(node, nodes, id)),
+    step: ({ params: { id }, payload: { step } }) => Effect.andThen(cluster, ownPartOf(node).take(id, step))
+  }
+}
+
+const noCluster = new Refused({ message: "this node is in no cluster. Use emqttd store backup." })
+
+const failed = (reasons: ReadonlyArray<string>) => new Refused({ message: `no backup: ${reasons.join("; ")}` })
+
+const pathOf = (id: string): string => `/api/v1/backups/${encodeURIComponent(id)}`
+
+const allMembers = ({ members, self, workers }: OtherNodes): ReadonlyArray<string> => [
+  ...new Set([self, ...workers, ...members()])
+]
+
+const takeSnapshots = Effect.fnUntraced(function* (node: ManagedNode, nodes: OtherNodes, id: string) {
+  const members = allMembers(nodes)
+  const onAll = Effect.fnUntraced(function* (step: BackupStep) {
+    const [taken, reasons] = yield* Effect.partition(members, (member) => takeStep(node, nodes, member, id, step), {
+      concurrency: "unbounded"
+    })
+    if (reasons.length > 0) return yield* failed(reasons)
+    const unknown = new Set(taken.flatMap(({ others }) => others).filter((other) => !members.includes(other)))
+    if (unknown.size > 0) return yield* failed([...unknown].map((member) => `${member}: there is no link to it`))
+    return taken
+  })
+  // A busy member may need too long for its first request, because it has to load the code.
+  yield* Effect.retry(onAll("prepare"), { times: 1 })
+  yield* onAll("hold")
+  return yield* onAll("release")
+})
+
+/** A member that does not get this request ends its part by itself. */
+const end = (node: ManagedNode, nodes: OtherNodes, id: string): Effect.Effect<void> =>
+  Effect.forEach(allMembers(nodes), (member) => Effect.ignore(takeStep(node, nodes, member, id, "end")), {
+    concurrency: "unbounded",
+    discard: true
+  })
+
+/** Fails with the member's name and its reason. */
+const takeStep = (node: ManagedNode, nodes: OtherNodes, member: string, id: string, step: BackupStep) =>
+  member === nodes.self
+    ? Effect.mapError(ownPartOf(node).take(id, step), ({ message }) => `${member}: ${message}`)
+    : ask(nodes, member, `${pathOf(id)}/steps`, { step }, StepTaken)
+
+/** Sends a POST if there is a payload, and else a GET. */
+const ask = Effect.fnUntraced(
+  function* <A>(
+    nodes: OtherNodes,
+    member: string,
+    path: string,
+    payload: object | undefined,
+    success: Schema.Codec<A>
+  ) {
+    const request = payload === undefined
+      ? { method: "GET", contentType: "", body: new Uint8Array(0) }
+      : { method: "POST", contentType: "application/json", body: Buffer.from(JSON.stringify(payload)) }
+    const caller = yield* Author
+    const answer = yield* Effect.promise(() =>
+      nodes.ask(member, { ...request, path, accept: "", caller, role: "administrator" })
+    )
+    if ("reason" in answer) return yield* Effect.fail(answer.reason)
+    if (answer.status === 404 && payload !== undefined) {
+      return yield* Effect.fail("its release has no backups of clusters, or it has just restarted")
+    }
+    if (answer.status !== 200) return yield* Effect.fail(whyRefused(answer))
+    return yield* Effect.mapError(Schema.decodeUnknownEffect(success)(jsonOf(answer)), ({ message }) => message)
+  },
+  (answer, _, member) => Effect.mapError(answer, (reason) => `${member}: ${reason}`)
+)

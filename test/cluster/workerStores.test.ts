@@ -1,0 +1,144 @@
+// The stores of a node's workers, with real processes: the commands of `emqttd store` cover all of them, and a start with
+// another number of workers loses nothing.
+import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { Effect } from "effect"
+import * as fs from "node:fs"
+import { join } from "node:path"
+import { setAsideKind } from "../../src/messageRules/SetAside.ts"
+import { Message } from "../../src/mqtt/Message.ts"
+import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
+import { contentOf } from "../../src/store/storedMessage.ts"
+import { run } from "../cli/EmqttdProcess.ts"
+import { changes } from "../store/rows.ts"
+import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { TestClient } from "../support/TestClient.ts"
+import { devices, putToSleep, sendToAll, StoredNode, twoNodes, wakeAll } from "./StoredNode.ts"
+
+let server: PostgresServer | undefined
+beforeAll(() => void (missingPostgres === undefined && (server = PostgresServer.start())))
+afterAll(() => server?.stop())
+
+const inPostgres = (schema: string) => ["--set", "store.engine=postgres", "--set", `store.url=${server?.url(schema)}`]
+
+const sessionsOfWorkers = async (node: StoredNode): Promise<ReadonlyArray<number>> => {
+  const { sessions, workers = [{ sessions }] } = JSON.parse(await node.succeeds("store", "stats", "--json"))
+  assert.strictEqual(sessions, devices.length)
+  return workers.map((worker: { sessions: number }) => worker.sessions)
+}
+
+const fill = async (node: StoredNode, workers: number, executable?: string): Promise<void> => {
+  await node.start(workers, executable)
+  await putToSleep(node.port)
+  await sendToAll(node.port, "first")
+}
+
+describe("the stores of workers", () => {
+  it("are all in a backup of the running node, which a node without workers takes over", async () => {
+    using node = await StoredNode.make()
+    using other = await StoredNode.make("--node-name", "other@test")
+    const file = join(node.directory, "backup.sqlite")
+    await fill(node, 2)
+    assert.match(await node.succeeds("store", "backup", file), /the stores of 2 workers/)
+    assert.lengthOf((await node.succeeds("store", "check")).match(/^ok: /gm) ?? [], 2)
+    assert.match((await node.run("store", "restore", file)).stderr, /another emqttd uses this store/)
+    await node.stop()
+    await other.succeeds("store", "restore", file)
+    assert.lengthOf(await sessionsOfWorkers(other), 2)
+    await other.start(1)
+    await wakeAll(other.port, ["first"])
+    assert.lengthOf(await sessionsOfWorkers(other), 1)
+  })
+
+  it("are all in an export, and PostgreSQL takes them over from surplus workers", async (context) => {
+    context.skip(missingPostgres !== undefined, missingPostgres)
+    using node = await StoredNode.make(...inPostgres("three"))
+    using other = await StoredNode.make()
+    const file = join(node.directory, "export.ndjson")
+    await fill(node, 3)
+    await node.succeeds("store", "export", file)
+    await node.stop()
+    await other.succeeds("store", "import", file)
+    assert.deepStrictEqual(await sessionsOfWorkers(other), await sessionsOfWorkers(node))
+    await node.start(2)
+    await wakeAll(node.port, ["first"])
+    assert.lengthOf(await sessionsOfWorkers(node), 2)
+  })
+
+  it("lose and repeat nothing if the take-over is killed, and the node can grow again", async () => {
+    using node = await StoredNode.make("--node-name", "n@test")
+    await fill(node, 3)
+    await node.stop()
+    const refused = { kind: setAsideKind, key: "rule/1", value: Uint8Array.of(1) }
+    const fields = { payload: Buffer.from("x"), qos: 0, retain: true, publisher: "", properties: null } as const
+    const message = contentOf(Message.make({ ...fields, topic: "only/there", now: Date.now() }))
+    const retained = { topic: "only/there", message }
+    const third = openSqlite({ file: join(node.data, "worker-3", "store.sqlite"), durability: "fsync", log: () => {} })
+    const fillThird = Effect.flatMap(third, (engine) => engine.commit(changes({ records: [refused], retained: [retained] }), Date.now()))
+    await Effect.runPromise(Effect.scoped(fillThird))
+    for (const moment of [/cluster: leaving/, /sessions handed over/]) {
+      await node.launch(2).told(moment)
+      await node.stop("SIGKILL")
+    }
+    await node.start(2)
+    assert.deepStrictEqual(await node.members(), ["n-1@test alive self", "n-2@test alive self"])
+    await sendToAll(node.port, "second")
+    await node.stop()
+    assert.include(await node.succeeds("store", "export"), `"kind":"${setAsideKind}","key":"rule/1"`)
+    await node.start(3)
+    await wakeAll(node.port, ["first", "second"])
+    const client = await (await TestClient.open(node.port, 5)).connect()
+    await client.subscribe("only/there")
+    await client.receive("publish", { topic: "only/there", retain: true })
+    client.drop()
+  })
+
+  it("get the messages that another node has kept for their former names", async () => {
+    const nodes = await twoNodes()
+    using a = nodes[0], b = nodes[1]
+    await Promise.all([fill(a, 1), b.start(1)])
+    await b.linked(2)
+    await sendToAll(b.port, "second")
+    const payloads = ["first", "second"]
+    for (const [workers, members] of [[2, ["a-1@test", "a-2@test"]], [1, ["a@test"]]] as const) {
+      await a.stop()
+      payloads.push(`before ${workers}`)
+      await sendToAll(b.port, `before ${workers}`)
+      await a.start(workers)
+      await b.linked(workers + 1)
+      assert.deepStrictEqual(await b.members(), [...members.map((name) => `${name} alive up`), "b@test alive self"])
+    }
+    await wakeAll(a.port, payloads)
+  })
+
+  it("stay if the other workers have no room for their sessions", async () => {
+    using node = await StoredNode.make()
+    await fill(node, 2)
+    await node.stop()
+    node.args = ["--set", "session.max_sessions=1"]
+    await node.start(1)
+    assert.match(node.log, /level=warning msg="workers: the store of a former worker still has data.*max_sessions/)
+    await node.stop()
+    node.args = []
+    await node.start(1)
+    await wakeAll(node.port, ["first"])
+  })
+
+  it("of the released commit are taken over, and its backups restore one by one", async (context) => {
+    const former = process.env["FORMER"]
+    context.skip(former === undefined || !fs.existsSync(former), "FORMER names no executable")
+    using node = await StoredNode.make()
+    await fill(node, 2, former)
+    await node.stop()
+    const directories = [join(node.data, "worker-2"), node.data]
+    const fileOf = (at: number) => join(node.directory, `${at}.sqlite`)
+    for (const [at, data] of directories.entries()) {
+      assert.strictEqual((await run(["store", "backup", fileOf(at), "--data", data], { executable: former })).code, 0)
+    }
+    fs.rmSync(node.data, { recursive: true })
+    for (const [at, data] of directories.entries()) {
+      assert.strictEqual((await run(["store", "restore", fileOf(at), "--data", data])).code, 0)
+    }
+    await node.start(1)
+    await wakeAll(node.port, ["first"])
+  })
+})
