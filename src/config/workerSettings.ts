@@ -107,3 +107,9 @@ export const workerSettings = (settings: Settings): Settings => {
     listeners: listeners.map((one) => worker > 1 && one.address.startsWith("unix:") ? { ...one, enabled: false } : one)
   }
 }
+
+/** The settings that a worker of this node has, or would have. */
+export const settingsOfWorker = (settings: Settings, worker: number): Settings =>
+  workerSettings({ ...settings, node: { ...settings.node, worker } })
+
+export const nameAsWorker = (settings: Settings, worker: number): string => nameOf(nodeNameOf(settings), worker)

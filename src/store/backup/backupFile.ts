@@ -93,6 +93,8 @@ export const beginBundle = Effect.fnUntraced(function* (to: string) {
   }
 })
 
+export type Bundle = Effect.Success<ReturnType<typeof beginBundle>>
+
 export interface Backup {
   /** The workers whose stores it has. */
   readonly workers: ReadonlyArray<number>

@@ -14,7 +14,8 @@ import { attempt } from "../sqlite/openReader.ts"
 import { requireStore } from "../sqlite/schema.ts"
 import { openSqlite } from "../sqlite/SqliteEngine.ts"
 import { takeLock } from "../sqlite/takeLock.ts"
-import { fileOfWorker, furtherWorkers } from "../workers/workerStores.ts"
+import { workerStore } from "../workers/WorkerStore.ts"
+import { findStores } from "../workers/workerStores.ts"
 import { type Backup, openBackup, removeDatabase, syncFile } from "./backupFile.ts"
 
 export interface RestoredStore {
@@ -29,7 +30,7 @@ export interface RestoredStore {
 export const restoreBackup = Effect.fnUntraced(
   function* (settings: Settings, from: string, stamp: string, log: LogSink) {
     const backup = yield* openBackup(from)
-    const present = backup.isWholeNode ? [1, ...(yield* furtherWorkers(settings))] : []
+    const present = backup.isWholeNode ? (yield* findStores(settings)).map(({ worker }) => worker) : []
     const stores = [...new Set([...backup.workers, ...present])].map((worker) => ({
       worker,
       file: fileOfWorker(settings, worker),

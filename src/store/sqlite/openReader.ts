@@ -42,17 +42,17 @@ export const openDatabase = (file: string, readOnly: boolean) =>
     )
   )
 
-/** Returns a snapshot of each file, all of the same moment. Brokers may write to the files. */
-export const openSnapshots = Effect.fnUntraced(function* (files: ReadonlyArray<string>) {
-  const snapshots = yield* Effect.forEach(
-    files,
-    (file) => Effect.map(openDatabase(file, true), (database) => ({ database, file }))
-  )
+/** Returns a snapshot of each store, all of the same moment. Brokers may write to the stores. */
+export const openSnapshots = Effect.fnUntraced(function* <Store extends { readonly file: string }>(
+  stores: ReadonlyArray<Store>
+) {
+  const snapshots = yield* Effect.forEach(stores, (store) =>
+    Effect.map(openDatabase(store.file, true), (database) => ({ database, store })))
   yield* Effect.scoped(Effect.gen(function* () {
-    for (const file of files.length > 1 ? files : []) {
+    for (const { file } of stores.length > 1 ? stores : []) {
       yield* Effect.acquireRelease(attempt(file, () => holdCommits(file)), (hold) => Effect.sync(() => hold.close()))
     }
-    for (const { database, file } of snapshots) yield* attempt(file, () => beginSnapshot(database))
+    for (const { database, store } of snapshots) yield* attempt(store.file, () => beginSnapshot(database))
   }))
   return snapshots
 })
@@ -87,5 +87,8 @@ const readSnapshot = (database: DatabaseSync, file: string): OpenReader =>
     })
   })
 
-export const openReadersTogether = (files: ReadonlyArray<string>) =>
-  Effect.flatMap(openSnapshots(files), Effect.forEach(({ database, file }) => readSnapshot(database, file)))
+export const openReadersTogether = <Store extends { readonly file: string }>(stores: ReadonlyArray<Store>) =>
+  Effect.flatMap(
+    openSnapshots(stores),
+    Effect.forEach(({ database, store }) => Effect.map(readSnapshot(database, store.file), (reader) => ({ ...store, reader })))
+  )

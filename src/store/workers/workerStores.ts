@@ -3,59 +3,41 @@
 import { Effect, type Scope } from "effect"
 import * as fs from "node:fs"
 import type { Settings } from "../../config/Settings.ts"
-import { schemaOf } from "../../config/storeUrl.ts"
-import { mostWorkers, storeOfWorker, workerDirectory } from "../../config/workerSettings.ts"
 import { errorMessage } from "../../platform/errors.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
-import { storeFile } from "../openEngine.ts"
 import type { OpenReader, StoreReader } from "../StoreReader.ts"
 import { isEmpty } from "../transfer/emptyStore.ts"
-
-export interface WorkerReader {
-  readonly worker: number
-  readonly reader: StoreReader
-}
+import { possibleStores, type WorkerStore } from "./WorkerStore.ts"
 
 // A start loads only the code of its own engine.
 const sqlite = Effect.promise(() => import("../sqlite/openReader.ts"))
 const postgres = Effect.promise(() => import("./postgresStores.ts"))
 
-export const fileOfWorker = ({ node }: Pick<Settings, "node">, worker: number): string =>
-  storeFile(workerDirectory(node.dataDir, worker))
-
 export const keepsNothing = ({ store }: Settings): boolean => store.engine === "memory" || store.durability === "memory"
 
-/** The workers after the first one that have a store, ascending. Such a store may be empty. */
-export const furtherWorkers = (settings: Settings): Effect.Effect<ReadonlyArray<number>, StoreFailure> => {
-  const possible = Array.from({ length: mostWorkers - 1 }, (_, index) => index + 2)
-  if (settings.store.engine === "postgres") {
-    return Effect.map(
-      Effect.flatMap(postgres, ({ schemasWithStores }) => schemasWithStores(settings.store)),
-      (schemas) => possible.filter((worker) => schemas.has(schemaOf(storeOfWorker(settings, worker).url)))
-    )
-  }
-  return Effect.try({
+/** Ascending by worker. The first store is listed even if it is missing. A store may be empty. */
+export const findStores = (settings: Settings): Effect.Effect<ReadonlyArray<WorkerStore>, StoreFailure> =>
+  settings.store.engine === "postgres" ? Effect.flatMap(postgres, ({ findSchemas }) => findSchemas(settings)) : Effect.try({
     try: () =>
-      possible.filter((worker) => fs.statSync(fileOfWorker(settings, worker), { throwIfNoEntry: false })?.size),
+      possibleStores(settings).filter(({ file, worker }) =>
+        worker === 1 || (fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0
+      ),
     catch: (error) => storeFailure("failing", `the stores of workers cannot be found: ${errorMessage(error)}`)
   })
-}
 
-export const openWorkerReader = (settings: Settings, worker: number): OpenReader =>
-  settings.store.engine === "postgres"
-    ? Effect.flatMap(postgres, ({ openReader }) => openReader(storeOfWorker(settings, worker)))
-    : Effect.flatMap(sqlite, ({ openSqliteReader }) => openSqliteReader(fileOfWorker(settings, worker)))
+export const openReader = ({ file, store }: WorkerStore): OpenReader =>
+  store.engine === "postgres"
+    ? Effect.flatMap(postgres, ({ openReader }) => openReader(store))
+    : Effect.flatMap(sqlite, ({ openSqliteReader }) => openSqliteReader(file))
 
 /** Reads the first store and all further ones that are not empty, as of one moment. The node may be running. */
-export const openWorkerReaders = Effect.fnUntraced(function* (
+export const openAllReaders = Effect.fnUntraced(function* (
   settings: Settings
-): Effect.fn.Return<ReadonlyArray<WorkerReader>, StoreFailure, Scope.Scope> {
-  const workers = [1, ...(yield* furtherWorkers(settings))]
-  const readers = settings.store.engine === "postgres"
-    ? yield* (yield* postgres).openReadersTogether(workers.map((worker) => storeOfWorker(settings, worker)))
-    : yield* (yield* sqlite).openReadersTogether(workers.map((worker) => fileOfWorker(settings, worker)))
+): Effect.fn.Return<ReadonlyArray<WorkerStore & { readonly reader: StoreReader }>, StoreFailure, Scope.Scope> {
+  const stores = yield* findStores(settings)
+  const { openReadersTogether } = settings.store.engine === "postgres" ? yield* postgres : yield* sqlite
   return yield* Effect.filter(
-    Array.from(readers, (reader, at) => ({ worker: workers[at] ?? 0, reader })),
-    ({ reader, worker }) => Effect.map(isEmpty(reader), (empty) => worker === 1 || !empty || reader.damaged.size > 0)
+    yield* openReadersTogether(stores),
+    ({ reader }, at) => Effect.map(isEmpty(reader), (empty) => at === 0 || !empty || reader.damaged.size > 0)
   )
 })
