@@ -241,6 +241,8 @@ export class Lane extends Actor implements PeerOwner, Timed {
       this.enter("idle", "no messages wait")
       return this.setTimer(now + lookMillis)
     }
+    // A new connection would push out that of a node which has taken the bridge over.
+    if (this.services.journal.lacksLease) return this.services.journal.wait(this)
     this.attempt()
   }
 

@@ -42,6 +42,11 @@ export const FrameKind = {
   /** Messages for absent nodes. 0x90 to 0x97 */
   Holders: 0x90,
   Backlog: 0x91,
+  /** Outages of a store. 0xa8 to 0xaf */
+  StoreState: 0xa8,
+  MessagesProgress: 0xa9,
+  Overtake: 0xaa,
+  OvertakeAnswer: 0xab,
   /** Directory and take-over. 0x40 to 0x5f */
   Claim: 0x40,
   ClaimAnswer: 0x41,

@@ -95,7 +95,8 @@ export class ResultReader extends SessionClient {
   private handOn(): void {
     const { journal } = this.services
     for (let next = this.held[0]; next !== undefined; next = this.held[0]) {
-      if (next.batch > journal.committed && journal.failing === null) return journal.wait(this)
+      const awaitsLease = next.batch > 0 && journal.lacksLease
+      if (awaitsLease || (next.batch > journal.committed && journal.failing === null)) return journal.wait(this)
       this.held.shift()
       this.reader.take(next.taken)
     }

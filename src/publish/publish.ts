@@ -12,6 +12,7 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { isValidUtf8 } from "../mqtt/scanUtf8.ts"
 import type { Retainer } from "../retain/Retainer.ts"
 import type { Forward } from "../router/Forward.ts"
+import { hasDurableSubscriber } from "../router/hasDurableSubscriber.ts"
 import { noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Router } from "../router/Router.ts"
 import type { Journal } from "../store/Journal.ts"
@@ -83,6 +84,9 @@ const soon = (done: () => void): () => void => {
   }
 }
 
+/** A store that the message needs takes no changes. */
+export const unstorable: PublishResult = refusedWith(ReasonCode.QuotaExceeded)
+
 const overQuota = refusedWith(ReasonCode.QuotaExceeded)
 const payloadInvalid = refusedWith(ReasonCode.PayloadFormatInvalid)
 
@@ -132,7 +136,7 @@ export const makePublish = (parts: PublishParts): Publish => {
 
     // 3. Limits: only if the publisher can be told that its message is refused
     if (source.answer !== Answer.None) {
-      if (isStoreClosed(journal, message) && needsStore(router, message)) return refuseOverQuota(counters)
+      if (message.qos > 0 && cannotStore(parts, message, source)) return refuse(counters, unstorable)
       const refusal = source.answer === Answer.ReasonCode ? refusalOf(parts, message) : undefined
       if (refusal !== undefined) return refusal
     }
@@ -187,10 +191,10 @@ const decisionOf = (
   { qos, retain, topic, topicName }: Message
 ): Decision => topicName.isSystem ? brokersOwn : permissions.publish(unmountedTopic(mountpoint, topic), qos, retain)
 
-const refuseOverQuota = (counters: Counters): PublishResult => {
+const refuse = (counters: Counters, result: PublishResult): PublishResult => {
   counters.messages_refused_total++
   counters.quota_exceeded_total++
-  return overQuota
+  return result
 }
 
 /**
@@ -211,7 +215,7 @@ const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message):
     topic: message.topic,
     limit
   })
-  return refuseOverQuota(counters)
+  return refuse(counters, overQuota)
 }
 
 /**
@@ -221,14 +225,11 @@ const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message):
 const isStoreClosed = (journal: PublishParts["journal"], { payloadLength, retain }: Message): boolean =>
   journal.failing !== null || (journal.isOverQuota && !(retain && payloadLength === 0))
 
-/**
- * Whether the message has to be stored, here or for another node, before it can be acknowledged. This is never true for
- * QoS 0.
- */
-const needsStore = (router: PublishParts["router"], message: Message): boolean => {
-  if (message.qos === 0) return false
-  if (message.retain) return true
-  const { groups, routes } = router.match(message.topicName)
-  return groups.length > 0 || router.remote.needsStore(message) ||
-    routes.some((route) => route.qos > 0 && (route.subscriber.durable ?? null) !== null)
+/** Whether a store that is closed, here or on another node, has to take the message before it can be acknowledged. */
+const cannotStore = ({ journal, router }: PublishParts, message: Message, source: Source): boolean => {
+  if (router.remote.cannotKeep(message)) return true
+  if (!isStoreClosed(journal, message)) return false
+  // A durable publisher's QoS 2 message is stored before it goes to other nodes.
+  const isStoredFirst = message.qos === 2 && source.isDurable && router.remote.concerns(message.topicName)
+  return message.retain || isStoredFirst || hasDurableSubscriber(router.match(message.topicName))
 }

@@ -63,8 +63,8 @@ export interface RemoteRoutes {
   readonly wantsSystem: boolean
   /** Whether a message on this topic would go to another node now. */
   concerns(topicName: TopicName): boolean
-  /** Whether a message on this topic has to be stored before it can go to other nodes. */
-  needsStore(message: Message): boolean
+  /** Whether the message is for a durable session on another node, and no store can take it for that session. */
+  cannotKeep(message: Message): boolean
   /**
    * A subscription with this filter was added, changed or removed. Shared and "$local/" subscriptions are not reported.
    */
@@ -88,7 +88,7 @@ export const noRemoteRoutes: RemoteRoutes = {
   publish: () => forwardedToNone,
   wantsSystem: false,
   concerns: () => false,
-  needsStore: () => false,
+  cannotKeep: () => false,
   changed: () => {},
   holdsSubscribe: () => false,
   groupChanged: () => {},

@@ -47,6 +47,11 @@ export class FormingBatch {
     this.sessions.set(row.session, row)
   }
 
+  /** Takes back the row of a session that no earlier batch has. */
+  forget(session: number): void {
+    if (this.sessions.delete(session)) this.bytes -= rowBytes * 2
+  }
+
   end(session: number): void {
     this.bytes += rowBytes
     this.ended.add(session)

@@ -43,6 +43,8 @@ export interface JournalOptions {
   readonly message?: number
   /** How long clients wait for a store that restarts or hangs, in ms. Then they are refused. Default: Infinity. */
   readonly refuseAfterMillis?: number
+  /** Returns how much longer no other node can take this store over, in ms. Default: Infinity. */
+  readonly leaseMillis?: () => number
   /** Called at the first failure of a batch, if clients still wait for it. */
   readonly onDelay?: (failure: StoreFailure) => void
   /** Called when the store counts as down, and with undefined when it accepts changes after a delay or an alarm. */
@@ -94,6 +96,8 @@ export class Journal implements Task {
   private readonly counters: Counters
   private readonly scheduler: Scheduler
   private readonly outage: Outage
+  private readonly leaseMillis: () => number
+  private leasedUntil = Infinity
   private readonly onDelay: (failure: StoreFailure) => void
   private readonly onAlarm: (failure: StoreFailure | undefined) => void
   private readonly onUnstorable: (topic: string, defect: unknown) => void
@@ -139,6 +143,7 @@ export class Journal implements Task {
     this.lastSession = options.session ?? 0
     this.lastMessage = options.message ?? 0
     this.outage = new Outage(options.refuseAfterMillis ?? Infinity)
+    this.leaseMillis = options.leaseMillis ?? (() => Infinity)
     this.onDelay = options.onDelay ?? (() => {})
     this.onAlarm = options.onAlarm ?? (() => {})
     this.onUnstorable = options.onUnstorable ?? (() => {})
@@ -161,9 +166,13 @@ export class Journal implements Task {
     this.changedLazily()
   }
 
-  /** Like `sessionExpired`, but it does not start a commit. */
-  sessionLeft(session: number): void {
-    if (this.forming.endings < endingsAtOnce) {
+  /**
+   * Like `sessionExpired`, but it does not start a commit. The session has only one row, which joined `batch`. If that
+   * batch is still being collected, the row is never written.
+   */
+  sessionLeft(session: number, batch: number): void {
+    if (batch === this.batch) this.forming.forget(session)
+    else if (this.forming.endings < endingsAtOnce) {
       this.forming.end(session)
       this.changedLazily()
     } else this.ending.push(session)
@@ -335,6 +344,14 @@ export class Journal implements Task {
     return this.outage.isStalled
   }
 
+  /**
+   * True if another node may have taken the durable sessions over. They get no messages and no acknowledgements then.
+   * Waiters are woken when the node has its lease again.
+   */
+  get lacksLease(): boolean {
+    return this.scheduler.now >= this.leasedUntil
+  }
+
   /** Approximate size in bytes of the changes that the writer has not got yet. */
   get pendingBytes(): number {
     return this.forming.bytes
@@ -351,7 +368,7 @@ export class Journal implements Task {
     return this.changed()
   }
 
-  /** The waiter is woken once, at the next commit or failure. */
+  /** The waiter is woken once, at the next commit, stall or failure. */
   wait(waiter: Waiter): void {
     this.waiters.add(waiter)
   }
@@ -359,9 +376,12 @@ export class Journal implements Task {
   /** Called by the broker's clock. Starts a commit of the changes that nobody waits for. */
   tick(): void {
     const { gatherMillis, scheduler: { now }, wentAt } = this
+    this.followLease()
     if (this.handed !== null && this.failing === null) {
+      const { isStalled } = this
       this.outage.tick()
       this.judgeOutage()
+      if (isStalled !== this.isStalled) this.wakeAll()
     }
     if (!this.gathered.isEmpty && now - this.gatheredAt >= gatherMillis) this.barrier()
     this.beating = wentAt > 0 && now - wentAt >= beatMillis
@@ -438,6 +458,15 @@ export class Journal implements Task {
     else this.judgeOutage()
     if (isFirst && this.failing === null) this.onDelay(failure)
     this.wakeAll()
+  }
+
+  private followLease(): void {
+    const millis = this.leaseMillis()
+    if (millis === Infinity) return
+    const now = this.scheduler.refresh()
+    const hadLapsed = this.lacksLease
+    this.leasedUntil = now + millis
+    if (hadLapsed && !this.lacksLease) this.wakeAll()
   }
 
   private judgeOutage(): void {

@@ -6,3 +6,9 @@ export const whenCommitted = (journal: Journal, batch: number, callback: () => v
   if (batch <= journal.committed) return callback()
   journal.wait({ wake: () => whenCommitted(journal, batch, callback) })
 }
+
+/** Like `whenCommitted`, but it does not wait for a store that stalls. */
+export const whenCommittedOrStalled = (journal: Journal, batch: number, callback: () => void): void => {
+  if (batch <= journal.committed || journal.isStalled) return callback()
+  journal.wait({ wake: () => whenCommittedOrStalled(journal, batch, callback) })
+}

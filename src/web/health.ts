@@ -32,8 +32,10 @@ export const answerHealth = (request: Request, health: HealthChecks): Response |
   if (request.method !== "GET" && request.method !== "HEAD") {
     return errorAnswer(405, "MethodNotAllowed", "Health checks are GET requests.", { allow: "GET, HEAD" })
   }
-  const failed = checks.filter(({ fault }) => fault !== undefined)
-  const shown = searchParams.has("verbose") ? checks : failed
+  const excluded = searchParams.getAll("exclude")
+  const counted = checks.filter(({ name }) => !excluded.includes(name))
+  const failed = counted.filter(({ fault }) => fault !== undefined)
+  const shown = searchParams.has("verbose") ? counted : failed
   const lines = shown.map(({ fault, name }) => fault === undefined ? `[+] ${name} ok` : `[-] ${name}: ${fault}`)
   const headers = { "cache-control": "no-store" }
   return failed.length === 0

@@ -47,6 +47,7 @@ export class FakeJournal {
   failing: object | null = null
   isFull = false
   isOverQuota = false
+  lacksLease = false
   readonly withdrawn: Array<unknown> = []
   private waiters = new Set<Waiter>()
 

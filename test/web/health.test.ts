@@ -2,6 +2,8 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber } from "effect"
 import * as fs from "node:fs"
+import { join } from "node:path"
+import { DatabaseSync } from "node:sqlite"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { WorkerNode } from "../cli/WorkerNode.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
@@ -128,4 +130,30 @@ describe("health checks", () => {
       node.close()
     }
   }, 120_000)
+
+  it.each([["", "the store takes"], ["worker-2", "the store of the worker"]])(
+    "fail while the store in the folder '%s' of a node with workers is down",
+    async (folder, fault) => {
+      const port = await freePort()
+      const settings = ["http.enabled=true", `http.port=${port}`, "store.refuse_after=1s"]
+      const node = await WorkerNode.start(...settings.flatMap((one) => ["--set", one]))
+      const ready = (query = "") => fetch(`http://127.0.0.1:${port}/readyz${query}`)
+      const lock = new DatabaseSync(join(node.directory, folder, "store.sqlite"))
+      try {
+        await eventually(async () => (await ready()).status === 200)
+        lock.exec("PRAGMA busy_timeout = 20000; BEGIN IMMEDIATE")
+        // Each worker stores a retained message.
+        await (await node.connect("sensor")).publish("state", "on", { retain: true })
+        await eventually(async () => (await ready()).status === 503)
+        assert.include(await (await ready()).text(), `[-] store: ${fault}`)
+        assert.strictEqual((await ready("?exclude=store")).status, 200)
+        lock.exec("ROLLBACK")
+        await eventually(async () => (await ready()).status === 200)
+      } finally {
+        lock.close()
+        node.close()
+      }
+    },
+    120_000
+  )
 })

@@ -88,7 +88,16 @@ export const makeClusterRoutes = (
       else if (name !== membership.self) journal.putRecordLazily(memberKind, name, new Uint8Array(1))
     }
   })
-  cluster.add(routes, routes.routes, routes.forwarder, routes.filler, routes.gaps, routes.holders, routes.absent)
+  cluster.add(
+    routes.stores,
+    routes,
+    routes.routes,
+    routes.forwarder,
+    routes.filler,
+    routes.gaps,
+    routes.holders,
+    routes.absent
+  )
   return routes
 }
 

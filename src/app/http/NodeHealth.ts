@@ -1,6 +1,9 @@
 // Answers the health checks of this node. Broker.start reports here when a phase of the start is over.
 // Invariant: no check waits, and none fails because another node is down. Otherwise an orchestrator would take healthy
 // nodes out of service.
+import type { Settings } from "../../config/Settings.ts"
+import { nodeOfWorker } from "../../config/workerSettings.ts"
+import type { Journal } from "../../store/Journal.ts"
 import type { HealthCheck, HealthChecks } from "../../web/health.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 
@@ -18,6 +21,7 @@ export class NodeHealth implements HealthChecks {
   private readonly done = new Set<Phase>()
   private readonly now: () => number
   private hasClusterState: () => boolean = () => false
+  private storeFault: () => string | undefined = () => undefined
   /** Returns why the node takes no clients although it has started. Undefined means that it takes clients. */
   closedBecause: () => string | undefined = () => undefined
 
@@ -43,13 +47,27 @@ export class NodeHealth implements HealthChecks {
     }
   }
 
+  /**
+   * The store check fails while this process or another worker of its node refuses durable clients. The answer names no
+   * details, because health checks need no credentials.
+   */
+  watchStores(journal: Journal, node: ClusteredNode | undefined, { name, worker }: Settings["node"]): void {
+    const isOwnWorker = (peer: string) => worker > 0 && nodeOfWorker(peer) === nodeOfWorker(name)
+    this.storeFault = () => {
+      if (journal.failing !== null) return "the store takes no changes"
+      const other = [...node?.routes.stores.down ?? []].find(isOwnWorker)
+      return other === undefined ? undefined : `the store of the worker ${other} takes no changes`
+    }
+  }
+
   startup(): ReadonlyArray<HealthCheck> {
     return [this.check("store"), this.check("recovery")]
   }
 
   ready(): ReadonlyArray<HealthCheck> {
     return [
-      ...this.startup(),
+      { name: "store", fault: this.check("store").fault ?? this.storeFault() },
+      this.check("recovery"),
       {
         name: "cluster",
         fault: this.hasClusterState() ? undefined : "the subscriptions of the other nodes are not here yet"

@@ -62,6 +62,7 @@ export const openStore = Effect.fn("openStore")(function* (
     session,
     message,
     refuseAfterMillis,
+    leaseMillis: () => engine.lease?.safeMillis ?? Infinity,
     onDelay,
     onAlarm,
     onUnstorable

@@ -166,6 +166,8 @@ export class Entry extends Run implements Position {
   storedIn = 0
   /** True once the entry is acknowledged or dropped. */
   isGone = false
+  /** True while the peer is asked to take the entry ahead of its turn (Overtaking.ts). */
+  isOffered = false
 
   constructor(
     position: Position,

@@ -11,8 +11,17 @@ import type { Forward } from "../../router/Forward.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
+import type { PeerStores } from "../StoreStates.ts"
 import { type Entry, isAfter, isGapKey, nowhere, type PeerMessage, type Position, type Target } from "./Entry.ts"
-import { messagesOf, readMessages, readPosition, writePosition } from "./forwardFrames.ts"
+import {
+  messagesOf,
+  readMessages,
+  readOffer,
+  readPosition,
+  readProgress,
+  writePosition,
+  writeProgress
+} from "./forwardFrames.ts"
 import type { OutboxOwner } from "./Outbox.ts"
 import { severalSubscriptions } from "./OutboxShares.ts"
 import { type NodeNames, outboxEntry, outboxPlace, positionKind, positionOf } from "./outboxRecords.ts"
@@ -44,6 +53,9 @@ export interface ForwarderOptions {
    * `deliver` does.
    */
   readonly giveBack: (message: Message, groups: ReadonlyArray<string>, from: string) => Forward | null
+  /** Whether `deliver` may change the store, or pass the message on. Default: true. */
+  readonly needsStore?: (message: Message, target: Target) => boolean
+  readonly stores?: PeerStores
   /** Asks for a call of `flush` in a turn of the cluster. */
   readonly wake: () => void
   /** A message could not be delivered to this node's sessions, and is dropped. */
@@ -67,13 +79,21 @@ export interface ForwarderOptions {
 }
 
 const ignore = (): void => {}
+const unknownStores: PeerStores = { down: new Set(), knows: () => false }
 const noNames: NodeNames = { nameOf: () => "", numberOf: () => -1 }
 
 /** The largest number of positions that are kept for peers that are gone. Membership limits the number of streams. */
 const mostPositions = 10_000
 
 export class Forwarder implements BusPart, MembersListener, Waiter {
-  readonly kinds = [FrameKind.Messages, FrameKind.MessagesAck, FrameKind.ForwardPosition]
+  readonly kinds = [
+    FrameKind.Messages,
+    FrameKind.MessagesAck,
+    FrameKind.ForwardPosition,
+    FrameKind.MessagesProgress,
+    FrameKind.Overtake,
+    FrameKind.OvertakeAnswer
+  ]
   private readonly options: ForwarderOptions
   private readonly bus: Bus
   private readonly journal: Journal
@@ -83,6 +103,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   /** Peers that have not been told yet how much of their stream has arrived here, because the link had no room. */
   private readonly positionsDue = new Set<string>()
   private readonly acksDue = new Set<string>()
+  /** Peers whose offer has not been answered yet, because the link had no room. */
+  private readonly offersDue = new Set<string>()
   /** The nodes that count as dead. */
   private readonly dead = new Set<string>()
   /** These peers do not get messages with a position yet. The value is the time at which the link came up. */
@@ -137,7 +159,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     let stream = this.streams.get(peer)
     if (stream === undefined) {
       const { bus, counts, giveBack, limits, names = noNames, onLoss = ignore, onRoom = ignore } = this.options
-      const owner = { giveBack, names, onLoss, onRoom, subscriptionsOf: this.subscriptionsOf.bind(this) }
+      const { stores = unknownStores } = this.options
+      const owner = { giveBack, names, stores, onLoss, onRoom, subscriptionsOf: this.subscriptionsOf.bind(this) }
       stream = new PeerStream(peer, bus.self.epoch, this.journal, limits, counts, owner)
       this.streams.set(peer, stream)
     }
@@ -235,9 +258,12 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     for (const reception of this.receptions.values()) {
       if (!reception.isWaiting) continue
       if (reception.advance() !== undefined) this.acksDue.add(reception.peer)
-      if (reception.isWaiting) waits = true
+      if (!reception.isWaiting) continue
+      waits = true
+      if (this.journal.isStalled) this.reportProgress(reception)
     }
     for (const peer of this.acksDue) this.acknowledge(peer)
+    for (const peer of this.offersDue) this.answerOffer(peer)
     if (waits) this.journal.wait(this)
   }
 
@@ -288,6 +314,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   linkDown({ name }: Peer): void {
     this.positionsDue.delete(name)
     this.acksDue.delete(name)
+    this.offersDue.delete(name)
     this.closed.delete(name)
     this.held = this.held.filter(({ peer }) => peer !== name)
     this.streams.get(name)?.linkDown(this.options.now())
@@ -296,9 +323,12 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
 
   receive({ name }: Peer, kind: FrameKind, body: Buffer): void {
     if (kind === FrameKind.Messages) return this.onMessages(name, body)
-    const position = readPosition(body)
-    if (kind === FrameKind.MessagesAck) this.stream(name).onAck(position)
-    else this.stream(name).onPosition(position)
+    if (kind === FrameKind.Overtake) return this.onOffer(name, body)
+    const stream = this.stream(name)
+    if (kind === FrameKind.MessagesAck) stream.onAck(readPosition(body))
+    else if (kind === FrameKind.MessagesProgress) stream.onProgress(readProgress(body), this.options.now())
+    else if (kind === FrameKind.OvertakeAnswer) stream.onOvertaken(readPosition(body))
+    else stream.onPosition(readPosition(body))
     this.wake()
   }
 
@@ -338,7 +368,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   }
 
   private onMessages(name: string, body: Buffer): void {
-    const { counts, deliver, now, topics } = this.options
+    const { counts, now, topics } = this.options
     const reception = this.reception(name)
     const { changes } = this.journal
     let numbered = false
@@ -355,15 +385,10 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
           return false
         },
         message: (message, target) => {
-          counts.forward_received_total++
           if (this.hasPlace) reception.messageTaken()
-          let forward: Forward | null = null
-          try {
-            forward = deliver(message, target)
-          } catch (defect) {
-            // If a message causes a defect, the other messages and the link must still work.
-            this.options.onDefect(message, defect)
-          }
+          const before = this.journal.changes
+          const forward = this.deliver(message, target)
+          if (this.hasPlace && (forward !== null || this.journal.changes !== before)) reception.runWaits()
           if (forward === null) return
           forward.wait(this)
           reception.handedOn(forward)
@@ -376,6 +401,45 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
         this.wake()
       }
     }
+  }
+
+  /** Takes runs ahead of their turn, up to the first one that needs the store (Overtaking.ts). */
+  private onOffer(name: string, body: Buffer): void {
+    const { needsStore = () => true, now, topics } = this.options
+    const reception = this.reception(name)
+    const runs = readOffer(body, topics, now()).filter(({ ticket }) => isAfter(ticket, reception.lastTicket))
+    this.hasPlace = false
+    for (const { messages, ticket } of runs) {
+      if (messages.some(({ message, target }) => needsStore(message, target))) break
+      reception.lastTicket = ticket
+      this.origin = name
+      for (const { message, target } of messages) this.deliver(message, target)
+      this.origin = null
+    }
+    this.offersDue.add(name)
+    this.answerOffer(name)
+  }
+
+  private answerOffer(name: string): void {
+    if (this.send(name, FrameKind.OvertakeAnswer, this.reception(name).lastTicket)) this.offersDue.delete(name)
+  }
+
+  private deliver(message: Message, target: Target): Forward | null {
+    this.options.counts.forward_received_total++
+    try {
+      return this.options.deliver(message, target)
+    } catch (defect) {
+      // If a message causes a defect, the other messages and the link must still work.
+      this.options.onDefect(message, defect)
+      return null
+    }
+  }
+
+  private reportProgress(reception: Reception): void {
+    const { bus, writer } = this
+    reception.reportProgress((progress) =>
+      bus.send(reception.peer, FrameKind.MessagesProgress, writeProgress(writer, progress))
+    )
   }
 
   private reception(name: string): Reception {

@@ -46,6 +46,10 @@ export class Outbox {
     return this.messages * 2 >= this.limits.outboxMessages || this.bytes * 2 >= this.limits.outboxBytes
   }
 
+  get isNearlyFull(): boolean {
+    return this.messages * 4 >= this.limits.outboxMessages * 3 || this.bytes * 4 >= this.limits.outboxBytes * 3
+  }
+
   get isOverfull(): boolean {
     return this.messages > this.limits.outboxMessages || this.bytes > this.limits.outboxBytes
   }

@@ -9,12 +9,14 @@ import type { Journal } from "../../store/Journal.ts"
 import type { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, FrameKind } from "../Bus.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
+import type { PeerStores } from "../StoreStates.ts"
 import { Entry, isAfter, isGapKey, nowhere, type PeerMessage, type Position, type Target, toRoutes } from "./Entry.ts"
-import { beginMessages, writeRun } from "./forwardFrames.ts"
+import { beginMessages, frameBytes, type Progress, writeRun } from "./forwardFrames.ts"
 import { LooseRuns } from "./LooseRuns.ts"
 import { mergeCopies } from "./mergeCopies.ts"
 import { Outbox, type OutboxLimits, type OutboxOwner } from "./Outbox.ts"
 import { type NodeNames, outboxKey, outboxKind, outboxValue } from "./outboxRecords.ts"
+import { Overtaking } from "./Overtaking.ts"
 
 export interface StreamLimits extends OutboxLimits {
   /** After this time without an answer of the peer, a message goes to disk and its publisher is answered. */
@@ -37,10 +39,9 @@ export interface StreamOwner extends OutboxOwner {
   /** Gives a message of shared groups to members on other nodes. Returns what to wait for. */
   giveBack(message: Message, groups: ReadonlyArray<string>, peer: string): Forward | null
   readonly names: NodeNames
+  readonly stores: PeerStores
 }
 
-/** The size of a frame with several messages. A longer message has a frame of its own. */
-const frameBytes = 64 * 1024
 const closeGapFrom = 1_024
 /** How many entries one tick puts into their shares, so that little is left to do when the outbox is full. */
 const assignedATick = 5_000
@@ -77,6 +78,9 @@ export class PeerStream {
   private goneBytes = 0
   private readonly outbox: Outbox
   private readonly loose: LooseRuns
+  private readonly overtaking: Overtaking
+  /** The peer has the entries up to this position, but its store stalls. Null: it acknowledges as usual. */
+  private heldUpTo: Position | null = null
   /** The peer has told its position on this link. Nothing is sent before that. */
   private ready = false
   /** The time at which the peer lost its link. Infinity: it has a link, or has never had one. */
@@ -108,6 +112,7 @@ export class PeerStream {
     this.counts = counts
     this.owner = owner
     this.loose = new LooseRuns(counts)
+    this.overtaking = new Overtaking(epoch, journal)
     this.outbox = new Outbox(peer, limits, owner)
   }
 
@@ -150,7 +155,7 @@ export class PeerStream {
       const last = this.entries[this.entries.length - 1]
       if (
         last !== undefined && last.level === level && last.storedIn === 0 && last.forward !== null &&
-        isAfter(last, this.sentTo) &&
+        isAfter(last, this.sentTo) && !last.isOffered &&
         (forward === null || forward === last.forward) && last.follows(message, target, sequence, recipients)
       ) {
         this.sequence = sequence
@@ -258,6 +263,8 @@ export class PeerStream {
   linkDown(now: number): void {
     this.fences = []
     this.ready = false
+    this.heldUpTo = null
+    this.overtaking.isAsking = false
     this.brokenSince = Math.min(this.brokenSince, now)
     this.next = this.first
   }
@@ -299,6 +306,7 @@ export class PeerStream {
       this.silentSince = Infinity
       this.shift()
     }
+    if (this.heldUpTo !== null && !isAfter(this.heldUpTo, position)) this.heldUpTo = null
     this.outbox.reportRoom()
   }
 
@@ -317,7 +325,8 @@ export class PeerStream {
         if (bus.isCongested(this.peer)) break
         const entry = this.entries[this.next]
         if (entry === undefined) break
-        if (entry.storedIn > this.journal.committed) {
+        if (this.mustWait(entry)) {
+          this.overtake(bus, writer, now)
           waits = true
           break
         }
@@ -339,7 +348,7 @@ export class PeerStream {
     let resent = 0
     for (; index < this.entries.length && writer.length < frameBytes; index++) {
       const entry = this.entries[index]
-      if (entry === undefined || entry.epoch !== epoch || entry.storedIn > this.journal.committed) break
+      if (entry === undefined || entry.epoch !== epoch || this.mustWait(entry)) break
       if (entry.isGone) continue
       writeRun(writer, entry, entry.sequence - base, now)
       if (isAfter(entry, this.sentTo)) sent += entry.count
@@ -373,13 +382,60 @@ export class PeerStream {
     }
   }
 
+  // --- stores that stall -------------------------------------------------------------------------------------------
+
+  private mustWait(entry: Entry | undefined): boolean {
+    return entry !== undefined && (entry.storedIn > this.journal.committed || entry.isOffered)
+  }
+
+  private overtake(bus: Bus, writer: BodyWriter, now: number): void {
+    const { journal, overtaking, peer } = this
+    if (overtaking.isAsking) return
+    // The peer may have come back with an earlier release while an offer was open.
+    if (!this.owner.stores.knows(peer)) return this.onOvertaken(nowhere)
+    if (!overtaking.hasOffer && journal.isStalled) overtaking.choose(this.unsent)
+    if (overtaking.hasOffer) overtaking.isAsking = bus.send(peer, FrameKind.Overtake, overtaking.write(writer, now))
+  }
+
+  onOvertaken(lastTicket: Position): void {
+    for (const entry of this.overtaking.answered(lastTicket)) {
+      if (entry.isGone) continue
+      this.counts.forward_sent_total += entry.count
+      this.discard(entry)
+    }
+  }
+
+  /** The peer's store stalls. The entries that wait for it go to the disk of this node instead. */
+  onProgress({ finished, position }: Progress, now: number): void {
+    this.heldUpTo = position
+    this.silentSince = Infinity
+    for (const sequence of finished) {
+      const [entry] = this.entriesAfter({ epoch: position.epoch, sequence: sequence - 1 }, 1)
+      if (isKept(entry) && entry.epoch === position.epoch && entry.sequence === sequence) this.discard(entry)
+    }
+    this.secureOverdue(now)
+  }
+
+  /** True if neither store can take a message for a durable session of the peer. */
+  get refusesDurable(): boolean {
+    const isStuck = !this.ready || this.heldUpTo !== null || this.mustWait(this.entries[this.next])
+    return (this.journal.failing !== null && isStuck) ||
+      (this.owner.stores.down.has(this.peer) && this.outbox.isHalfFull)
+  }
+
+  /** The members of a shared group may be clean, so their messages are refused only when the outbox needs it. */
+  get refusesGroups(): boolean {
+    return this.refusesDurable && this.outbox.isNearlyFull
+  }
+
   // --- the outbox --------------------------------------------------------------------------------------------------
 
   /** The peer cannot answer, so its messages go to disk without a wait. */
   private isAway(now: number): boolean {
     if (this.isDown || now - this.brokenSince >= brokenLinkMillis) return true
     // Publishers have to slow down if the outbox is more than half full and the peer still has a link.
-    return now - this.silentSince >= silentMillis && !this.outbox.isHalfFull
+    // A stalled store of this node may be the cause of the silence, and could not take the messages anyway.
+    return now - this.silentSince >= silentMillis && !this.outbox.isHalfFull && !this.journal.isStalled
   }
 
   tick(now: number): void {
@@ -396,11 +452,10 @@ export class PeerStream {
     if (this.size > 0) this.silentSince = Math.min(this.silentSince, now)
     const deadline = now - this.limits.forwardTimeoutMillis
     const isAway = this.isAway(now)
+    const heldUpTo = this.outbox.isHalfFull ? nowhere : this.heldUpTo ?? nowhere
     for (; this.secured < this.entries.length; this.secured++) {
       const entry = this.entries[this.secured]
-      if (entry === undefined || (entry.at > deadline && !isAway)) return
-      // The store accepts no changes, so the publisher has to wait.
-      if (entry.isOwed && this.journal.failing !== null) return
+      if (entry === undefined || (entry.at > deadline && !isAway && isAfter(entry, heldUpTo))) return
       this.secure(entry)
     }
   }
@@ -447,7 +502,7 @@ export class PeerStream {
   private returns(entry: Entry): boolean {
     const [key] = entry.target.groups
     return key !== undefined && !isGapKey(key) &&
-      (entry.message.qos === 1 || isAfter(entry, this.sentTo))
+      (entry.message.qos === 1 || (isAfter(entry, this.sentTo) && !entry.isOffered))
   }
 
   private giveBack(entry: Entry): void {

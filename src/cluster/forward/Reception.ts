@@ -1,10 +1,11 @@
 // How far the stream of one peer has arrived here, and up to which position this node may acknowledge it. Plain state
 // of the Forwarder. Invariants: each message is taken once; it is acknowledged only after the batch with its deliveries
-// and its position is committed.
+// and its position is committed. While the store stalls, runs that need no commit are acknowledged one by one.
 import { invariant } from "../../otp/invariant.ts"
 import type { Forward } from "../../router/Forward.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { isAfter, nowhere, type Position } from "./Entry.ts"
+import type { Progress } from "./forwardFrames.ts"
 import { positionKind, positionValue } from "./outboxRecords.ts"
 
 interface Unacknowledged {
@@ -15,6 +16,8 @@ interface Unacknowledged {
 }
 
 const noForwards: ReadonlyArray<Forward> = []
+/** The most runs that one frame names. */
+const mostReported = 8_192
 
 export class Reception {
   readonly peer: string
@@ -27,6 +30,11 @@ export class Reception {
   private readonly waiting: Array<Unacknowledged> = []
   private readonly journal: Journal
   private forwards: Array<Forward> | undefined
+  /** The sequences of unacknowledged runs of this epoch that wait for nothing but earlier runs. */
+  private finished: Array<number> = []
+  private hasProgressed = false
+  /** The ticket of the last run that was taken from an offer (Overtaking.ts). */
+  lastTicket = nowhere
 
   constructor(peer: string, journal: Journal, stored: Position = nowhere) {
     this.peer = peer
@@ -53,14 +61,22 @@ export class Reception {
   /** Returns false if this node has taken the run before. */
   take(epoch: number, sequence: number): boolean {
     if (epoch < this.epoch || (epoch === this.epoch && sequence <= this.sequence)) return false
+    if (epoch !== this.epoch) this.finished = []
     this.epoch = epoch
     this.sequence = sequence
     this.taken = 0
+    this.finished.push(sequence)
+    this.hasProgressed = true
     return true
   }
 
   messageTaken(): void {
     this.taken++
+  }
+
+  /** The current run waits for the store or for another node. */
+  runWaits(): void {
+    if (this.finished.at(-1) === this.sequence) this.finished.pop()
   }
 
   handedOn(forward: Forward): void {
@@ -96,7 +112,18 @@ export class Reception {
     if (count === 0) return undefined
     invariant(!isAfter(this.acknowledged, this), "a node acknowledges only messages that it has taken")
     this.waiting.splice(0, count)
+    const { epoch, sequence } = this.acknowledged
+    if (epoch === this.epoch && this.finished.length > 0) this.finished = this.finished.filter((one) => one > sequence)
     return this.acknowledged
+  }
+
+  /** Tells the peer what has arrived since the last call. `send` returns false if the link has no room. */
+  reportProgress(send: (progress: Progress) => boolean): void {
+    if (!this.hasProgressed) return
+    const finished = this.finished.slice(0, mostReported)
+    if (!send({ position: this.position, finished })) return
+    this.finished.splice(0, mostReported)
+    this.hasProgressed = this.finished.length > 0
   }
 
   get isWaiting(): boolean {

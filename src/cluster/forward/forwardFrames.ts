@@ -19,6 +19,9 @@ const expires = 8
 const version5 = 16
 const hopsShift = 5
 
+/** The size of a frame with several messages. A longer message has a frame of its own. */
+export const frameBytes = 64 * 1024
+
 const mostAge = 0xffff_ffff
 
 /** Begins a body. The positions in it count from `base`. */
@@ -161,4 +164,39 @@ export const writePosition = (writer: BodyWriter, { epoch, sequence }: Position)
 export const readPosition = (body: Buffer): Position => {
   const reader = new BodyReader(body)
   return { epoch: reader.uint64(), sequence: reader.uint64() }
+}
+
+/** The stream has arrived up to `position`. Its runs wait for a commit, except for those at the `finished` sequences. */
+export interface Progress {
+  readonly position: Position
+  readonly finished: ReadonlyArray<number>
+}
+
+export const writeProgress = (writer: BodyWriter, { finished, position }: Progress): Uint8Array => {
+  writePosition(writer, position)
+  for (const sequence of finished) writer.uint64(sequence)
+  return writer.written()
+}
+
+export const readProgress = (body: Buffer): Progress => {
+  const reader = new BodyReader(body)
+  const position = { epoch: reader.uint64(), sequence: reader.uint64() }
+  const finished: Array<number> = []
+  while (!reader.atEnd) finished.push(reader.uint64())
+  return { position, finished }
+}
+
+export interface OfferedRun {
+  readonly ticket: Position
+  readonly messages: Array<{ readonly message: Message; readonly target: Target }>
+}
+
+/** An offer (Overtaking.ts) has the body of other messages, with tickets in the place of positions. */
+export const readOffer = (body: Buffer, topics: TopicTable, now: number): ReadonlyArray<OfferedRun> => {
+  const runs: Array<OfferedRun> = []
+  readMessages(body, topics, now, {
+    run: (epoch, sequence) => runs.push({ ticket: { epoch, sequence }, messages: [] }) > 0,
+    message: (message, target) => runs.at(-1)?.messages.push({ message, target })
+  })
+  return runs
 }

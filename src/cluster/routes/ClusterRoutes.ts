@@ -9,10 +9,12 @@ import type { TopicName } from "../../mqtt/TopicTable.ts"
 import type { Forward } from "../../router/Forward.ts"
 import type { GroupElsewhere } from "../../router/GroupElsewhere.ts"
 import { type ForwardResult, type Place, type RemoteRoutes, RouteLevel } from "../../router/RemoteRoutes.ts"
+import { hasDurableSubscriber } from "../../router/hasDurableSubscriber.ts"
 import type { Matches } from "../../router/Matches.ts"
 import type { Subscriber } from "../../router/Route.ts"
 import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
 import type { BusPart, Members } from "../Bus.ts"
+import { StoreStates } from "../StoreStates.ts"
 import {
   isGapKey,
   mostHops,
@@ -54,8 +56,11 @@ export interface LocalRouter {
 /** The knowledge of the registry about sessions. */
 export type SessionKnowledge = Pick<AbsentSubscribersOptions, "hasEnded">
 
-export interface ClusterRoutesOptions
-  extends Omit<ForwarderOptions, "deliver" | "giveBack" | "wake" | "names" | "mayOpen" | "isBusy" | "subscriptionsOn"> {
+export interface ClusterRoutesOptions extends
+  Omit<
+    ForwarderOptions,
+    "deliver" | "giveBack" | "wake" | "names" | "mayOpen" | "isBusy" | "subscriptionsOn" | "needsStore" | "stores"
+  > {
   readonly counts: ForwardCounts & { cluster_gaps_dropped_total: number; forward_filled_total: number }
   readonly members: Pick<Members, "status" | "present">
   readonly strategy: SharedStrategy
@@ -113,6 +118,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   readonly kinds = []
   readonly routes: RouteExchange
   readonly forwarder: Forwarder
+  readonly stores: StoreStates
   readonly filler: GapFiller
   readonly gaps: SessionGaps
   readonly holders: HolderLists
@@ -163,8 +169,11 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       this.forwarder.flush()
       this.filler.work()
     }
+    this.stores = new StoreStates(bus, options.journal)
     this.forwarder = new Forwarder({
       ...options,
+      stores: this.stores,
+      needsStore: (message, target) => this.needsStore(message, target),
       deliver: (message, target) => this.deliver(message, target),
       giveBack: (message, groups, from) => this.giveBack(message, groups, from),
       wake: () => post(flush),
@@ -513,10 +522,11 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return nodes.length > 0 || groups.length > 0
   }
 
-  needsStore(message: Message): boolean {
-    if (message.qos !== 2) return false
-    const { groups, levels } = this.routes.table.match(message.topicName.text)
-    return groups.length > 0 || levels.some((level) => level > RouteLevel.QoS0)
+  cannotKeep({ topicName }: Message): boolean {
+    if (this.options.journal.failing === null && this.stores.down.size === 0) return false
+    const { groups, levels, nodes } = this.routes.table.matchName(topicName)
+    return nodes.some((node, index) => levels[index] === RouteLevel.Durable && this.stream(node).refusesDurable) ||
+      groups.some((group) => group.nodes.some(({ node }) => this.stream(node).refusesGroups))
   }
 
   private sendToGroups(message: Message, storeFirst: boolean): void {
@@ -578,6 +588,13 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------
+
+  /** A message for a shared group without a connected member here goes on to another node, through the store. */
+  private needsStore({ topicName }: Message, target: Target): boolean {
+    const routes = target.routes ? this.router.match(topicName).forwardedRoutes : []
+    const groups = target.groups.flatMap((key) => this.groups.get(key) ?? []).filter((one) => one.connectedCount(1) > 0)
+    return groups.length < target.groups.length || hasDurableSubscriber({ routes, groups })
+  }
 
   /** Delivers a peer's message. Returns what must finish before the peer gets its acknowledgement. */
   deliver(message: Message, { groups, hops, routes }: Target): Forward | null {

@@ -24,6 +24,8 @@ export interface WaitingAnswer {
   readonly arrivedAt: number
 }
 
+type WriteAnswer = (type: AnswerType, packetIdentifier: number, reasonCode: number, arrivedAt: number) => void
+
 type GateJournal = Pick<Journal, "committed" | "failing" | "isFull" | "wait" | "withdraw">
 
 /** A connection that holds no answers has this array. It is never pushed to. */
@@ -60,17 +62,27 @@ export class AnswerGate {
     if (this.journal.failing !== null) this.owner.wake()
   }
 
-  /** Calls `write` for each answer that may leave now. */
-  release(write: (type: AnswerType, packetIdentifier: number, reasonCode: number, arrivedAt: number) => void): void {
+  /** True if a PUBACK or PUBREC waits for a commit. */
+  get waitsForStore(): boolean {
+    const { committed } = this.journal
+    return this.held.some((one) => {
+      isReady(one, committed)
+      return one.batch > committed && one.type !== PacketType.Pubcomp
+    })
+  }
+
+  /** Calls `write` for each answer that may leave now. While `awaitsLease`, only refusals may. */
+  release(write: WriteAnswer, awaitsLease = false): void {
     const { held } = this
     const { committed } = this.journal
     let kept = 0
     let acknowledgementsWait = false
     let completionsWait = false
-    let storeWaits = false
+    let storeWaits = awaitsLease
     for (const one of held) {
       const completes = one.type === PacketType.Pubcomp
-      if (isReady(one, committed) && !(completes ? completionsWait : acknowledgementsWait)) {
+      const mayLeave = isReady(one, committed) && (!awaitsLease || one.reasonCode >= 0x80)
+      if (mayLeave && !(completes ? completionsWait : acknowledgementsWait)) {
         write(one.type, one.packetIdentifier, one.reasonCode, one.arrivedAt)
         continue
       }

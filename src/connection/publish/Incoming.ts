@@ -17,7 +17,7 @@ import { PublishDecoder } from "../../mqtt/PublishDecoder.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { HookPlace, Judgement } from "../../publish/MessageHooks.ts"
 import { originOf } from "../../publish/originOf.ts"
-import { later, type PublishResult, refusedWith } from "../../publish/publish.ts"
+import { later, type PublishResult, refusedWith, unstorable } from "../../publish/publish.ts"
 import { Answer } from "../../publish/Source.ts"
 import type { SessionHandle } from "../../session/ClientConnection.ts"
 import type { Outlet } from "../../session/outgoing/Outlet.ts"
@@ -376,7 +376,7 @@ export class Incoming implements PublishHandler, RateOwner {
     gate.release((type, packetIdentifier, reasonCode, arrivedAt) => {
       this.write(type, packetIdentifier, reasonCode)
       if (arrivedAt !== 0) this.times.answered(arrivedAt)
-    })
+    }, this.awaitsLease)
     if (gate.isEmpty) this.gate = null
     return true
   }
@@ -394,7 +394,7 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   private refuseHeld(gate: AnswerGate): boolean {
-    if (this.version !== 5 || this.isOfBridge) return false
+    if (this.version !== 5 || this.isOfBridge) return !gate.waitsForStore
     for (const packetIdentifier of gate.refuse(ReasonCode.QuotaExceeded, this.isDurable)) {
       // [MQTT5-4.3.3-9] The identifier of a refused message is free again.
       this.session.awaitingPubrel.release(packetIdentifier)
@@ -406,7 +406,7 @@ export class Incoming implements PublishHandler, RateOwner {
   private acknowledge(message: Message, packetIdentifier: number, result: PublishResult, batch: number): void {
     const { forward, reasonCode, recorded } = result
     const type = message.qos === 1 ? PacketType.Puback : PacketType.Pubrec
-    if (reasonCode === ReasonCode.QuotaExceeded && (this.version !== 5 || this.isOfBridge) && this.isStoreClosed) {
+    if (result === unstorable && (this.version !== 5 || this.isOfBridge)) {
       this.refused = true
       return this.owner.wake()
     }
@@ -427,7 +427,12 @@ export class Incoming implements PublishHandler, RateOwner {
 
   /** True if an answer may leave at once: its batch is committed, and no earlier answer waits. */
   private isFree(batch: number): boolean {
-    return this.gate === null && batch <= this.journal.committed
+    return this.gate === null && batch <= this.journal.committed && !this.awaitsLease
+  }
+
+  /** Another node may have this client's session by now. */
+  private get awaitsLease(): boolean {
+    return this.journal.lacksLease && this.isDurable
   }
 
   get isStoreClosed(): boolean {
@@ -437,6 +442,7 @@ export class Incoming implements PublishHandler, RateOwner {
   private hold(answer: WaitingAnswer): void {
     this.gate ??= new AnswerGate(this.journal, this.owner, this.services.settings.store.maxHeldAnswers)
     this.gate.hold(answer)
+    if (this.awaitsLease) this.owner.wake()
     if (!this.heldUp && this.gate.isFull) this.services.counters.connections_held_total++
     this.heldUp = this.gate.isFull
   }

@@ -3,7 +3,7 @@
 // Invariant: if the store has two sessions of one client and the messages of both count, one is marked as outdated. So
 // a crash during a move or a merge loses none of them.
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { whenCommitted } from "../../store/whenCommitted.ts"
+import { whenCommitted, whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import type { Session } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { applyFact } from "./applyFact.ts"
@@ -88,9 +88,11 @@ export class Transfers {
     if (session === undefined) return reply(null)
     this.registry.remove(clientId)
     const { journal } = this.registry.services
-    // Until its end is on disk, a crash would bring the session and its will back.
+    // Until its end is on disk, a crash would bring the session and its will back. A will alone is no reason to make the
+    // client wait for a store that is down.
+    const wait = session.durable === null ? whenCommittedOrStalled : whenCommitted
     const isStored = session.durable !== null || session.details.will !== null
-    const ended = () => whenCommitted(journal, isStored ? journal.barrier() : 0, () => reply(null))
+    const ended = () => wait(journal, isStored ? journal.barrier() : 0, () => reply(null))
     if (end) {
       session.returned()
       session.forget()

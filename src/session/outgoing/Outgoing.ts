@@ -113,9 +113,9 @@ export class Outgoing implements MemoryHolder {
     const { connection } = this
     const qos = message.qos < route.qos ? message.qos : route.qos
     if (this.judge?.refuses(message, qos, route) === true) return this.forget(record)
-    const isPostponed = connection !== null && this.memory.postpones(message, this.session)
+    const isPostponed = connection !== null && (this.awaitsLease || this.memory.postpones(message, this.session))
     if (isPostponed) {
-      // The message waits in the queue until other clients have read their large messages.
+      // The message waits in the queue for the lease, or until other clients have read their large messages.
     } else if (qos === 0) {
       if (connection !== null && this.queue.qos0Size === 0) {
         if (!connection.outlet.congested) {
@@ -221,6 +221,10 @@ export class Outgoing implements MemoryHolder {
   pump(): boolean {
     const { connection, exchanges, queue } = this
     if (connection === null) return false
+    if (this.awaitsLease) {
+      this.journal.wait(this.session)
+      return false
+    }
     if (!connection.outlet.congested) this.drops.relieved()
     if (!exchanges.sendWaiting(this.judge)) return false
     while (queue.size > 0) {
@@ -263,7 +267,12 @@ export class Outgoing implements MemoryHolder {
 
   /** Resends packets that were sent before `sentBefore` and are not acknowledged (3.1 and 3.1.1 only). */
   retry(sentBefore: number): void {
-    this.exchanges.retry(sentBefore, this.judge)
+    if (!this.awaitsLease) this.exchanges.retry(sentBefore, this.judge)
+  }
+
+  /** Another node may have this session by now, and deliver the same messages. */
+  private get awaitsLease(): boolean {
+    return this.durable !== null && this.journal.lacksLease
   }
 
   /** Passes the unacknowledged messages of shared subscriptions to another member. */

@@ -11,10 +11,13 @@ import type { SessionServices } from "../SessionServices.ts"
 export class KeptWill {
   private readonly journal: Journal
   private readonly session: number
+  /** The batch that has the row. */
+  private readonly batch: number
 
   private constructor(journal: Journal) {
     this.journal = journal
     this.session = journal.nextSession()
+    this.batch = journal.batch
   }
 
   /** Returns null if there is no will or no store. */
@@ -36,6 +39,6 @@ export class KeptWill {
   }
 
   forget(): void {
-    this.journal.sessionLeft(this.session)
+    this.journal.sessionLeft(this.session, this.batch)
   }
 }
