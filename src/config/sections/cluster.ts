@@ -79,7 +79,7 @@ export const cluster = section({
     adoptAfterMillis: setting("adopt_after", duration("0s", "3650d", "never"), "1m", "uniform")`
       With store.engine = "postgres": when a member has been dead for this time, another member takes over its sessions
       and messages. The stores must be schemas of one database (docs/failures.md). {range}, or "never". Keep it below
-      forget_after.`,
+      forget_after. With ownership = "database", the lease decides instead of this time, and only "never" has an effect.`,
     maxMembers: setting("max_members", integer(2, 10_000), 1_000)`
       Limit of members, dead ones included, {range}. A further node is rejected.`,
     probeIntervalMillis: setting("probe_interval", duration("100ms", "1m"), "1s")`

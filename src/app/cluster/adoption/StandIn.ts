@@ -4,7 +4,7 @@
 // Invariant: data leaves the adopted store only when another member has it. So a broken adoption can be repeated.
 import { Effect } from "effect"
 import { createHash } from "node:crypto"
-import { join } from "node:path"
+import { join, resolve } from "node:path"
 import type { Membership } from "../../../cluster/membership/Membership.ts"
 import { clusterListensOn } from "../../../config/nodeAddresses.ts"
 import type { Settings } from "../../../config/Settings.ts"
@@ -87,6 +87,10 @@ const settingsOfStandIn = ({ host, members, name }: StandInOptions): Settings =>
     http: { ...settings.http, enabled: false },
     http_listeners: [],
     listeners: settings.listeners.map((listener) => ({ ...listener, enabled: false })),
+    // The files of sinks must outlive the data directory of the stand-in.
+    sinks: settings.sinks.map((sink) =>
+      sink.type === "file" && sink.path !== "" ? { ...sink, path: resolve(settings.node.dataDir, sink.path) } : sink
+    ),
     cluster: {
       ...settings.cluster,
       listen: unixPath(own) === undefined ? hostPort(own, 0) : `unix:${join(dataDir, "cluster.sock")}`,

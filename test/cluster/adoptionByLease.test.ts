@@ -1,0 +1,162 @@
+// Real nodes with `cluster.ownership = "database"` and one address of PostgreSQL for all of them.
+import { afterAll, assert, describe, it } from "@effect/vitest"
+import { clusterSchemaOf, derivedSchemaOf } from "../../src/store/postgres/cluster/clusterSchema.ts"
+import { Publisher, Subscriber } from "../crash/clients.ts"
+import { MiniClient } from "../crash/MiniClient.ts"
+import { eventually } from "../support/eventually.ts"
+import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
+
+const sites: Array<Site> = []
+const set = (...settings: ReadonlyArray<string>) => settings.flatMap((one) => ["--set", one])
+const joining = ({ address }: ClusterNode) => ["--cluster", address]
+
+/** A database and its nodes. The subscriber is absent while the publisher sends. */
+class Site {
+  readonly server = PostgresServer.start()
+  readonly farm = new NodeFarm()
+  readonly subscriber = new Subscriber("meter")
+  readonly publisher = new Publisher("sensor", 2)
+
+  constructor() {
+    sites.push(this)
+    const url = this.server.url("none").replace("&schema=none", "")
+    this.farm.args = set("http.enabled=false", "store.engine=postgres", `store.url=${url}`, "cluster.claim_timeout=1m")
+  }
+
+  start(name: string, ...args: ReadonlyArray<string>): Promise<ClusterNode> {
+    return this.farm.start(`${name}@test`, ...set("cluster.ownership=database"), ...args)
+  }
+
+  /** The node b has the subscriber's session, with messages. The publisher is connected to a. */
+  async pair(...args: ReadonlyArray<string>): Promise<readonly [ClusterNode, ClusterNode]> {
+    const a = await this.start("a", ...args)
+    const b = await this.start("b", ...joining(a))
+    await this.subscriber.connect(b.door)
+    await this.subscriber.subscribe("load/#", 2)
+    this.subscriber.client.drop()
+    await a.knowsRoutesOf(b)
+    await this.publisher.connect(a.door)
+    await this.publish()
+    return [a, b]
+  }
+
+  async publish(): Promise<void> {
+    for (let sent = 0; sent < 20; sent++) this.publisher.one()
+    await this.publisher.idle()
+    assert.deepStrictEqual(this.publisher.refused, [])
+  }
+
+  async resumesAt({ door }: ClusterNode): Promise<void> {
+    const { publisher, subscriber } = this
+    await subscriber.connect(door)
+    assert.isFalse(subscriber.sessionLost)
+    await subscriber.seen([...publisher.acknowledged], 30_000)
+    assert.deepStrictEqual(subscriber.order, [...publisher.acknowledged])
+  }
+
+  members(column: string): string {
+    return this.server.query(`SELECT ${column} FROM ${clusterSchemaOf("emqttd")}.member ORDER BY 1`)
+  }
+
+  get stores(): string {
+    return this.server.query("SELECT nspname FROM pg_namespace WHERE nspname LIKE 'emqttd_node_%' ORDER BY 1")
+  }
+}
+
+describe.skipIf(missingPostgres !== undefined).concurrent(
+  `adoption by lease ${missingPostgres ?? ""}`,
+  { timeout: 240_000 },
+  () => {
+    afterAll(() => {
+      for (const { farm, server } of sites) {
+        farm.close()
+        server.stop()
+      }
+    })
+
+    it("a client of a frozen node waits for its session, and the node ends with code 74 when it runs again", async () => {
+      const site = new Site()
+      const [a, b] = await site.pair()
+      b.process.signal("SIGSTOP")
+      await site.publish()
+      await site.resumesAt(a)
+      b.process.signal("SIGCONT")
+      const { code, stderr } = await b.process.ended
+      assert.strictEqual(code, 74)
+      assert.include(stderr, "another emqttd has taken over this store")
+    })
+
+    it("a stand-in stays while nobody takes its session, and gives the store back to the returning node", async () => {
+      const site = new Site()
+      const [a, b] = await site.pair(...set("session.max_sessions=1"))
+      await b.kill()
+      await a.logged("cluster: some sessions were not handed over and stay in the store of this node", "stayed=1")
+      await site.publish()
+      const back = await site.start("b", ...joining(a))
+      await back.logged("store: waiting for the lease", "held_by=a@test")
+      await a.logged("cluster: the stand-in gives the store back", "node=b@test")
+      await site.publish()
+      await site.resumesAt(back)
+      assert.strictEqual(a.count("cluster: left", ""), 0)
+    })
+
+    it("a node with a new name adopts a dead node and its dead adopter, and their schemas go", async () => {
+      const site = new Site()
+      const [a, b] = await site.pair(...set("cluster.adopt_after=never"))
+      site.publisher.client.send({ cmd: "publish", topic: "state", payload: "on", qos: 0, dup: false, retain: true })
+      await b.kill()
+      await site.publish()
+      await a.kill()
+      const adopter = await site.start("a")
+      await adopter.logged("cluster: adopting the sessions of a dead member", "node=b@test")
+      await adopter.kill()
+
+      const c = await site.start("c")
+      for (const name of ["a", "b"]) await c.logged("cluster: member adopted", `node=${name}@test`)
+      assert.deepStrictEqual([site.members("name"), site.stores], ["c@test", derivedSchemaOf("emqttd", "c@test")])
+      await site.resumesAt(c)
+      const retained = new Subscriber("panel")
+      await retained.connect(c.door)
+      await retained.subscribe("state", 1)
+      assert.isTrue(await retained.seen(["on"], 30_000))
+    })
+
+    it("`ctl cluster remove` does not lose the store of a dead node", async () => {
+      const site = new Site()
+      const [a, b] = await site.pair(...set("cluster.adopt_after=never"))
+      await b.kill()
+      await a.logged("cluster: member is dead", "node=b@test")
+      assert.strictEqual((await a.ctl("cluster", "remove", "b@test")).code, 0)
+      await site.start("c", ...joining(a))
+      await site.resumesAt(a)
+    })
+
+    it("nodes that do not see each other keep their stores and clients, also when the database restarts", async () => {
+      const site = new Site()
+      const nodes = [await site.start("a"), await site.start("b")]
+      const client = await MiniClient.connect(nodes[0].door, { clientId: "panel", expiry: 60, onPacket: () => {} })
+      const tokens = site.members("token")
+      site.server.pause()
+      site.server.resume()
+      const beats = Number(site.members("max(beats)"))
+      await eventually("more time than a lease has passed", async () => {
+        await new Promise((resolve) => setTimeout(resolve, 1_000))
+        return Number(site.members("min(beats)")) > beats + 22
+      })
+      assert.deepStrictEqual([site.members("token"), client.closed], [tokens, false])
+    })
+
+    it("a node without the setting is refused, and both logs say why", async () => {
+      const site = new Site()
+      const a = await site.start("a")
+      await a.logged("cluster: the database decides which node has a session", "")
+      await eventually("the node has read its own stage", () => site.members("beats > 2") === "t")
+      site.farm.executable = process.env["FORMER"]
+      const other = await site.farm.start("other@test", ...joining(a))
+      await a.logged("cluster: node refused", "node=other@test.*needs cluster.ownership = database")
+      await other.logged("cluster: refused by a node", "needs cluster.ownership = database")
+      assert.strictEqual(a.count("cluster: link up", ""), 0)
+    })
+  }
+)
