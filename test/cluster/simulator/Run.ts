@@ -16,6 +16,9 @@ const leastMessages = 500
 /** After the last fault the cluster has this long to come to rest, in ms. */
 const patienceMillis = 90_000
 
+/** The cluster does not come to rest. This ends the run. */
+export class Stuck extends Error {}
+
 export class Run {
   readonly mode: Mode
   readonly world: World
@@ -102,7 +105,7 @@ export class Run {
   }
 
   /** Why the cluster is not at rest, or undefined. */
-  get unrest(): string | undefined {
+  private get unrest(): string | undefined {
     const { running } = this
     if (running.some(({ brokers }) => brokers.size > 1)) return "a stand-in runs"
     for (const { row: { name } } of this.database?.members.values() ?? []) {
@@ -179,6 +182,7 @@ export class Run {
       await world.advance(250)
       calm = this.unrest === undefined ? calm + 1 : 0
     }
+    if (this.unrest !== undefined) throw new Stuck(this.unrest)
     this.history.rests.push(world.now)
   }
 
@@ -237,7 +241,7 @@ export class Run {
       quitter.connect(world.pick(running).name)
     }
     await this.rest()
-    if (this.unrest === undefined) checkCluster(this.brokers, this.database)
+    checkCluster(this.brokers, this.database)
     for (const { name } of running) {
       const watcher = new Client(`watcher-${name}`, network, [name])
       watcher.topicFilter = "status/+"

@@ -2,7 +2,7 @@
 // Invariant: a finding is excused only by a row of the table "What is not promised", and the report counts each excuse.
 import type { Client, Receipt, Sent, Visit } from "./Client.ts"
 import type { Limit } from "./modes.ts"
-import type { Run } from "./Run.ts"
+import { type Run, Stuck } from "./Run.ts"
 
 export interface Finding {
   readonly kind: "lost" | "duplicate" | "order" | "session" | "revived" | "status" | "stuck" | "error"
@@ -15,12 +15,16 @@ const catchUpMillis = 500
 /** The longest delay of a link, in ms. */
 const latencyMillis = 50
 
-export const check = (run: Run): ReadonlyArray<Finding> =>
-  findAll(run).map((finding) => run.mode.limits.includes(finding.excuse) ? finding : { ...finding, excuse: undefined })
+/** If a run does not reach its end, its clients still wait for messages. So they are not checked. */
+export const playAndCheck = async (run: Run): Promise<ReadonlyArray<Finding>> => {
+  const findings = await run.play().then(
+    () => findAll(run).map((one) => run.mode.limits.includes(one.excuse) ? one : { ...one, excuse: undefined }),
+    (cause) => [cause instanceof Stuck ? { kind: "stuck", text: cause.message } : { kind: "error", text: cause.stack }]
+  )
+  return [...run.history.errors.map((text) => ({ kind: "error", text }) as const), ...findings]
+}
 
 const findAll = (run: Run): ReadonlyArray<Finding> => [
-  ...run.history.errors.map((text) => ({ kind: "error", text }) as const),
-  ...run.unrest === undefined ? [] : [{ kind: "stuck", text: run.unrest } as const],
   ...[...run.publishers, ...run.subscribers].flatMap((client) => checkSession(run, client)),
   ...run.subscribers.flatMap((client) => checkMessages(run, client)),
   ...checkGroup(run),

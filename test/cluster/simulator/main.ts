@@ -32,7 +32,7 @@ if (SABOTAGE && !Object.hasOwn(sabotages, SABOTAGE)) {
 
 replacePlatform(sabotages[SABOTAGE])
 const { Run } = await import("./Run.ts")
-const { check } = await import("./check.ts")
+const { playAndCheck } = await import("./check.ts")
 // A module may draw random numbers when it is loaded. So all are loaded before the first run.
 await import("../../../src/app/cluster/joinCluster.ts")
 
@@ -46,8 +46,7 @@ while (played < seeds && !(SABOTAGE && failed > 0)) {
   const seed = first + played++
   const run = new Run(mode, seed, TRACE ? console.log : undefined)
   const { history, publishers, subscribers, world } = run
-  await run.play().catch((defect) => history.errors.push(String(defect.stack)))
-  const findings = check(run)
+  const findings = await playAndCheck(run)
   const violations = findings.filter(({ excuse }) => excuse === undefined)
   for (const { excuse, kind, text } of findings) {
     world.trace?.(`${kind}: ${text} (${excuse ?? "violation"})`)

@@ -44,10 +44,10 @@ const withSimulatedPromises = (source: string): string =>
 
 /** Call this before the broker is imported. */
 export const replacePlatform = (sabotage: Sabotage | undefined): void => {
-  const changes = { ...replacements }
+  const changes = Object.fromEntries(Object.entries(replacements).map(([file, change]) => [`src/${file}`, change]))
   if (sabotage !== undefined) {
     changes[sabotage.file] = (source) => {
-      if (!source.includes(sabotage.text)) throw new Error(`src/${sabotage.file} does not have: ${sabotage.text}`)
+      if (!source.includes(sabotage.text)) throw new Error(`${sabotage.file} does not have: ${sabotage.text}`)
       return source.replace(sabotage.text, sabotage.replacement)
     }
   }
@@ -60,7 +60,7 @@ export const replacePlatform = (sabotage: Sabotage | undefined): void => {
       )
       for (const [file, change] of Object.entries(changes)) {
         loader.onLoad(
-          { filter: new RegExp(`/src/${file}$`) },
+          { filter: new RegExp(`/${file}$`) },
           ({ path }) => ({ loader: "ts", contents: change(readFileSync(path, "utf8")) })
         )
       }

@@ -1,6 +1,6 @@
 // Deliberate faults in the broker's source. They show that the simulator notices what it is meant to notice.
 export interface Sabotage {
-  /** Below src. */
+  /** From the root of the repository. */
   readonly file: string
   readonly text: string
   readonly replacement: string
@@ -9,24 +9,49 @@ export interface Sabotage {
 export const sabotages: Record<string, Sabotage> = {
   // A node that returns does not hear what became of its clients.
   "no-facts": {
-    file: "cluster/sessions/reconcile/ClusterReconciler.ts",
+    file: "src/cluster/sessions/reconcile/ClusterReconciler.ts",
     text: "this.facts.record(clientId, { node",
     replacement: "this.facts.record = () => {}; void (clientId, { node"
   },
   // No node publishes the wills of a lost node.
   "no-executor": {
-    file: "cluster/sessions/reconcile/WillExecutor.ts",
+    file: "src/cluster/sessions/reconcile/WillExecutor.ts",
     text: "this.options.publish(estate.peer.name, clientId, will)",
     replacement: ""
   },
   // A late will replaces what its client has published since.
   "late-wills": {
-    file: "cluster/replicas/RetainedReplica.ts",
+    file: "src/cluster/replicas/RetainedReplica.ts",
     text: "this.backdated.set(will, connectedAt)",
     replacement: ""
   },
   // A session takes messages that it has had.
-  "no-receipts": { file: "session/move/Receipts.ts", text: "!== 0) return false", replacement: "!== 0) return true" },
+  "no-receipts": { file: "src/session/move/Receipts.ts", text: "!== 0) return false", replacement: "!== 0) return true" },
   // A node acknowledges messages of a peer before they are on disk.
-  "early-ack": { file: "cluster/forward/Reception.ts", text: "if (batch > committed) break", replacement: "" }
+  "early-ack": { file: "src/cluster/forward/Reception.ts", text: "if (batch > committed) break", replacement: "" },
+
+  // The others need MODE=database. A node takes a row although a later claim has followed.
+  "any-token": {
+    file: "src/store/shared/OwnerTable.ts",
+    text: "row?.token !== change.token || row.node !== change.from",
+    replacement: "row === undefined"
+  },
+  // A node gives a client a new session because its owner is out of reach.
+  "no-owner": {
+    file: "src/cluster/sessions/database/OwnerClaim.ts",
+    text: `outcome === "none"`,
+    replacement: "true"
+  },
+  // A clean start leaves the stored session on a node that is out of reach.
+  "no-end": {
+    file: "src/store/shared/OwnerTable.ts",
+    text: "began: change.begins ? row.token : row.began",
+    replacement: "began: row.began"
+  },
+  // A node commits although another one has its store.
+  "no-lease": {
+    file: "test/cluster/simulator/Database.ts",
+    text: "this.members.get(name)?.writer !== token",
+    replacement: "false"
+  }
 }
