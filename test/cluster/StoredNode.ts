@@ -35,7 +35,10 @@ export class StoredNode implements Disposable {
     const listen = ["--host", "127.0.0.1", "--port", `${this.port}`, "--set", "listeners.ws.enabled=false"]
     const own = ["--data", this.data, "--workers", `${workers}`, "--set", "cluster.drain_timeout=0s", ...listen]
     const environment = { EMQTTD_HTTP__ENABLED: "false" }
-    return this.running = new EmqttdProcess([...own, "--log-format", "logfmt", ...this.args], { environment, executable })
+    return this.running = new EmqttdProcess([...own, "--log-format", "logfmt", ...this.args], {
+      environment,
+      executable
+    })
   }
 
   async start(workers: number, executable?: string): Promise<void> {

@@ -73,7 +73,10 @@ describe("the stores of workers", () => {
     const message = contentOf(Message.make({ ...fields, topic: "only/there", now: Date.now() }))
     const retained = { topic: "only/there", message }
     const third = openSqlite({ file: join(node.data, "worker-3", "store.sqlite"), durability: "fsync", log: () => {} })
-    const fillThird = Effect.flatMap(third, (engine) => engine.commit(changes({ records: [refused], retained: [retained] }), Date.now()))
+    const fillThird = Effect.flatMap(
+      third,
+      (engine) => engine.commit(changes({ records: [refused], retained: [retained] }), Date.now())
+    )
     await Effect.runPromise(Effect.scoped(fillThird))
     for (const moment of [/cluster: leaving/, /sessions handed over/]) {
       await node.launch(2).told(moment)

@@ -115,8 +115,13 @@ describe("export and import", () => {
       assert.strictEqual(yield* refused(["{}"]), 'line 1: not a line of "emqttd store export"')
       assert.strictEqual(yield* refused(['{"retained":1}']), 'line 1: not a line of "emqttd store export"')
       assert.strictEqual(
-        yield* refused([head.replace('"version":1', '"version":3')]),
+        yield* refused([head.replace('"version":1', '"version":4')]),
         "line 1: not an export, or one of a newer version"
+      )
+      assert.strictEqual(yield* refused([head, head]), "line 2: another export begins here")
+      assert.strictEqual(
+        yield* refused([head.replace('"version":1', '"version":3,"workers":[1,2]')]),
+        "the export is incomplete: it ends after line 1"
       )
       assert.strictEqual(yield* refused([head, "", "broken"]), 'line 3: not a line of "emqttd store export"')
     }))

@@ -3,20 +3,19 @@
 import { Clock, Console, Effect, Exit } from "effect"
 import * as fs from "node:fs"
 import type { Settings } from "../../config/Settings.ts"
-import { storeOfWorker, workerDirectory } from "../../config/workerSettings.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
-import { createDataFolder } from "../../platform/dataFiles.ts"
 import { backUpNode } from "../../store/backup/backUpNode.ts"
 import { restoreBackup } from "../../store/backup/restoreBackup.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
-import { openEngine } from "../../store/openEngine.ts"
 import { exportStore } from "../../store/transfer/exportStore.ts"
-import { type ImportRefused, importStores, requireEmpty } from "../../store/transfer/importStore.ts"
+import type { ImportRefused } from "../../store/transfer/importStore.ts"
 import type { Line } from "../../store/transfer/lines.ts"
-import { furtherWorkers, keepsNothing, openWorkerReader, openWorkerReaders } from "../../store/workers/workerStores.ts"
+import type { WorkerStore } from "../../store/workers/WorkerStore.ts"
+import { findStores, keepsNothing, openAllReaders, openReader } from "../../store/workers/workerStores.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
+import { importNode } from "./importNode.ts"
 import { linesOf } from "./linesOf.ts"
 import { megabytes, statsJson, statsLines } from "./statsText.ts"
 
@@ -39,15 +38,15 @@ const stamp = Effect.map(
 export const check = Effect.fnUntraced(function* (settings: Settings) {
   if (keepsNothing(settings)) return yield* nothingKept
   const faults: Array<string> = []
-  for (const worker of [1, ...(yield* orExit(furtherWorkers(settings)))]) {
-    faults.push(...(yield* Effect.catch(checkStore(settings, worker), ({ message }) => Effect.succeed([message]))))
+  for (const store of yield* orExit(findStores(settings))) {
+    faults.push(...(yield* Effect.catch(checkStore(store), ({ message }) => Effect.succeed([message]))))
   }
   if (faults.length > 0) return yield* exitWith(ExitCode.InputOutput, faults.map((fault) => `emqttd: ${fault}`))
 })
 
 /** Returns the faults. */
-const checkStore = Effect.fnUntraced(function* (settings: Settings, worker: number) {
-  const reader = yield* openWorkerReader(settings, worker)
+const checkStore = Effect.fnUntraced(function* (store: WorkerStore) {
+  const reader = yield* openReader(store)
   let rows = -1
   yield* exportStore(reader, (lines) => Effect.sync(() => rows += lines.length))
   const faults = [...(yield* reader.faults), ...[...reader.damaged].map((row) => `damaged row: ${row}`)]
@@ -58,7 +57,7 @@ const checkStore = Effect.fnUntraced(function* (settings: Settings, worker: numb
 export const stats = Effect.fnUntraced(function* (settings: Settings, json: boolean) {
   if (keepsNothing(settings)) return yield* nothingKept
   const stores = yield* orExit(Effect.scoped(Effect.flatMap(
-    openWorkerReaders(settings),
+    openAllReaders(settings),
     Effect.forEach(({ reader: { description, highest, stats }, worker }) =>
       Effect.map(stats, (counts) => ({ worker, description, counts, committedAt: highest.committedAt }))
     )
@@ -108,7 +107,7 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
   if (keepsNothing(settings)) return yield* nothingKept
   const name = file ?? "stdout"
   const damaged = yield* orExit(Effect.scoped(Effect.gen(function* () {
-    const stores = yield* openWorkerReaders(settings)
+    const stores = yield* openAllReaders(settings)
     const handle = file === undefined ? 1 : yield* Effect.acquireRelease(
       Effect.try({
         try: () => fs.openSync(file, "wx", 0o600),
@@ -138,11 +137,7 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
 export const importFrom = Effect.fnUntraced(function* (settings: Settings, file: string) {
   if (keepsNothing(settings)) return yield* nothingKept
   yield* prepared(settings)
-  const now = yield* Clock.currentTimeMillis
-  const descriptions: Array<string> = []
-  const open = (worker: number) =>
-    Effect.tap(openForImport(settings, worker), ({ description }) => Effect.sync(() => descriptions.push(description)))
-  const lines = yield* orExit(Effect.scoped(Effect.gen(function* () {
+  const { lines, stores } = yield* orExit(Effect.scoped(Effect.gen(function* () {
     const handle = yield* Effect.acquireRelease(
       Effect.try({
         try: () => fs.openSync(file, "r"),
@@ -150,20 +145,7 @@ export const importFrom = Effect.fnUntraced(function* (settings: Settings, file:
       }),
       (opened) => Effect.sync(() => fs.closeSync(opened))
     )
-    return yield* importStores(open, linesOf(handle), now)
+    return yield* importNode(settings, linesOf(handle), log)
   })))
-  yield* Console.log(`${descriptions.join(", ")}: ${lines} lines imported`)
-})
-
-const openForImport = Effect.fnUntraced(function* (settings: Settings, worker: number) {
-  // The engine would migrate the store of an earlier release. A reader fails if there is no store yet.
-  yield* Effect.scoped(Effect.flatMap(openWorkerReader(settings, worker), requireEmpty)).pipe(
-    Effect.catchTag("StoreFailure", () => Effect.void)
-  )
-  const directory = workerDirectory(settings.node.dataDir, worker)
-  yield* Effect.try({
-    try: () => createDataFolder(directory),
-    catch: (error) => storeFailure("other", `cannot create ${directory}: ${fileErrorReason(error)}`)
-  })
-  return yield* openEngine(storeOfWorker(settings, worker), directory, log)
+  yield* Console.log(`${stores.join(", ")}: ${lines} lines imported`)
 })

@@ -5,10 +5,11 @@ import { Effect } from "effect"
 import type { Regrouping, StoreOwner } from "../../app/workers/Regrouping.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { isOnNetwork, nodeOfWorker, workerSettings } from "../../config/workerSettings.ts"
+import { isOnNetwork, nameAsWorker, nodeOfWorker } from "../../config/workerSettings.ts"
 import { isEmpty } from "../../store/transfer/emptyStore.ts"
 import { readStoredMember } from "../../store/workers/storedMember.ts"
-import { furtherWorkers, keepsNothing, openWorkerReader } from "../../store/workers/workerStores.ts"
+import { type WorkerStore, workerStore } from "../../store/workers/WorkerStore.ts"
+import { findStores, keepsNothing, openReader } from "../../store/workers/workerStores.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 
 /** Returns the workers that have data afterwards. */
@@ -43,9 +44,6 @@ const regroup = (settings: Settings, groups: Regrouping) =>
     ({ regroupStores }) => regroupStores(settings, groups)
   )
 
-const nameAsWorker = (settings: Settings, worker: number): string =>
-  workerSettings({ ...settings, node: { ...settings.node, worker } }).node.name
-
 const nameAtStart = (settings: Settings, worker: number): string =>
   settings.node.workers === 1 && worker === 1 ? nodeNameOf(settings) : nameAsWorker(settings, worker)
 
@@ -69,24 +67,27 @@ const groupsOf = (
 
 /** A node that has no workers and had none does not look into its store here. */
 const storesWithData = Effect.fnUntraced(function* (settings: Settings) {
-  const further = (yield* Effect.forEach(yield* furtherWorkers(settings), (worker) =>
-    // The worker itself repairs a damaged store, or reports why it cannot.
-    Effect.orElseSucceed(readOwner(settings, worker, true), () => [unrecordedOwner(settings, worker, true)]))).flat()
+  const further: Array<StoreOwner> = []
+  for (const store of (yield* findStores(settings)).slice(1)) {
+    const assumed = assumedOwner(settings, store.worker, true)
+    // The broker repairs a damaged store, or reports why it cannot.
+    further.push(...(yield* Effect.orElseSucceed(readOwner(store, assumed), () => [assumed])))
+  }
   if (further.length === 0 && settings.node.workers === 1) return []
-  const first = yield* Effect.orElseSucceed(readOwner(settings, 1, further.length > 0), () => [])
-  return [...first, ...further]
+  const first = readOwner(workerStore(settings, 1), assumedOwner(settings, 1, further.length > 0))
+  // A new node has no store yet.
+  return [...(yield* Effect.orElseSucceed(first, () => [])), ...further]
 })
 
 /** Returns nothing for an empty store. */
-const readOwner = Effect.fnUntraced(function* (settings: Settings, worker: number, hadWorkers: boolean) {
-  const reader = yield* openWorkerReader(settings, worker)
+const readOwner = Effect.fnUntraced(function* (store: WorkerStore, assumed: StoreOwner) {
+  const reader = yield* openReader(store)
   if (yield* isEmpty(reader)) return []
-  const assumed = unrecordedOwner(settings, worker, hadWorkers)
   return [{ ...assumed, name: (yield* readStoredMember(reader))?.name ?? assumed.name }]
 }, Effect.scoped)
 
 /** Earlier releases did not record the name. It follows from the settings, unless these have changed too. */
-const unrecordedOwner = (settings: Settings, worker: number, hadWorkers: boolean): StoreOwner => ({
+const assumedOwner = (settings: Settings, worker: number, hadWorkers: boolean): StoreOwner => ({
   worker,
   name: hadWorkers ? nameAsWorker(settings, worker) : nodeNameOf(settings),
   nextName: nameAtStart(settings, worker)

@@ -34,19 +34,22 @@ const areGivenUp = Effect.fnUntraced(function* (stores: ReadonlyArray<WorkerStor
   return true
 }, Effect.scoped)
 
-const addSnapshot = Effect.fnUntraced(function* (bundle: Bundle, store: WorkerStore, snapshot: DatabaseSync, to: string) {
-  const copy = yield* temporaryFile(`${to}.part`, to)
-  // VACUUM INTO cannot copy a snapshot.
-  yield* Effect.tryPromise({ try: () => backup(snapshot, copy), catch: failureOf(`${store.file} to ${to}`) })
-  const handle = yield* Effect.acquireRelease(
-    attempt(to, () => fs.openSync(copy, "r")),
-    (handle) => Effect.sync(() => fs.closeSync(handle))
-  )
-  const piece = new Uint8Array(pieceBytes)
-  for (let position = 0;;) {
-    const length = yield* attempt(to, () => fs.readSync(handle, piece, 0, pieceBytes, position))
-    if (length === 0) return
-    yield* bundle.add(store.worker, position, piece.subarray(0, length))
-    position += length
-  }
-}, Effect.scoped)
+const addSnapshot = Effect.fnUntraced(
+  function* (bundle: Bundle, store: WorkerStore, snapshot: DatabaseSync, to: string) {
+    const copy = yield* temporaryFile(`${to}.part`, to)
+    // VACUUM INTO cannot copy a snapshot.
+    yield* Effect.tryPromise({ try: () => backup(snapshot, copy), catch: failureOf(`${store.file} to ${to}`) })
+    const handle = yield* Effect.acquireRelease(
+      attempt(to, () => fs.openSync(copy, "r")),
+      (handle) => Effect.sync(() => fs.closeSync(handle))
+    )
+    const piece = new Uint8Array(pieceBytes)
+    for (let position = 0;;) {
+      const length = yield* attempt(to, () => fs.readSync(handle, piece, 0, pieceBytes, position))
+      if (length === 0) return
+      yield* bundle.add(store.worker, position, piece.subarray(0, length))
+      position += length
+    }
+  },
+  Effect.scoped
+)

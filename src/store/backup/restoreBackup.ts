@@ -33,7 +33,7 @@ export const restoreBackup = Effect.fnUntraced(
     const present = backup.isWholeNode ? (yield* findStores(settings)).map(({ worker }) => worker) : []
     const stores = [...new Set([...backup.workers, ...present])].map((worker) => ({
       worker,
-      file: fileOfWorker(settings, worker),
+      file: workerStore(settings, worker).file,
       isInBackup: backup.workers.includes(worker)
     }))
     for (const { file } of stores) yield* lock(file)

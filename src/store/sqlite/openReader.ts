@@ -46,8 +46,10 @@ export const openDatabase = (file: string, readOnly: boolean) =>
 export const openSnapshots = Effect.fnUntraced(function* <Store extends { readonly file: string }>(
   stores: ReadonlyArray<Store>
 ) {
-  const snapshots = yield* Effect.forEach(stores, (store) =>
-    Effect.map(openDatabase(store.file, true), (database) => ({ database, store })))
+  const snapshots = yield* Effect.forEach(
+    stores,
+    (store) => Effect.map(openDatabase(store.file, true), (database) => ({ database, store }))
+  )
   yield* Effect.scoped(Effect.gen(function* () {
     for (const { file } of stores.length > 1 ? stores : []) {
       yield* Effect.acquireRelease(attempt(file, () => holdCommits(file)), (hold) => Effect.sync(() => hold.close()))
@@ -90,5 +92,7 @@ const readSnapshot = (database: DatabaseSync, file: string): OpenReader =>
 export const openReadersTogether = <Store extends { readonly file: string }>(stores: ReadonlyArray<Store>) =>
   Effect.flatMap(
     openSnapshots(stores),
-    Effect.forEach(({ database, store }) => Effect.map(readSnapshot(database, store.file), (reader) => ({ ...store, reader })))
+    Effect.forEach(({ database, store }) =>
+      Effect.map(readSnapshot(database, store.file), (reader) => ({ ...store, reader }))
+    )
   )

@@ -37,7 +37,7 @@ const refused = (message: string) => new ImportRefused({ message })
  * export needs are empty.
  */
 export const importStores = Effect.fnUntraced(function* <R>(
-  open: (worker: number) => Effect.Effect<Engine, StoreFailure | ImportRefused, R>,
+  open: (worker: number, workers: ReadonlyArray<number>) => Effect.Effect<Engine, StoreFailure | ImportRefused, R>,
   texts: Iterable<string>,
   now: number
 ) {
@@ -47,10 +47,8 @@ export const importStores = Effect.fnUntraced(function* <R>(
   if (!("emqttd_store" in first) || first.emqttd_store.version > versionWithWorkers) {
     return yield* refused(`line ${lines.number}: not an export, or one of a newer version`)
   }
-  const engines = yield* Effect.forEach(
-    first.emqttd_store.workers ?? [1],
-    (worker) => Effect.tap(open(worker), requireEmpty)
-  )
+  const { workers = [1] } = first.emqttd_store
+  const engines = yield* Effect.forEach(workers, (worker) => Effect.tap(open(worker, workers), requireEmpty))
   let header: Header | undefined = first.emqttd_store
   for (const engine of engines) {
     if (header === undefined) return yield* refused(`the export is incomplete: it ends after line ${lines.number}`)

@@ -43,10 +43,16 @@ export const findSchemas = Effect.fnUntraced(function* (settings: Settings) {
  * In a shared database, a node without workers is another member than its first worker. Both have a store until one of
  * them is adopted.
  */
-const withStoreOfNode = (workers: ReadonlyArray<WorkerStore>, own: WorkerStore, exists: (one: WorkerStore) => boolean) => {
+const withStoreOfNode = (
+  workers: ReadonlyArray<WorkerStore>,
+  own: WorkerStore,
+  exists: (one: WorkerStore) => boolean
+) => {
   const isListed = workers.some(({ store }) => store.url === own.store.url)
   if (isListed || (workers.length > 0 && !exists(own))) return workers
-  return workers[0]?.worker === 1 ? [...workers, { ...own, worker: (workers.at(-1)?.worker ?? 0) + 1 }] : [own, ...workers]
+  return workers[0]?.worker === 1
+    ? [...workers, { ...own, worker: (workers.at(-1)?.worker ?? 0) + 1 }]
+    : [own, ...workers]
 }
 
 export const openReader = ({ ca, url }: StoreSettings, snapshot = "") => openPostgresReader(url, ca, snapshot)
@@ -55,7 +61,10 @@ export const openReader = ({ ca, url }: StoreSettings, snapshot = "") => openPos
 export const openReadersTogether = Effect.fnUntraced(function* (stores: ReadonlyArray<WorkerStore>) {
   const [first] = stores
   const snapshot = first === undefined || stores.length === 1 ? "" : yield* exportSnapshot(first.store)
-  return yield* Effect.forEach(stores, (one) => Effect.map(openReader(one.store, snapshot), (reader) => ({ ...one, reader })))
+  return yield* Effect.forEach(
+    stores,
+    (one) => Effect.map(openReader(one.store, snapshot), (reader) => ({ ...one, reader }))
+  )
 })
 
 const exportSnapshot = Effect.fnUntraced(function* (store: StoreSettings) {

@@ -17,13 +17,15 @@ export const keepsNothing = ({ store }: Settings): boolean => store.engine === "
 
 /** Ascending by worker. The first store is listed even if it is missing. A store may be empty. */
 export const findStores = (settings: Settings): Effect.Effect<ReadonlyArray<WorkerStore>, StoreFailure> =>
-  settings.store.engine === "postgres" ? Effect.flatMap(postgres, ({ findSchemas }) => findSchemas(settings)) : Effect.try({
-    try: () =>
-      possibleStores(settings).filter(({ file, worker }) =>
-        worker === 1 || (fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0
-      ),
-    catch: (error) => storeFailure("failing", `the stores of workers cannot be found: ${errorMessage(error)}`)
-  })
+  settings.store.engine === "postgres"
+    ? Effect.flatMap(postgres, ({ findSchemas }) => findSchemas(settings))
+    : Effect.try({
+      try: () =>
+        possibleStores(settings).filter(({ file, worker }) =>
+          worker === 1 || (fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0
+        ),
+      catch: (error) => storeFailure("failing", `the stores of workers cannot be found: ${errorMessage(error)}`)
+    })
 
 export const openReader = ({ file, store }: WorkerStore): OpenReader =>
   store.engine === "postgres"
@@ -35,9 +37,11 @@ export const openAllReaders = Effect.fnUntraced(function* (
   settings: Settings
 ): Effect.fn.Return<ReadonlyArray<WorkerStore & { readonly reader: StoreReader }>, StoreFailure, Scope.Scope> {
   const stores = yield* findStores(settings)
-  const { openReadersTogether } = settings.store.engine === "postgres" ? yield* postgres : yield* sqlite
+  const readers = settings.store.engine === "postgres"
+    ? yield* (yield* postgres).openReadersTogether(stores)
+    : yield* (yield* sqlite).openReadersTogether(stores)
   return yield* Effect.filter(
-    yield* openReadersTogether(stores),
+    readers,
     ({ reader }, at) => Effect.map(isEmpty(reader), (empty) => at === 0 || !empty || reader.damaged.size > 0)
   )
 })
