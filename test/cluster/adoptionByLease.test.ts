@@ -34,9 +34,12 @@ class Site {
     const b = await this.start("b", ...joining(a))
     await this.subscriber.connect(b.door)
     await this.subscriber.subscribe("load/#", 2)
-    this.subscriber.client.drop()
-    await a.knowsRoutesOf(b)
     await this.publisher.connect(a.door)
+    await eventually("a knows the subscription", () => {
+      this.publisher.client.send({ cmd: "publish", topic: "load/probe", payload: "probe", qos: 0 })
+      return this.subscriber.received.has("probe")
+    })
+    this.subscriber.client.drop()
     await this.publish()
     return [a, b]
   }
@@ -52,7 +55,7 @@ class Site {
     await subscriber.connect(door)
     assert.isFalse(subscriber.sessionLost)
     await subscriber.seen([...publisher.acknowledged], 30_000)
-    assert.deepStrictEqual(subscriber.order, [...publisher.acknowledged])
+    assert.deepStrictEqual(subscriber.order.filter((payload) => payload !== "probe"), [...publisher.acknowledged])
   }
 
   members(column: string): string {
@@ -75,16 +78,32 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       }
     })
 
-    it("a client of a frozen node waits for its session, and the node ends with code 74 when it runs again", async () => {
+    it("a client of a frozen node waits for its session, and the members tell the node to end with code 74", async () => {
       const site = new Site()
       const [a, b] = await site.pair()
       b.process.signal("SIGSTOP")
       await site.publish()
       await site.resumesAt(a)
+      site.server.pause()
       b.process.signal("SIGCONT")
       const { code, stderr } = await b.process.ended
       assert.strictEqual(code, 74)
       assert.include(stderr, "another emqttd has taken over this store")
+      site.server.resume()
+    })
+
+    it("a node that reaches neither the database nor the other member disconnects its clients", async () => {
+      const site = new Site()
+      const [a, b] = await site.pair()
+      site.server.pause()
+      await b.kill()
+      await site.publisher.client.ended
+      await a.logged(
+        "cluster: this node reaches neither the database nor all members, so it disconnects its clients",
+        ""
+      )
+      site.server.resume()
+      await site.resumesAt(a)
     })
 
     it("a stand-in stays while nobody takes its session, and gives the store back to the returning node", async () => {
@@ -104,7 +123,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
     it("a node with a new name adopts a dead node and its dead adopter, and their schemas go", async () => {
       const site = new Site()
       const [a, b] = await site.pair(...set("cluster.adopt_after=never"))
-      site.publisher.client.send({ cmd: "publish", topic: "state", payload: "on", qos: 0, dup: false, retain: true })
+      site.publisher.client.send({ cmd: "publish", topic: "state", payload: "on", qos: 0, retain: true })
       await b.kill()
       await site.publish()
       await a.kill()

@@ -48,6 +48,14 @@ describe("addresses of nodes", () => {
     assert.strictEqual(nodeNameOf(settings({ listen: "127.0.0.1:4371" }, "mine@here")), "mine@here")
   })
 
+  it("lets the database decide only if the store is in PostgreSQL and keeps its data", () => {
+    const withStore = (store: Partial<Settings["store"]>) =>
+      clusterFaults({ ...settings({ ownership: "database" }), store: { ...defaultSettings.store, ...store } })
+    assert.match(faults({ ownership: "database" }).join(), /^cluster\.ownership: .* needs store\.engine = "postgres"/)
+    assert.match(withStore({ engine: "postgres", durability: "memory" })[0].message, /needs store\.durability/)
+    assert.deepStrictEqual(withStore({ engine: "postgres" }), [])
+  })
+
   it("reports settings that would admit unknown nodes or cannot work", () => {
     assert.deepStrictEqual(faults({ tls: true, secret: "a", secretFile: "b" }), [], "nothing holds without a cluster")
     assert.match(

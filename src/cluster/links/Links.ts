@@ -335,6 +335,8 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     if (this.isWithdrawn) return Refusal.Leaving
     if (this.secrets.length === 0 && !isOfThisMachine(link.socket.remoteAddress)) return Refusal.Secret
     if (!theirs.hasLease && this.requiresLease()) return Refusal.Ownership
+    const refusal = this.admits(theirs.name, theirs.epoch)
+    if (refusal !== undefined) return refusal
     const known = this.byName.get(theirs.name)
     if (known !== undefined) {
       if (known.theirs?.instance.equals(theirs.instance)) return Refusal.Twice
@@ -344,8 +346,6 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       if (now - known.lastHeard <= this.options.settings.heartbeatIntervalMillis * 1.5) return Refusal.Name
       known.close("the node has reconnected", now)
     }
-    const refusal = this.admits(theirs.name, theirs.epoch)
-    if (refusal !== undefined) return refusal
     if (link.role === "initiator") return undefined
     // If both nodes have connected to each other, the connection of the node with the earlier name is kept.
     for (const other of this.all) {

@@ -14,7 +14,7 @@ export const store = section({
       For postgres: "postgres://user:password@host:5432/database?schema=emqttd". Each node needs its own schema in the
       database (letters, digits, _; default "emqttd"). The broker creates it at the first start, unless an administrator
       has created it (docs/store.md). With "one:5432,two:5432" as the host, the broker uses the one that is the primary.
-      This setting does not appear in logs or dumps.`,
+      With cluster.ownership = "database", all nodes use one address without a schema. This setting does not appear in logs or dumps.`,
     ca: setting("ca", text("the path of a file"), "")`
       A PEM file with the authority that signed the certificate of that server. The connection must then be encrypted.
       "" = the authorities of the system, and TLS only with "sslmode=require" in url.`,
