@@ -252,7 +252,10 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     // The translation checks the topics, and a peer that is too fast has to wait. So no message ends the connection.
     const publishLimits = { maximumTopicAlias: this.parts.login.topicAliasMaximum, maximumTopicLevels: Infinity }
     const limits = { ...this.services.settings.limits, whenExceeded: "slow" } as const
-    return this.incoming = new Incoming({ ...this.services, publishLimits }, session, this, limits)
+    // Mosquitto 2.0.11 exceeds Receive Maximum when it resumes a session, and would do so on each new connection.
+    const { connection, session: { maxAwaitingPubrel } } = this.services.settings
+    const settings = { ...this.services.settings, connection: { ...connection, receiveMaximum: maxAwaitingPubrel } }
+    return this.incoming = new Incoming({ ...this.services, publishLimits, settings }, session, this, limits)
   }
 
   /** Part of `FrameSource`. */

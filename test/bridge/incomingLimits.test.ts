@@ -98,6 +98,15 @@ it.each(["refuse", "disconnect"] as const)("slows a peer down although when_exce
   for (const messageId of identifiers) await link.receive("puback", { messageId, reasonCode: 0 })
 })
 
+it("takes more QoS 2 messages at a time than its Receive Maximum allows", async () => {
+  const peer = await PlayedPeer.start({ topics, connection: { receiveMaximum: 2 } })
+  const link = await peer.subscribed()
+  expect(peer.connect?.properties?.receiveMaximum).toBe(2)
+  const identifiers = [1, 2, 3, 4, 5]
+  link.send(...identifiers.map((messageId) => publishPacket("a", "", 2, messageId)))
+  for (const messageId of identifiers) await link.receive("pubrec", { messageId, reasonCode: 0 })
+})
+
 it("leaves messages at the peer while the store is full, and goes on sending", async () => {
   const peer = await PlayedPeer.start({ topics: [{ direction: "both" }] })
   const { journal } = peer.broker.broker.services

@@ -29,7 +29,7 @@ export class Outside {
 
   static async start(): Promise<Outside> {
     const outside = new Outside(
-      await Mosquitto.start(["max_queued_messages 1000000", "max_inflight_messages 100", "set_tcp_nodelay true"])
+      await Mosquitto.start(["max_queued_messages 1000000", "set_tcp_nodelay true"])
     )
     await new Promise<void>((resolve) => outside.service.listen(0, "127.0.0.1", resolve))
     return outside
@@ -39,7 +39,10 @@ export class Outside {
     return Number(new URL(this.peer.addresses[0] ?? "").port)
   }
 
-  /** The settings of the bridge and the message rules. Topics below `local/` leave, and those below `remote/` come in. */
+  /**
+   * The settings of the bridge and the message rules. Topics below `local/` leave, and those below `remote/` come in.
+   * The sinks are slow, so a node always has results that are not written yet.
+   */
   get tables(): string {
     const rule = (sink: string) =>
       `[message_rules.${sink}]\nsql = 'SELECT payload FROM "+/+"'\ntemplate = "\${payload}"\nsink = "${sink}"`
@@ -52,9 +55,11 @@ ${rule("file")}
 type = "http"
 url = "http://127.0.0.1:${(this.service.address() as AddressInfo).port}/"
 body = "lines"
+batch_time = "1s"
 [sinks.file]
 type = "file"
-path = "results.txt"`
+path = "results.txt"
+batch_time = "1s"`
   }
 
   /** The payloads in the files of the nodes with these data directories. */
