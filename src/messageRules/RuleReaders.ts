@@ -44,13 +44,10 @@ export class RuleReaders {
 
   /** Finishes when the rule's own session has its subscriptions, or is not available. */
   get start(): Effect.Effect<void> {
-    return Effect.gen({ self: this }, function* () {
+    return Effect.callback<void>((resume) => {
       this.timer = setInterval(() => this.look(), lookMillis)
       this.parts.ruleSessions.get(this.clientId)?.outliveReader()
-      yield* Effect.callback<void>((resume) => this.readOwn(() => resume(Effect.void)))
-      // The session may be on a node that is down. Publishers come next, so a new one cannot wait for `look`.
-      if (this.readers.has(this.clientId) || this.timer === undefined) return
-      yield* Effect.callback<void>((resume) => this.renew(() => resume(Effect.void)))
+      this.readOwn(() => resume(Effect.void))
     })
   }
 
@@ -68,7 +65,12 @@ export class RuleReaders {
 
   private look(): void {
     const { rule, ruleSessions } = this.parts
-    if (!this.readers.has(this.clientId)) this.renew(() => {})
+    if (!this.readers.has(this.clientId)) {
+      // This node may be leaving its cluster. If it used the same client id again, it would fetch the results back from
+      // other nodes.
+      if (ruleSessions.get(this.clientId) === undefined) this.clientId = `${this.firstClientId}:${Date.now()}`
+      this.readOwn(() => {})
+    }
     for (const { clientId, expiryMillis, owed, ruleName } of ruleSessions.all()) {
       if (ruleName !== rule.name || clientId === this.clientId) continue
       const reader = this.readers.get(clientId)
@@ -79,14 +81,6 @@ export class RuleReaders {
         this.read({ clientId, subscriptions: [], expiryMillis: retiredMillis, opened: () => {} })
       }
     }
-  }
-
-  private renew(opened: () => void): void {
-    // This node may be leaving its cluster. If it used the same client id again, it would fetch the results back from
-    // other nodes.
-    const isGone = this.parts.ruleSessions.get(this.clientId) === undefined
-    if (isGone) this.clientId = `${this.firstClientId}:${Date.now()}`
-    this.readOwn(opened)
   }
 
   private readOwn(opened: () => void): void {
