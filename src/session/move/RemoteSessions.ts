@@ -120,6 +120,8 @@ export interface RemoteSessions {
    */
   attached(clientId: string): number
   claim(request: ClaimRequest, done: (claimed: Claimed) => void): void
+  /** A merge on this node has broken off, because the newer session has left. The older one has to follow it. */
+  stayed(clientId: string): void
   /** The session is over on all nodes. */
   ended(clientId: string): void
 }

@@ -169,7 +169,8 @@ export class Transfers {
       older,
       newer,
       isCurrent: () => this.living(clientId) === newer,
-      merge: (state, done) => this.merge(newer, state, done)
+      merge: (state, done) => this.merge(newer, state, done),
+      stayed: () => this.registry.remote?.stayed(clientId)
     })
   }
 

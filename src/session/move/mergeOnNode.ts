@@ -12,22 +12,24 @@ export interface MergeOnNode {
   readonly isCurrent: () => boolean
   /** Gives a page to the newer session. `done` gets the batch that stores it. */
   readonly merge: (state: SessionState, done: (batch: number) => void) => void
+  /** The older session is back in the registry. */
+  readonly stayed: () => void
 }
 
-export const mergeOnNode = ({ isCurrent, merge, newer, older }: MergeOnNode): void => {
+export const mergeOnNode = ({ isCurrent, merge, newer, older, stayed }: MergeOnNode): void => {
   const { journal, settings } = older.services
   const inNewer = (run: () => void) => newer.command({ _tag: "Step", run })
 
   const mergePage = (readout: Readout, isFirst: boolean): void =>
     readout.read((deliveries, more) => {
-      if (!isCurrent()) return readout.abort(() => {})
+      if (!isCurrent()) return readout.abort(stayed)
       const from = { node: settings.node.name, session: readout.session }
       merge({ ...readout.head, deliveries, from, isPartial: more }, (batch) =>
         whenCommitted(journal, batch, () => {
           // The newer session may have got its subscriptions only with the first page.
           const readsAgain = isFirst && readout.head.received !== undefined
           if (readsAgain) {
-            if (!isCurrent()) return readout.abort(() => {})
+            if (!isCurrent()) return readout.abort(stayed)
             readout.seal()
             readout.mark()
           }

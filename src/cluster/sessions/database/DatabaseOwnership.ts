@@ -91,6 +91,10 @@ export class DatabaseOwnership implements Ownership {
     })
   }
 
+  stayed(clientId: string): void {
+    this.takeover.post(() => this.keeps(clientId))
+  }
+
   ended(clientId: string): void {
     this.takeover.post(() => this.release(clientId))
     this.takeover.sessionEnded(clientId)

@@ -124,6 +124,10 @@ export class GossipOwnership implements Ownership {
     return token
   }
 
+  stayed(clientId: string): void {
+    this.takeover.post(() => this.keeps(clientId))
+  }
+
   ended(clientId: string): void {
     this.ending.add(clientId)
     this.takeover.post(() => {
