@@ -108,10 +108,10 @@ ${tables}`
       environment: { EMQTTD_HTTP__ENABLED: "true" }
     })
     this.processes.push(process)
-    void process.ended.then(({ code, stderr }) => {
+    void process.ended.then(({ code, stderr, stdout }) => {
       if (!this.isWanted) return
       if (code === storeIsInUse) this.spawn()
-      else this.badEnds.push(`${this.name} ended with code ${code}: ${stderr.slice(-300)}`)
+      else this.badEnds.push(`${this.name} ended with code ${code}: ${(stderr + stdout).slice(-300)}`)
     })
   }
 }
