@@ -85,10 +85,11 @@ const startDatabase = (
   table: OwnerTable,
   stages: ReadonlyMap<string, Stage>
 ): void => {
-  const { clusteredNode: { cluster, links, tokens }, core: { root, services: { log }, sessions } } = needs
+  const { clusteredNode: { cluster, links, tokens }, core: { root, services: { log }, sessions }, reconciler } = needs
   const { ownership } = takeover
   const database = ownership instanceof DatabaseOwnership ? ownership : makeDatabase(needs, takeover, table)
-  if (database !== ownership) cluster.add(database)
+  if (database === ownership) reconciler.hasDatabase = true
+  else cluster.add(database)
   const changing = changeOver({
     table,
     database,
@@ -102,6 +103,7 @@ const startDatabase = (
     endGossip: () => {
       if (takeover.ownership !== database) cluster.parts.remove(takeover.ownership)
       takeover.ownership = database
+      reconciler.hasDatabase = true
     }
   }, stages)
   root.startChild({ id: "session owners", kind: "worker", restart: "permanent", start: database.batches.run })

@@ -26,7 +26,9 @@ export const importNode = Effect.fnUntraced(function* (settings: Settings, texts
   const lines = yield* importStores(open, texts, yield* Clock.currentTimeMillis)
   for (const { engine, name } of opened) {
     const outdated = yield* enterOwners(engine, name)
-    if (outdated > 0) yield* Console.error(`emqttd: ${outdated} clients of ${name} have a later session, which stays in force`)
+    if (outdated > 0) {
+      yield* Console.error(`emqttd: ${outdated} clients of ${name} have a later session, which stays in force`)
+    }
   }
   return { lines, stores: opened.map(({ engine }) => engine.description) }
 }, Effect.scoped)

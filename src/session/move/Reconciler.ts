@@ -42,6 +42,8 @@ export interface Reconciler {
   readonly isUnsettled: boolean
   /** True while this node may have missed facts. */
   readonly isConsulting: boolean
+  /** True if the database decides which session is the current one. */
+  readonly hasDatabase: boolean
   readonly receipts: ReceiptKeepers
   /** Calls `run` when `isConsulting` has become false. */
   afterConsultation(run: () => void): void

@@ -5,7 +5,7 @@ import type { Session } from "../Session.ts"
 import type { ClientFact } from "./Reconciler.ts"
 import { takenOverElsewhere } from "./RemoteSessions.ts"
 
-/** Without `given`, the reconciler has the fact. */
+/** The fact `given` comes from the database. Without it, the reconciler has the fact. */
 export const applyFact = (session: Session | undefined, given?: ClientFact): void => {
   if (session === undefined || session.isFinished || !session.isOfClient) return
   const { clientId, services: { cluster: { reconciler } }, token } = session
@@ -18,7 +18,8 @@ export const applyFact = (session: Session | undefined, given?: ClientFact): voi
     session.move.isOutdated = true
     session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
   } else if (token < fact.token && fact.node !== reconciler.node) {
-    session.outdate()
+    // A crash can lose the token of the last connection. So with a database, only the row outdates a stored session.
+    if (given !== undefined || session.connected || !reconciler.hasDatabase) session.outdate()
     dismiss(ReasonCode.SessionTakenOver, takenOverElsewhere)
   } else if (token < fact.willsBefore || reconciler.hasWillOvertaken(clientId, token)) {
     dismiss(ReasonCode.UnspecifiedError, "another node has published its will while this node was out of reach")

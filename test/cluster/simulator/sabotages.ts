@@ -26,7 +26,11 @@ export const sabotages: Record<string, Sabotage> = {
     replacement: ""
   },
   // A session takes messages that it has had.
-  "no-receipts": { file: "src/session/move/Receipts.ts", text: "!== 0) return false", replacement: "!== 0) return true" },
+  "no-receipts": {
+    file: "src/session/move/Receipts.ts",
+    text: "!== 0) return false",
+    replacement: "!== 0) return true"
+  },
   // A node acknowledges messages of a peer before they are on disk.
   "early-ack": { file: "src/cluster/forward/Reception.ts", text: "if (batch > committed) break", replacement: "" },
 

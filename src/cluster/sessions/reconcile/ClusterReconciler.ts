@@ -35,6 +35,7 @@ const takeoverMillis = 250
 
 export class ClusterReconciler implements Reconciler, BusPart {
   readonly kinds = []
+  hasDatabase = false
   /** The cluster has to run these, before the directory. */
   readonly parts: ReadonlyArray<BusPart>
   readonly absences: Absences
