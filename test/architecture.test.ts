@@ -69,7 +69,7 @@ const readsOwnJson = [
   "access/keys/ApiKey.ts",
   "access/rules/RuleDatabase.ts",
   "access/users/User.ts",
-  "app/cluster/adoption/MemberStores.ts",
+  "store/postgres/MemberStores.ts",
   "messageRules/storedJson.ts",
   "session/will/storedSubject.ts",
   "store/transfer/lines.ts",

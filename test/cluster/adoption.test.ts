@@ -2,7 +2,7 @@
 // FORMER names the executable of a release that adopts and writes store version 2, for the tests of a rolling upgrade.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { readMemberStores } from "../../src/app/cluster/adoption/MemberStores.ts"
+import { readMemberStores } from "../../src/store/postgres/MemberStores.ts"
 import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { noChanges } from "../../src/store/Engine.ts"
 import { exportStore } from "../../src/store/transfer/exportStore.ts"

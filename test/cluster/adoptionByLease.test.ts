@@ -21,7 +21,7 @@ class Site {
   constructor() {
     sites.push(this)
     const url = this.server.url("none").replace("&schema=none", "")
-    this.farm.args = set("http.enabled=false", "store.engine=postgres", `store.url=${url}`, "cluster.claim_timeout=1m")
+    this.farm.args = set("http.enabled=false", "store.engine=postgres", `store.url=${url}`)
   }
 
   start(name: string, ...args: ReadonlyArray<string>): Promise<ClusterNode> {
@@ -52,7 +52,8 @@ class Site {
 
   async resumesAt({ door }: ClusterNode): Promise<void> {
     const { publisher, subscriber } = this
-    await subscriber.connect(door)
+    // A device tries again after a refusal, and that must not cost it its session.
+    await eventually("the client is accepted", () => subscriber.connect(door).then(() => true, () => false))
     assert.isFalse(subscriber.sessionLost)
     await subscriber.seen([...publisher.acknowledged], 30_000)
     assert.deepStrictEqual(subscriber.order.filter((payload) => payload !== "probe"), [...publisher.acknowledged])

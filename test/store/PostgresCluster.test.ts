@@ -6,6 +6,7 @@ import { clusterSchemaOf, derivedSchemaOf } from "../../src/store/postgres/clust
 import { memberStoreUrl } from "../../src/store/postgres/cluster/memberSchema.ts"
 import { openSharedDatabase } from "../../src/store/postgres/cluster/PgSharedDatabase.ts"
 import { parseAddress } from "../../src/store/postgres/address.ts"
+import { memberStoreKind } from "../../src/store/postgres/MemberStores.ts"
 import { PgConnector } from "../../src/store/postgres/PgConnector.ts"
 import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
 import { openMemberStore, openOwnStore } from "../../src/store/shared/openMemberStore.ts"
@@ -236,6 +237,17 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
       assert.deepStrictEqual(yield* notesIn(engine), ["old"])
       yield* engine.lease.tenure.remove
       assert.isTrue(hasSchema("node_1"))
+    }))
+
+  test("a node that comes without its ?schema= does not begin with an empty store", () =>
+    Effect.gen(function* () {
+      const value = Buffer.from(JSON.stringify({ schema: "node_2", storeMark: "any", epoch: 1 }))
+      yield* Effect.scoped(Effect.flatMap(
+        openPostgres({ url: server.url("node_2"), durability: "fsync" }),
+        (engine) => engine.commit({ ...noChanges, records: [{ kind: memberStoreKind, key: "hasty", value }] }, 1)
+      ))
+      assert.include((yield* Effect.flip(start("early", "hasty"))).message, "start once with ?schema=node_2")
+      assert.strictEqual((yield* start("early", "hasty", server.url("node_2"))).lease.tenure.schema, "node_2")
     }))
 
   test("a new node does not get or keep the schema of a running broker without the setting", () =>

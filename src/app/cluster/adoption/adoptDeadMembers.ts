@@ -11,7 +11,7 @@ import { awaitBatch } from "../../../store/awaitBatch.ts"
 import type { Engine } from "../../../store/Engine.ts"
 import type { Broker } from "../../Broker.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
-import { type MemberStore, MemberStores, readMemberStores } from "./MemberStores.ts"
+import { type MemberStore, MemberStores, readMemberStores } from "../../../store/postgres/MemberStores.ts"
 import { runStandIn } from "./runStandIn.ts"
 
 const checkMillis = 200

@@ -8,7 +8,7 @@ import { openPostgres, openPostgresReader } from "../../../store/postgres/Postgr
 import type { Broker } from "../../Broker.ts"
 import { logSink } from "../../makeFoundation.ts"
 import { commitLastBatches } from "../../store/commitLastBatches.ts"
-import { type MemberStore, memberStoreKind, readMemberStores } from "./MemberStores.ts"
+import { type MemberStore, memberStoreKind, readMemberStores } from "../../../store/postgres/MemberStores.ts"
 import { StandIn, until } from "./StandIn.ts"
 
 export interface Adoption {

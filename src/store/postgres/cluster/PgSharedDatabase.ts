@@ -15,6 +15,7 @@ import { ClusterConnection } from "./ClusterConnection.ts"
 import { clusterStatements, clusterVersion, derivedSchemaOf, withSettings } from "./clusterSchema.ts"
 import { clusterAddress, type ClusterPlace, markOf, memberSchema } from "./memberSchema.ts"
 import { decodeStage, PgOwnerTable } from "./PgOwnerTable.ts"
+import { requireNoFormerStore } from "./requireNoFormerStore.ts"
 
 export interface SharedOptions extends ClusterPlace {
   readonly durability: "fsync" | "process"
@@ -133,6 +134,8 @@ const takeLease = Effect.fnUntraced(function* (
   const { host, name, seen } = request
   const connection = yield* ClusterConnection.open(address)
   const store = yield* memberSchema(connection, options, name)
+  const derived = derivedSchemaOf(cluster, name)
+  if (seen === undefined && store === derived) yield* requireNoFormerStore(connection, options, name)
   const [taken] = yield* takeRow(connection, store, request)
   if (taken === undefined) return yield* Effect.as(connection.connector.drop(), undefined)
 
@@ -162,6 +165,6 @@ const takeLease = Effect.fnUntraced(function* (
     openStore: openPostgres({ url: withSchema(url, store), ca, durability, adopts: host !== "", member, log }).pipe(
       Effect.tapError(() => withdraw)
     ),
-    remove: Effect.asVoid(connection.query(removal(address.schema, token, derivedSchemaOf(cluster, name))))
+    remove: Effect.asVoid(connection.query(removal(address.schema, token, derived)))
   }
 })

@@ -3,9 +3,9 @@
 // Invariant: each store records its own random id (`storeMark`) under the name of its node. So nobody adopts a schema
 // of the same name in another database, or a store that was adopted before.
 import { Effect, Option, Schema } from "effect"
-import { eachRecord } from "../../../store/eachRecord.ts"
-import type { Engine, StoreFailure } from "../../../store/Engine.ts"
-import type { Journal } from "../../../store/Journal.ts"
+import { eachRecord } from "../eachRecord.ts"
+import type { Engine, StoreFailure } from "../Engine.ts"
+import type { Journal } from "../Journal.ts"
 
 export const memberStoreKind = "cluster_member_store"
 
