@@ -70,7 +70,11 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
       log.warning("cluster: node refused, the cluster is full", { node: name, limit: "cluster.max_members" }),
     // When the node comes back, the parts must repeat their setup for a new link.
     onDeadLink: (name) => links.drop(name, "it did not answer in time"),
-    onSameName: () => log.error("cluster: another node has this node's name (node.name)", { node: settings.node.name })
+    onSameName: () => {
+      // Only a later holder of the lease can have the name of this node.
+      if (lease !== undefined) return links.onAdopted()
+      log.error("cluster: another node has this node's name (node.name)", { node: settings.node.name })
+    }
   })
   links.isMember = (name) => membership.status(name) !== undefined
   links.admits = (name) => membership.admits(name) ? undefined : Refusal.Full
