@@ -141,14 +141,21 @@ describe("the disk", () => {
           assert.deepStrictEqual(yield* process.next, { opened: true })
           assert.deepStrictEqual(yield* process.commit(1), { committed: 1 })
           process.fault(fault)
+          // A checkpoint follows when the commits pause. It may meet the fault too, and then logs one line.
+          const commit = Effect.fnUntraced(function* (number: number) {
+            const answer = yield* process.commit(number)
+            if (answer?.["level"] === undefined) return answer
+            assert.match(String(answer["text"]), /\(maintenance\)$/)
+            return yield* process.next
+          })
           for (let attempt = 0; attempt < 3; attempt++) {
-            const failed = yield* process.commit(2)
+            const failed = yield* commit(2)
             assert.strictEqual(failed?.["failed"], 2)
             assert.strictEqual(failed?.["kind"], kind)
             assert.match(String(failed?.["text"]), /^store .*: (no space left on the device|input\/output error)$/)
           }
           process.fault("")
-          assert.deepStrictEqual(yield* process.commit(2), { committed: 2 })
+          assert.deepStrictEqual(yield* commit(2), { committed: 2 })
           assert.deepStrictEqual(yield* process.commit(3), { committed: 3 })
         }))
         assert.deepStrictEqual(yield* groupsIn(folder.open()), [1, 2, 3])
