@@ -10,7 +10,7 @@ export interface StoreOwner {
 }
 
 export interface Regrouping {
-  /** These stores give their content away. */
+  /** These stores give their content away, in this order. */
   readonly leaving: ReadonlyArray<StoreOwner>
   /** These stores get it. There is at least one. */
   readonly staying: ReadonlyArray<StoreOwner>

@@ -62,7 +62,9 @@ const groupsOf = (
     return stores.find((store) => store.worker === worker) ?? { worker, name: nextName, nextName }
   }
   const workers = Array.from({ length: Math.max(2, settings.node.workers) }, (_, index) => index + 1)
-  return { staying: workers.filter(keeps).map(ownerOf), leaving: stores.filter(({ worker }) => !keeps(worker)) }
+  // The first store stays in use. So it leaves last, and learns that the others have left.
+  const leaving = stores.filter(({ worker }) => !keeps(worker)).toReversed()
+  return { staying: workers.filter(keeps).map(ownerOf), leaving }
 }
 
 /** A node that has no workers and had none does not look into its store here. */

@@ -9,6 +9,10 @@ import type { OpenReader, StoreReader } from "../StoreReader.ts"
 import { isEmpty } from "../transfer/emptyStore.ts"
 import { possibleStores, type WorkerStore } from "./WorkerStore.ts"
 
+interface OpenStore extends WorkerStore {
+  readonly reader: StoreReader
+}
+
 // A start loads only the code of its own engine.
 const sqlite = Effect.promise(() => import("../sqlite/openReader.ts"))
 const postgres = Effect.promise(() => import("./postgresStores.ts"))
@@ -35,13 +39,14 @@ export const openReader = ({ file, store }: WorkerStore): OpenReader =>
 /** Reads the first store and all further ones that are not empty, as of one moment. The node may be running. */
 export const openAllReaders = Effect.fnUntraced(function* (
   settings: Settings
-): Effect.fn.Return<ReadonlyArray<WorkerStore & { readonly reader: StoreReader }>, StoreFailure, Scope.Scope> {
+): Effect.fn.Return<ReadonlyArray<OpenStore>, StoreFailure, Scope.Scope> {
   const stores = yield* findStores(settings)
-  const readers = settings.store.engine === "postgres"
+  const readers: ReadonlyArray<OpenStore> = settings.store.engine === "postgres"
     ? yield* (yield* postgres).openReadersTogether(stores)
     : yield* (yield* sqlite).openReadersTogether(stores)
-  return yield* Effect.filter(
-    readers,
-    ({ reader }, at) => Effect.map(isEmpty(reader), (empty) => at === 0 || !empty || reader.damaged.size > 0)
+  const filled = yield* Effect.filter(
+    readers.slice(1),
+    ({ reader }) => Effect.map(isEmpty(reader), (empty) => !empty || reader.damaged.size > 0)
   )
+  return [...readers.slice(0, 1), ...filled]
 })
