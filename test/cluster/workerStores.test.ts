@@ -6,10 +6,12 @@ import * as fs from "node:fs"
 import { join } from "node:path"
 import { setAsideKind } from "../../src/messageRules/SetAside.ts"
 import { Message } from "../../src/mqtt/Message.ts"
+import { derivedSchemaOf } from "../../src/store/postgres/cluster/clusterSchema.ts"
 import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
 import { contentOf } from "../../src/store/storedMessage.ts"
 import { run } from "../cli/EmqttdProcess.ts"
 import { changes } from "../store/rows.ts"
+import { freePort } from "../support/freePort.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { devices, putToSleep, sendToAll, StoredNode, twoNodes, wakeAll } from "./StoredNode.ts"
@@ -62,6 +64,29 @@ describe("the stores of workers", () => {
     await node.start(2)
     await wakeAll(node.port, ["first"])
     assert.lengthOf(await sessionsOfWorkers(node), 2)
+  })
+
+  it("get their owners from an import into a shared database", async (context) => {
+    context.skip(missingPostgres !== undefined, missingPostgres)
+    using node = await StoredNode.make()
+    const listen = `127.0.0.1:${await freePort()}`
+    using shared = await StoredNode.make(
+      ...inPostgres("unused"),
+      "--set",
+      "cluster.ownership=database",
+      "--cluster-listen",
+      listen
+    )
+    const file = join(node.directory, "export.ndjson")
+    await Promise.all([fill(node, 1), shared.start(1)])
+    await node.succeeds("store", "export", file)
+    await shared.stop()
+    // The member has entered its sessions, so it would not do that again.
+    server?.query(`DELETE FROM ${derivedSchemaOf("emqttd", `emqttd@${listen}`)}.record`)
+    await shared.succeeds("store", "import", file)
+    assert.lengthOf(await sessionsOfWorkers(shared), 1)
+    await shared.start(1)
+    await wakeAll(shared.port, ["first"])
   })
 
   it("lose and repeat nothing if the take-over is killed, and the node can grow again", async () => {

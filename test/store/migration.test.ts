@@ -10,6 +10,7 @@ import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { assertSameContent, deliveriesOf, storeContent } from "../support/storeContent.ts"
 import { inSqlite, type Place, PostgresPlace, withPostgres } from "./places.ts"
 import { bytes, changes, message, numbers, queued, session } from "./rows.ts"
+import { sqliteFolder } from "./sqliteFolder.ts"
 
 const { inBoth, inPostgres } = withPostgres()
 
@@ -64,6 +65,14 @@ describe("a store of version 1", () => {
 })
 
 describe("a store of version 2", () => {
+  inBoth("stays as it is if an import is refused", function* (place) {
+    place.writeFormat2()
+    const file = path.join((yield* sqliteFolder).directory, "export.ndjson")
+    yield* Effect.promise(() => run(["store", "export", file, ...place.args]))
+    const { code, stderr } = yield* Effect.promise(() => run(["store", "import", file, ...place.args]))
+    assert.deepStrictEqual([code, /the store is not empty/.test(stderr), place.version], [74, true, 2])
+  })
+
   inBoth("is migrated once, and the log shows the progress", function* (place) {
     place.writeFormat2()
     yield* assertMigrates(place)

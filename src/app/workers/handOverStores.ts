@@ -51,7 +51,7 @@ export const handOverStores = Effect.fnUntraced(function* (settings: Settings, r
     if (!(yield* passReplicas(member, staying))) unsure.push(member.worker)
     const { membership } = member.node
     yield* member.node.leave(membership.present.filter((name) => !staying.some((one) => one.name === name)))
-    for (const { broker } of staying) broker.services.journal.deleteRecord(memberStoreKind, member.name)
+    for (const { broker } of all) broker.services.journal.deleteRecord(memberStoreKind, member.name)
   }
   // Without other nodes, no message for a former name is left now. So the workers can forget these names.
   const renamed = isOnNetwork(settings.cluster) ? [] : staying.filter(({ name, nextName }) => name !== nextName)
