@@ -47,10 +47,12 @@ export const needsOwnClaim = (
 /** Decides about a CONNECT whose claim is granted. */
 export const judgeGrant = (facts: Facts | null, waiting: WaitingConnect, grant: Grant): GrantedToken | "outdated" => {
   if (facts === null || grant.isFinal === true) return grant
-  const { askedAt, clientId, connection } = waiting
-  if (connection.hasClosed === true && isSuperseded(facts, waiting)) return "outdated"
-  // The client may have abandoned this CONNECT long ago. Its new session must not outrank one that it has used since.
-  const token = grant.state === null && facts.hasWaitedLong(askedAt) ? askedAt : grant.token
+  const { askedAt, clientId, connect, connection } = waiting
+  const isLate = grant.state === null && facts.hasWaitedLong(askedAt)
+  const seemsAbandoned = connection.hasClosed === true || (isLate && !connect.cleanStart)
+  if (seemsAbandoned && isSuperseded(facts, waiting)) return "outdated"
+  // The new session of a late CONNECT must not outrank one that the client has used since.
+  const token = isLate ? askedAt : grant.token
   return hasLostSession(facts, { clientId, askedAt: token }, grant) ? "outdated" : { token }
 }
 

@@ -283,6 +283,19 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "a CONNECT whose client has vanished leaves no session after the end of a later one": (stage) =>
     endLater(stage, "vanish"),
 
+  "a late CONNECT leaves no session if its claim meets the end of a later one": async (stage) => {
+    const { b, c, world } = stage
+    const client = stage.client()
+    for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.trouble()
+    const { claims } = c.broker.clusteredNode.later.takeover.ownership.directory
+    const open = claims.open.bind(claims)
+    claims.open = (...claim) => world.after(2_000, () => open(...claim), c.process)
+    await stage.visit(client, c)
+    client.terms = { cleanStart: true, isDurable: false }
+    await stage.visit(client, b, 5_000)
+    assert.equal(c.broker.sessions.size, 0)
+  },
+
   "a CONNECT that its client has given up does not disconnect a later clean start": (stage) => serveLate(stage, true),
 
   "a CONNECT that its client has given up does not disconnect a later one": (stage) => serveLate(stage, false),

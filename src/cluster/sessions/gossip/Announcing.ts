@@ -3,8 +3,9 @@
 // that runs in slices, in the cluster's turns. Invariants: if the queue of a member is full, it gets the rest later,
 // and no other member waits for it. The frame that says "this was all" comes after all announcements.
 import { type Bus, FrameKind } from "../../Bus.ts"
+import type { DirectoryTable } from "./DirectoryTable.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
-import { type Holding, HoldingsFrame } from "./directoryFrames.ts"
+import { HoldingsFrame } from "./directoryFrames.ts"
 import { writeNames } from "../orderFrames.ts"
 import { rendezvous } from "../rendezvous.ts"
 
@@ -27,8 +28,10 @@ export interface AnnouncingOptions {
   readonly view: DirectoryView
   /** The client ids that this node holds, with their tokens. */
   readonly held: ReadonlyMap<string, number>
-  /** Called for a client id that this node itself is responsible for. */
-  readonly atHome: (holding: Holding) => void
+  /** Gets the client ids that this node itself is responsible for. */
+  readonly table: Pick<DirectoryTable, "announce">
+  /** ms since 1970. */
+  readonly now: () => number
 }
 
 export class Announcing {
@@ -82,10 +85,10 @@ export class Announcing {
 
   /** Announces one client id, if possible at once. */
   one(member: string, clientId: string): void {
-    const { atHome, bus, held } = this.options
+    const { bus, held, now, table } = this.options
     const token = held.get(clientId)
     if (token === undefined) return
-    if (member === bus.self.name) return atHome({ clientId, token })
+    if (member === bus.self.name) return table.announce(clientId, member, token, now())
     // Without a link, the client id is announced when there is one.
     if (!bus.peers.has(member)) return
     const listener = this.add(member, clientId)
@@ -98,7 +101,7 @@ export class Announcing {
 
   /** Checks held client ids. It announces an id if its responsible member has changed or does not know the id. */
   private look(): void {
-    const { left, options: { atHome, bus, held, view } } = this
+    const { left, options: { bus, held, now, table, view } } = this
     if (left === null) return
     const { before, uninformed } = this
     const moves = before.length !== view.names.length || before.some((name, at) => name !== view.names[at])
@@ -108,7 +111,7 @@ export class Announcing {
       if (done === true) return this.seenAll()
       const member = view.memberFor(value)
       if (!uninformed.has(member) && !(moves && before.length > 0 && rendezvous(before, value) !== member)) continue
-      if (member === bus.self.name) atHome({ clientId: value, token: held.get(value) ?? 0 })
+      if (member === bus.self.name) table.announce(value, member, held.get(value) ?? 0, now())
       else if (bus.peers.has(member)) this.add(member, value)
     }
   }

@@ -3,6 +3,7 @@
 // that is responsible now.
 import { invariant } from "../../../otp/invariant.ts"
 import type { Wanted } from "../orderFrames.ts"
+import type { DirectoryView } from "./DirectoryView.ts"
 
 export interface Granted {
   /** 0: a later connection with this client id exists on another node. */
@@ -28,16 +29,21 @@ export interface OpenClaim {
   readonly done: (granted: Granted) => void
 }
 
+/** The ways in which a claim gets its answer. Directory.ts implements them. */
+export interface ClaimRoutes {
+  askMember(request: number, member: string): void
+  /** Sends the claim to all peers. The one that holds the client id answers it. */
+  askAll(request: number): void
+  /** Answers the claim on this node, at once. */
+  answerHere(request: number): void
+}
+
 export interface ClaimsOptions {
   /** ms since 1970. */
   readonly now: () => number
   readonly claimMillis: number
-  readonly memberFor: (clientId: string) => string
-  readonly ask: (request: number, member: string) => void
-  /** Sends the claim to all peers. The one that holds the client id answers it. */
-  readonly search: (request: number) => void
-  /** Answers the claim on this node, at once. */
-  readonly serveAlone: (request: number) => void
+  readonly view: Pick<DirectoryView, "memberFor">
+  readonly directory: ClaimRoutes
 }
 
 /** If a member does not answer within this time, in ms, it may be frozen although the holder still works. */
@@ -62,19 +68,20 @@ export class Claims {
   }
 
   open(clientId: string, wanted: Wanted, mark: string | null, done: (granted: Granted) => void): void {
-    const { ask, claimMillis, memberFor, now } = this.options
-    const member = memberFor(clientId)
+    const { claimMillis, directory, now, view } = this.options
+    const member = view.memberFor(clientId)
     // A claim for one user is never sent as a search, because the holder would not check the user.
     const searchAt = mark === null ? now() + patienceMillis : Infinity
-    ask(this.add({ clientId, wanted, mark, member, deadline: now() + claimMillis, searchAt, done }), member)
+    const request = this.add({ clientId, wanted, mark, member, deadline: now() + claimMillis, searchAt, done })
+    directory.askMember(request, member)
   }
 
   /** Opens a claim that only the holder can answer. Returns false if there are too many searches. */
   search(clientId: string, wanted: Wanted, done: (granted: Granted) => void): boolean {
-    const { claimMillis, now, search } = this.options
+    const { claimMillis, directory, now } = this.options
     if (this.searchesLeft-- <= 0) return false
     const times = { deadline: now() + searchMillis, lastDeadline: now() + claimMillis, searchAt: Infinity }
-    search(this.add({ clientId, wanted, mark: null, member: "", ...times, done }))
+    directory.askAll(this.add({ clientId, wanted, mark: null, member: "", ...times, done }))
     return true
   }
 
@@ -124,8 +131,8 @@ export class Claims {
   lost(member: string): void {
     for (const [request, claim] of [...this.claims]) {
       if (claim.member !== member) continue
-      claim.member = this.options.memberFor(claim.clientId)
-      this.options.ask(request, claim.member)
+      claim.member = this.options.view.memberFor(claim.clientId)
+      this.options.directory.askMember(request, claim.member)
     }
   }
 
@@ -134,20 +141,20 @@ export class Claims {
    */
   reassign(self: string): void {
     for (const [request, claim] of [...this.claims]) {
-      const member = this.options.memberFor(claim.clientId)
+      const member = this.options.view.memberFor(claim.clientId)
       if (claim.member !== self || member === self) continue
       claim.member = member
-      this.options.ask(request, member)
+      this.options.directory.askMember(request, member)
     }
   }
 
   tick(now: number): void {
     this.searchesLeft = searchesPerTick
     for (const [request, claim] of this.claims) {
-      if (now >= claim.deadline) this.options.serveAlone(request)
+      if (now >= claim.deadline) this.options.directory.answerHere(request)
       else if (now >= claim.searchAt && this.searchesLeft-- > 0) {
         claim.searchAt = now + 2 * patienceMillis
-        this.options.search(request)
+        this.options.directory.askAll(request)
       }
     }
   }

@@ -7,13 +7,12 @@ import { invariant } from "../../../otp/invariant.ts"
 import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../../Bus.ts"
 import type { HybridClock } from "../../HybridClock.ts"
 import { Announcing } from "./Announcing.ts"
-import { Claims, type Granted } from "./Claims.ts"
+import { type ClaimRoutes, Claims, type Granted } from "./Claims.ts"
 import { type Claim, type DirectoryOrders, DirectoryTable } from "./DirectoryTable.ts"
 import { readNames, readYield, Wanted, writeYield, type Yield } from "../orderFrames.ts"
 import { DirectoryView } from "./DirectoryView.ts"
 import {
   type Answer,
-  type Question,
   readAnswer,
   readClaim,
   readHoldings,
@@ -21,11 +20,10 @@ import {
   readQuestionAnswer,
   writeAnswer,
   writeClaim,
-  writeHoldings,
-  writeQuestion,
-  writeQuestionAnswer
+  writeHoldings
 } from "./directoryFrames.ts"
 import { ReassignedIds } from "./ReassignedIds.ts"
+import { UserQuestions, type UserQuestionsOptions } from "./UserQuestions.ts"
 import { WaitingClaims } from "./WaitingClaims.ts"
 import { FrameQueue, type FrameQueueCounts } from "./FrameQueue.ts"
 
@@ -34,7 +32,7 @@ const sweptPerSlice = 10_000
 /** The table waits this many times `moveMillis` for the end of a move, because the claimant may need several steps. */
 const movesWaitedFor = 3
 
-export interface DirectoryOptions {
+export interface DirectoryOptions extends Pick<UserQuestionsOptions, "judge"> {
   readonly bus: Bus
   readonly members: Members
   readonly clock: HybridClock
@@ -52,11 +50,6 @@ export interface DirectoryOptions {
   readonly onFound?: () => void
   /** This node has to hand a session over. */
   readonly onYield: (order: Yield) => void
-  /**
-   * Checks whether the session on this node belongs to this user (session/userDigest.ts) or to no user. `reply` is called
-   * in a turn of the cluster.
-   */
-  readonly judge: (clientId: string, mark: string, reply: (may: boolean) => void) => void
   readonly counts?: FrameQueueCounts
   /**
    * Continues long work in the next turn of the cluster. If it is missing or returns false, the work continues at the
@@ -65,7 +58,7 @@ export interface DirectoryOptions {
   readonly post?: (task: () => void) => boolean
 }
 
-export class Directory implements BusPart, DirectoryOrders {
+export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
   readonly kinds = [
     FrameKind.Claim,
     FrameKind.Search,
@@ -92,6 +85,7 @@ export class Directory implements BusPart, DirectoryOrders {
   private readonly announcing: Announcing
   private readonly frames: FrameQueue
   private readonly waitingClaims: WaitingClaims
+  private readonly questions: UserQuestions
   private readonly reassigned: ReassignedIds
   /** True while another slice of work is posted. */
   private goesOn = false
@@ -103,42 +97,16 @@ export class Directory implements BusPart, DirectoryOrders {
 
   constructor(options: DirectoryOptions) {
     this.options = options
-    const { bus, clock, moveMillis, now } = options
+    const { bus, clock, moveMillis } = options
     const table = this.table = new DirectoryTable(clock, this, moveMillis * movesWaitedFor)
     const view = this.view = new DirectoryView({ expectsPeers: () => false, ...options })
-    this.frames = new FrameQueue(bus, options.counts ?? { cluster_words_dropped_total: 0 })
-    this.reassigned = new ReassignedIds({
-      table,
-      now,
-      isOurs: (clientId) => view.memberFor(clientId) === bus.self.name,
-      memberCount: () => view.names.length,
-      isViewShared: () => view.isShared
-    })
-    this.waitingClaims = new WaitingClaims({
-      now,
-      claimMillis: options.claimMillis,
-      // If a node already holds a client id, it claims the id only when its session may be outdated. So its own entry
-      // does not count.
-      isKnown: (clientId, claimant) => {
-        const holder = table.holder(clientId)
-        return (holder !== undefined && holder !== claimant) || table.isMoving(clientId)
-      },
-      haveAllAnnounced: () => this.announcing.done && view.haveAllAnnounced
-    })
-    this.announcing = new Announcing({
-      bus,
-      view,
-      held: this.held,
-      atHome: ({ clientId, token }) => table.announce(clientId, this.self, token, now())
-    })
-    this.claims = new Claims({
-      now,
-      claimMillis: options.claimMillis,
-      memberFor: (clientId) => this.memberFor(clientId),
-      ask: (request, member) => this.askMember(request, member),
-      search: (request) => this.askAll(request),
-      serveAlone: (request) => this.answerHere(request)
-    })
+    const frames = this.frames = new FrameQueue(bus, options.counts ?? { cluster_words_dropped_total: 0 })
+    const shared = { ...options, self: this.self, directory: this, table, view, frames }
+    const announcing = this.announcing = new Announcing({ ...shared, held: this.held })
+    const waitingClaims = this.waitingClaims = new WaitingClaims({ ...shared, announcing })
+    this.questions = new UserQuestions({ ...shared, waitingClaims })
+    this.reassigned = new ReassignedIds(shared)
+    this.claims = new Claims(shared)
   }
 
   get hasClaims(): boolean {
@@ -200,7 +168,7 @@ export class Directory implements BusPart, DirectoryOrders {
     return this.claims.search(clientId, Wanted.State, done)
   }
 
-  private askAll(request: number): void {
+  askAll(request: number): void {
     const claim = this.claims.get(request)
     if (claim === undefined) return
     const { bus } = this.options
@@ -224,12 +192,12 @@ export class Directory implements BusPart, DirectoryOrders {
     this.yielding({ clientId, token, to: claimant, wanted })
   }
 
-  private askMember(request: number, member: string): void {
+  askMember(request: number, member: string): void {
     const claim = this.claims.get(request)
     if (claim === undefined) return
     const { clientId, mark } = claim
     if (mark === null) return this.sendClaim(request)
-    this.question({ request, clientId, claimant: this.self, mark, passedOn: false }, member)
+    this.questions.ask({ request, clientId, claimant: this.self, mark, passedOn: false }, member)
   }
 
   private sendClaim(request: number): void {
@@ -241,37 +209,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.answerHere(request)
   }
 
-  // --- which user owns a session -----------------------------------------------------------------------------------
-
-  private question(question: Question, node: string): void {
-    if (node === this.self) this.onQuestion(question)
-    else if (!this.frames.send(node, FrameKind.Question, writeQuestion(question))) this.answerQuestion(question, true)
-  }
-
-  private onQuestion(question: Question): void {
-    const { clientId, mark, passedOn } = question
-    if (passedOn || this.held.has(clientId)) {
-      return this.options.judge(clientId, mark, (may) => this.answerQuestion(question, may))
-    }
-    // Like a claim, the question waits until a node has announced the session.
-    this.waitingClaims.whenKnown(clientId, question.claimant, () => this.passOn(question))
-  }
-
-  private passOn(question: Question): void {
-    const { claimant, clientId } = question
-    const holder = this.table.holder(clientId)
-    if (holder === undefined || holder === this.self || holder === claimant || !this.reachable(holder)) {
-      return this.answerQuestion(question, true)
-    }
-    this.question({ ...question, passedOn: true }, holder)
-  }
-
-  private answerQuestion({ claimant, request }: Question, may: boolean): void {
-    if (claimant === this.self) this.onQuestionAnswer(request, may)
-    else this.frames.send(claimant, FrameKind.QuestionAnswer, writeQuestionAnswer({ request, may }))
-  }
-
-  private onQuestionAnswer(request: number, may: boolean): void {
+  userJudged(request: number, may: boolean): void {
     if (may) return this.sendClaim(request)
     this.claims.take(request)?.done({ token: 0, from: "", refused: true })
   }
@@ -417,10 +355,10 @@ export class Directory implements BusPart, DirectoryOrders {
         return
       }
       case FrameKind.Question:
-        return this.onQuestion(readQuestion(body))
+        return this.questions.onQuestion(readQuestion(body))
       case FrameKind.QuestionAnswer: {
         const { may, request } = readQuestionAnswer(body)
-        return this.onQuestionAnswer(request, may)
+        return this.userJudged(request, may)
       }
       case FrameKind.Yield:
         return this.yielding({ ...readYield(body), by: peer.name })
@@ -513,7 +451,7 @@ export class Directory implements BusPart, DirectoryOrders {
   }
 
   /** The member cannot be asked. This node serves the client, and announces the session when it can. */
-  private answerHere(request: number): void {
+  answerHere(request: number): void {
     const claim = this.claims.get(request)
     if (claim === undefined) return
     if (claim.member !== "") this.claims.unanswered++

@@ -3,6 +3,7 @@
 // handled in slices, in the cluster's turns. Invariant: a client id is not dropped during a move, or while a peer sees
 // other members. That peer may be right, and it would not announce the client id again.
 import type { DirectoryTable } from "./DirectoryTable.ts"
+import type { DirectoryView } from "./DirectoryView.ts"
 
 /** How long reassigned client ids stay for claims of nodes that do not know the change yet, in ms. */
 const keptMillis = 2_000
@@ -13,11 +14,9 @@ export interface ReassignedIdsOptions {
   readonly table: DirectoryTable
   /** ms since 1970. */
   readonly now: () => number
-  /** Returns true if this node is responsible for the client id. */
-  readonly isOurs: (clientId: string) => boolean
-  readonly memberCount: () => number
-  /** Returns true if all peers see the same members as this node. */
-  readonly isViewShared: () => boolean
+  readonly view: DirectoryView
+  /** The name of this node. */
+  readonly self: string
 }
 
 export class ReassignedIds {
@@ -40,34 +39,37 @@ export class ReassignedIds {
 
   /** Checks a client id that another node has added to the table. That node may see other members than this one. */
   look(clientId: string): void {
-    const { isOurs, now } = this.options
-    if (isOurs(clientId)) return
-    this.until = now() + keptMillis
+    if (this.isOurs(clientId)) return
+    this.until = this.options.now() + keptMillis
     this.marked.add(clientId)
   }
 
   /** Does one slice of the work. Returns true if there is more that can be done at once. */
   some(): boolean {
-    const { isOurs, isViewShared, memberCount, now, table } = this.options
-    const count = Math.ceil(hashedPerSlice / memberCount())
+    const { now, table, view } = this.options
+    const count = Math.ceil(hashedPerSlice / view.names.length)
     for (let seen = 0; this.toLook !== null && seen < count; seen++) {
       const { done, value } = this.toLook.next()
       if (done === true) this.toLook = null
       else this.look(value)
     }
     if (this.toLook !== null) return true
-    if (this.going === null && this.marked.size > 0 && now() >= this.until && isViewShared()) {
+    if (this.going === null && this.marked.size > 0 && now() >= this.until && view.isShared) {
       this.going = this.marked.values()
       this.marked = new Set()
     }
     for (let seen = 0; this.going !== null && seen < count; seen++) {
       const { done, value } = this.going.next()
       if (done === true) this.going = null
-      else if (!isOurs(value)) {
+      else if (!this.isOurs(value)) {
         table.drop(value)
         if (table.holder(value) !== undefined) this.look(value)
       }
     }
     return this.going !== null
+  }
+
+  private isOurs(clientId: string): boolean {
+    return this.options.view.memberFor(clientId) === this.options.self
   }
 }

@@ -1,6 +1,9 @@
 // Delays claims and questions if this member knows no holder of their client id. They wait because some node may not
 // have announced its sessions yet. Plain state in the cluster's turns.
 // Invariant: each of them runs once, after a limited time at the latest.
+import type { Announcing } from "./Announcing.ts"
+import type { DirectoryTable } from "./DirectoryTable.ts"
+import type { DirectoryView } from "./DirectoryView.ts"
 
 /** How long a claim waits until all peers have announced their sessions, in ms. */
 const waitMillis = 2_000
@@ -12,10 +15,9 @@ export interface WaitingClaimsOptions {
   readonly now: () => number
   /** After this time the claimant continues without an answer. */
   readonly claimMillis: number
-  /** Returns true if a node other than the claimant has the session. */
-  readonly isKnown: (clientId: string, claimant: string) => boolean
-  /** Returns true if all nodes have announced their sessions. */
-  readonly haveAllAnnounced: () => boolean
+  readonly table: Pick<DirectoryTable, "holder" | "isMoving">
+  readonly view: Pick<DirectoryView, "haveAllAnnounced">
+  readonly announcing: Pick<Announcing, "done">
 }
 
 interface Waiting {
@@ -44,23 +46,33 @@ export class WaitingClaims {
    * time.
    */
   whenKnown(clientId: string, claimant: string, run: () => void): void {
-    const { isKnown, haveAllAnnounced, now } = this.options
-    if (isKnown(clientId, claimant) || haveAllAnnounced()) return run()
-    this.waiting.push({ clientId, claimant, since: now(), run })
+    if (this.isKnown(clientId, claimant) || this.haveAllAnnounced) return run()
+    this.waiting.push({ clientId, claimant, since: this.options.now(), run })
   }
 
   look(): void {
     if (this.waiting.length === 0) return
-    const { claimMillis, isKnown, haveAllAnnounced, now } = this.options
+    const { claimMillis, now } = this.options
     const at = now()
     // The answer has to arrive before the claimant stops waiting.
     const most = at - this.heardAt < progressMillis ? Math.max(waitMillis, claimMillis * 0.9) : waitMillis
-    const isComplete = haveAllAnnounced()
+    const isComplete = this.haveAllAnnounced
     const { waiting } = this
     this.waiting = []
     for (const one of waiting) {
-      if (isComplete || at - one.since >= most || isKnown(one.clientId, one.claimant)) one.run()
+      if (isComplete || at - one.since >= most || this.isKnown(one.clientId, one.claimant)) one.run()
       else this.waiting.push(one)
     }
+  }
+
+  /** A node claims a client id that it holds only if its session may be outdated. So its own entry does not count. */
+  private isKnown(clientId: string, claimant: string): boolean {
+    const { table } = this.options
+    const holder = table.holder(clientId)
+    return (holder !== undefined && holder !== claimant) || table.isMoving(clientId)
+  }
+
+  private get haveAllAnnounced(): boolean {
+    return this.options.announcing.done && this.options.view.haveAllAnnounced
   }
 }
