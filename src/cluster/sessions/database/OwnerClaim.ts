@@ -3,6 +3,8 @@
 // Invariants: a claim is granted only if the row names this node and has the claim's token. The former owner may delete
 // its copy only after the row names this node.
 import { kindOf } from "../../../config/sessionIds.ts"
+import { isSuperseded } from "../../../session/move/outdatedConnect.ts"
+import type { Reconciler } from "../../../session/move/Reconciler.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
 import type { OwnerRow } from "../../../store/shared/OwnerTable.ts"
 import { type Bus, FrameKind } from "../../Bus.ts"
@@ -19,6 +21,7 @@ export interface ClaimParts {
   readonly now: () => number
   readonly claimMillis: number
   readonly takeover: Pick<Takeover, "arrivals" | "departures">
+  readonly reconciler: Reconciler
   readonly batches: OwnerBatches
   readonly checks: Pick<OwnerChecks, "held" | "judge">
   /** The client may still have a connection on another node, so the nodes have to keep facts. */
@@ -99,15 +102,15 @@ export class OwnerClaim {
 
   /** Decides the next step from the latest row. */
   private follow(row: OwnerRow | undefined): void {
-    const { cause, clientId, parts: { bus, checks, takeover } } = this
+    const { cause, clientId, parts: { bus, checks, reconciler, takeover } } = this
     this.token ||= row?.token ?? 0
     if (cause._tag === "Offer") {
       if (row?.node !== cause.from || row.token !== this.token) return this.refuseOffer(cause.from)
     } else {
       if (this.connect === undefined) return this.finish()
-      // The owner has released the row, or has left the cluster.
-      if (row === undefined) return this.ask("Claim")
-      if (row.token !== this.token) return this.finish({ _tag: "Superseded" })
+      // The owner has released the row, or has left the cluster. Or a later session of the client has come and gone.
+      if (row === undefined && !isSuperseded(reconciler, cause.request)) return this.ask("Claim")
+      if (row?.token !== this.token) return this.finish({ _tag: "Superseded" })
     }
     this.owner = row.node
     if (cause._tag === "Connect" && !cause.request.resume) return this.startClean(row)
