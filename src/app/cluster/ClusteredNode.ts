@@ -53,6 +53,8 @@ export interface ClusteredNode {
   prepareStop: () => Effect.Effect<void>
   /** True from `prepareStop` on. */
   isStopping: boolean
+  /** The number of stand-ins for dead members that run in this process, if `cluster.ownership` is "database". */
+  standIns: number
   /** Tells the other nodes that this one stops, so they do not wait until they count it as dead. */
   readonly goAway: Effect.Effect<void>
   /** Reads the secret and the certificates again. If one of the files has a fault, nothing changes. */

@@ -156,6 +156,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
         )
       }),
     isStopping: false,
+    standIns: 0,
     prepareStop: () => Effect.void,
     goAway: inClusterTurn(() => membership.goAway()),
     shareSettings: (current) => void cluster.post(() => introductions.change({ settings: uniformSettings(current) })),

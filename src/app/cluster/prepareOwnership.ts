@@ -72,6 +72,7 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
   new DatabaseOwnership(takeover, {
     ...sharedOptions(needs),
     table,
+    isAmongOthers: () => needs.clusteredNode.membership.seesMajority && needs.clusteredNode.standIns === 0,
     onFailure: (failure) => {
       const { log } = needs.core.services
       if (failure === undefined) return log.info("cluster: the table of owners answers again", {})

@@ -29,7 +29,8 @@ export const adoptMember = Effect.fnUntraced(function* (adoption: Adoption) {
 
 /** Returns the number of sessions that the store had. If this is interrupted, the stand-in stops like any node. */
 const emptyStore = Effect.fnUntraced(function* (adoption: Adoption, engine: MemberEngine) {
-  const { host, hostNode: { membership: members }, seen: { epoch, name } } = adoption
+  const { host, hostNode, hostNode: { membership: members }, seen: { epoch, name } } = adoption
+  yield* Effect.acquireRelease(Effect.sync(() => hostNode.standIns++), () => Effect.sync(() => hostNode.standIns--))
   const standIn = yield* StandIn.start({ host, members, name, engine, replacedEpoch: epoch })
   const sessions = standIn.broker.sessions.clientCount
   const relief = new Relief(adoption, standIn, engine)

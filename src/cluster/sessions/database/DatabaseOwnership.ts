@@ -18,7 +18,8 @@ import { type OwnerOrder, readOwnerOrder, writeOwnerOrder } from "./ownerFrames.
 
 export interface DatabaseOwnershipOptions extends Omit<OwnerBatchesOptions, "post"> {
   readonly bus: Bus
-  readonly members: { readonly seesMajority: boolean }
+  /** True if this node sees most members, and none of them runs in this process. */
+  readonly isAmongOthers: () => boolean
   readonly sessions: Sessions
   readonly reconciler: ClusterReconciler
   /** After this time a CONNECT gets "server unavailable". */
@@ -143,12 +144,13 @@ export class DatabaseOwnership implements Ownership {
   /**
    * A clean session needs no store. So the node ends the client's other sessions by an order to all peers, and enters
    * the new one when the database is back. A node that is cut off from most members cannot do that.
+   * Another process also has to keep the will, because the store cannot.
    */
   private serveWithoutDatabase(claim: OwnerClaim): void {
-    const { bus, clock, members } = this.options
+    const { bus, clock, isAmongOthers } = this.options
     const request = claim.connect?.request
     if (request === undefined || request.resume || request.isDurable || !isOfClient(request.clientId)) return
-    if (this.batches.silentMillis < cleanPatienceMillis || !members.seesMajority) return
+    if (this.batches.silentMillis < cleanPatienceMillis || !isAmongOthers()) return
     const order = { clientId: request.clientId, token: clock.next(), wanted: Wanted.End, mark: null }
     this.trouble()
     for (const peer of bus.peers.keys()) bus.send(peer, FrameKind.OwnerOrder, writeOwnerOrder(order))
