@@ -73,7 +73,8 @@ for (const key of [...totals.keys()].sort()) {
   console.log(`${String(count).padStart(10)}  ${key}${rate}`)
 }
 console.log(`${played} seeds, ${failed} with a violation, ${((realMillis() - began) / played).toFixed()} ms for each`)
-// The rarest step happens about once in 300 runs.
-const missed = played >= 3_000 && !FAULTS ? [...totals].filter(([, count]) => count === 0) : []
+// The rarest step happens about once in 300 runs. Only gossip with all faults takes every step.
+const isExpected = (key: string) => modeName === "gossip" || key.startsWith("fault")
+const missed = played >= 3_000 && !FAULTS ? [...totals].filter(([key, count]) => count === 0 && isExpected(key)) : []
 for (const [key] of missed) console.log(`never happened: ${key}`)
 process.exit(failed + missed.length > 0 ? 1 : 0)
