@@ -14,7 +14,7 @@ import { changes } from "../store/rows.ts"
 import { freePort } from "../support/freePort.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { TestClient } from "../support/TestClient.ts"
-import { devices, putToSleep, sendToAll, StoredNode, twoNodes, wakeAll } from "./StoredNode.ts"
+import { connectDevice, devices, putToSleep, sendToAll, StoredNode, twoNodes, wakeAll } from "./StoredNode.ts"
 
 let server: PostgresServer | undefined
 beforeAll(() => void (missingPostgres === undefined && (server = PostgresServer.start())))
@@ -35,7 +35,7 @@ const fill = async (node: StoredNode, workers: number, executable?: string): Pro
 }
 
 describe("the stores of workers", () => {
-  it("are all in a backup of the running node, which a node without workers takes over", async () => {
+  it("are all in a backup of the running node, which restores under another name and without workers", async () => {
     using node = await StoredNode.make()
     using other = await StoredNode.make("--node-name", "other@test")
     const file = join(node.directory, "backup.sqlite")
@@ -46,6 +46,12 @@ describe("the stores of workers", () => {
     await node.stop()
     await other.succeeds("store", "restore", file)
     assert.lengthOf(await sessionsOfWorkers(other), 2)
+    await other.start(2)
+    // A node that still waited for the former names would refuse this client.
+    const { client, reasonCode } = await connectDevice(other.port, "newcomer")
+    assert.strictEqual(reasonCode, 0)
+    await client.disconnect({ properties: { sessionExpiryInterval: 0 } })
+    await other.stop()
     await other.start(1)
     await wakeAll(other.port, ["first"])
     assert.lengthOf(await sessionsOfWorkers(other), 1)
@@ -136,6 +142,8 @@ describe("the stores of workers", () => {
       assert.deepStrictEqual(await b.members(), [...members.map((name) => `${name} alive up`), "b@test alive self"])
     }
     await wakeAll(a.port, payloads)
+    // This fails if a store still names a former member.
+    await a.succeeds("ctl", "cluster", "backup", join(a.directory, "backup"))
   })
 
   it("stay if the other workers have no room for their sessions", async () => {

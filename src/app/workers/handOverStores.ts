@@ -55,9 +55,7 @@ export const handOverStores = Effect.fnUntraced(function* (settings: Settings, r
   }
   // Without other nodes, no message for a former name is left now. So the workers can forget these names.
   const renamed = isOnNetwork(settings.cluster) ? [] : staying.filter(({ name, nextName }) => name !== nextName)
-  for (const { node } of renamed) node.cluster.post(() => node.membership.leave())
-  const gone = [...leaving, ...renamed]
-  yield* untilNone(() => sum(staying, (one) => sum(gone, ({ name }) => Number(knows(one, name)))))
+  yield* forgetNames(staying, renamed, leaving)
   yield* Effect.forEach(all, ({ stop }) => stop, { concurrency: "unbounded", discard: true })
   return regrouping.leaving.filter(({ worker }) => unsure.includes(worker))
 }, Effect.scoped)
@@ -107,8 +105,20 @@ const unfinishedPairs = (all: ReadonlyArray<Member>): number =>
 const waitingResults = ({ broker }: Member): number =>
   sum(broker.messageRules.current?.list() ?? [], ({ stored }) => stored)
 
-const knows = (member: Member, name: string): boolean =>
-  name !== member.name && member.node.membership.status(name) !== undefined
+/** The renamed members leave and keep their sessions. Otherwise the next start would wait for their former names. */
+const forgetNames = Effect.fnUntraced(function* (
+  staying: ReadonlyArray<Member>,
+  renamed: ReadonlyArray<Member>,
+  left: ReadonlyArray<Member>
+) {
+  const countPairs = (holds: (node: ClusteredNode, name: string) => boolean) => () =>
+    sum(staying, (one) => sum([...left, ...renamed], ({ name }) => Number(name !== one.name && holds(one.node, name))))
+  for (const { node } of staying) node.isStopping = true
+  for (const { node } of renamed) node.cluster.post(() => node.membership.leave())
+  yield* untilNone(countPairs(({ membership }, name) => membership.status(name) !== undefined))
+  for (const { node } of renamed) node.cluster.post(() => node.links.withdraw("this worker gets another name"))
+  yield* untilNone(countPairs(({ links }, name) => links.peers.has(name)))
+})
 
 /** Waits until the staying members have all retained messages and records of this one. Returns false if they lack some. */
 const passReplicas = Effect.fnUntraced(function* ({ node }: Member, staying: ReadonlyArray<Member>) {
