@@ -81,7 +81,7 @@ export class LiveCopy {
 
   end(): void {
     this.isEnded = true
-    if (!this.hasThreadEnded) this.thread.postMessage("end" satisfies CopyOrder)
+    if (!this.hasThreadEnded) this.thread.postMessage("end" satisfies CopyOrder, [])
     if (this.copy !== undefined) fs.closeSync(this.copy.handle)
     this.copy = undefined
   }
@@ -91,7 +91,7 @@ export class LiveCopy {
       if (!Deferred.isDoneUnsafe(this.stages[from])) {
         return Effect.fail(storeFailure("other", `it is too early to ${order}`))
       }
-      if (!Deferred.isDoneUnsafe(this.stages[to])) this.thread.postMessage(order)
+      if (!Deferred.isDoneUnsafe(this.stages[to])) this.thread.postMessage(order, [])
       return Deferred.await(this.stages[to])
     })
   }

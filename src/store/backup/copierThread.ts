@@ -15,7 +15,7 @@ const holdMillis = 3_000
 
 const { file, to }: CopyJob = workerData
 
-const report = (message: CopyReport): void => parentPort?.postMessage(message)
+const report = (message: CopyReport): void => parentPort?.postMessage(message, [])
 
 const orders = { hold: Promise.withResolvers<boolean>(), release: Promise.withResolvers<boolean>() }
 parentPort?.on("message", (order: CopyOrder) => {

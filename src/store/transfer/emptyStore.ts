@@ -3,13 +3,16 @@ import { Effect } from "effect"
 import { eachRecord } from "../eachRecord.ts"
 import { eachSession } from "../eachSession.ts"
 import { type Engine, growingChanges, type StoreFailure } from "../Engine.ts"
+import { storedMemberKind } from "../workers/storedMember.ts"
 
 const pageSize = 1_000
 
+/** A store that only knows its own name counts as empty. */
 export const isEmpty = Effect.fnUntraced(function* (
   store: Pick<Engine, "readRetained" | "readSessions" | "recordKinds">
 ): Effect.fn.Return<boolean, StoreFailure> {
-  return (yield* store.recordKinds).length === 0 && (yield* store.readSessions(0, 1)).length === 0 &&
+  return (yield* store.recordKinds).every((kind) => kind === storedMemberKind) &&
+    (yield* store.readSessions(0, 1)).length === 0 &&
     (yield* store.readRetained("", 1)).length === 0
 })
 

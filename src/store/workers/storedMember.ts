@@ -3,7 +3,7 @@
 import { Effect, Option, Schema } from "effect"
 import type { Engine, RecordRow, StoreFailure } from "../Engine.ts"
 
-const kind = "cluster_self"
+export const storedMemberKind = "cluster_self"
 
 const StoredMember = Schema.Struct({ name: Schema.String, epoch: Schema.Finite })
 export type StoredMember = typeof StoredMember.Type
@@ -11,7 +11,7 @@ export type StoredMember = typeof StoredMember.Type
 const decode = Schema.decodeUnknownOption(Schema.fromJsonString(StoredMember))
 
 export const storedMemberRecord = ({ epoch, name }: StoredMember): RecordRow => ({
-  kind,
+  kind: storedMemberKind,
   key: "member",
   value: Buffer.from(JSON.stringify({ name, epoch }))
 })
@@ -21,6 +21,6 @@ export const readStoredMember = (
   store: Pick<Engine, "readRecords">
 ): Effect.Effect<StoredMember | undefined, StoreFailure> =>
   Effect.map(
-    store.readRecords(kind, "", 1),
+    store.readRecords(storedMemberKind, "", 1),
     ([row]) => row && Option.getOrUndefined(decode(Buffer.from(row.value).toString()))
   )
