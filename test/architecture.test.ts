@@ -73,6 +73,7 @@ const readsOwnJson = [
   "messageRules/storedJson.ts",
   "session/will/storedSubject.ts",
   "store/transfer/lines.ts",
+  "store/workers/storedMember.ts",
   // Answers of the management API.
   "manage/server/OtherNodes.ts",
   "manage/server/mergePages.ts",

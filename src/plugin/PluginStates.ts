@@ -7,7 +7,7 @@ import type { StoreFailure } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 
 /** The kinds of records in the store. */
-const stateKind = "plugin state"
+export const stateKind = "plugin state"
 const unloadedKind = "plugin unloaded"
 
 const nothing = new Uint8Array()

@@ -6,6 +6,7 @@ import * as fs from "node:fs"
 import { join } from "node:path"
 import { setAsideKind } from "../../src/messageRules/SetAside.ts"
 import { Message } from "../../src/mqtt/Message.ts"
+import { derivedSchemaOf } from "../../src/store/postgres/cluster/clusterSchema.ts"
 import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
 import { contentOf } from "../../src/store/storedMessage.ts"
 import { run } from "../cli/EmqttdProcess.ts"
@@ -86,7 +87,9 @@ describe("the stores of workers", () => {
     await Promise.all([fill(node, 1), shared.start(1)])
     await node.succeeds("store", "export", file)
     await shared.stop()
-    // The member has reached its last stage, so its next start enters no session.
+    // The member has reached its last stage, so its next start enters no session. Its store has to be empty again.
+    const schema = derivedSchemaOf("emqttd", `emqttd@${listen}`)
+    server?.query(`DELETE FROM ${schema}.log; DELETE FROM ${schema}.record`)
     await shared.succeeds("store", "import", file)
     assert.lengthOf(await sessionsOfWorkers(shared), 1)
     await shared.start(1)

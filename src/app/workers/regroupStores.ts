@@ -7,6 +7,7 @@ import { isOfClient } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { storeOfWorker, workerDirectory } from "../../config/workerSettings.ts"
 import { setAsideKind } from "../../messageRules/SetAside.ts"
+import { stateKind } from "../../plugin/PluginStates.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { eachSession } from "../../store/eachSession.ts"
 import { type Engine, growingChanges, noChanges } from "../../store/Engine.ts"
@@ -54,12 +55,32 @@ const retire = Effect.fnUntraced(function* (engine: Engine, heir: Engine, hasPas
       { store, ...left, reason: reasonOf(left) }
     )
   }
-  // These results belong to no session, so they have not moved.
-  const refused = growingChanges()
-  yield* eachRecord(engine, setAsideKind, (record) => refused.records.push(record))
-  yield* heir.commit(refused, heir.highest.committedAt)
+  const dropped = yield* copyOwnRecords(engine, heir)
   yield* emptyStore(engine, yield* Clock.currentTimeMillis)
-  yield* Effect.logInfo("workers: the store of a former worker is taken over", { store })
+  yield* Effect.logInfo("workers: the store of a former worker is taken over", {
+    store,
+    ...(dropped > 0 && { plugin_values_dropped: dropped })
+  })
+})
+
+/**
+ * Copies the records that no cluster moves or replicates: refused results of message rules, and the state of plugins.
+ * The heir keeps its own value of a key. Returns how many other values are dropped for that.
+ */
+const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, heir: Engine) {
+  const changes = growingChanges()
+  let dropped = 0
+  for (const kind of [setAsideKind, stateKind]) {
+    const present = new Map<string, Uint8Array>()
+    yield* eachRecord(heir, kind, ({ key, value }) => present.set(key, value))
+    yield* eachRecord(engine, kind, (record) => {
+      const own = present.get(record.key)
+      if (own === undefined) changes.records.push(record)
+      else if (Buffer.compare(own, record.value) !== 0) dropped++
+    })
+  }
+  yield* heir.commit(changes, heir.highest.committedAt)
+  return dropped
 })
 
 const reasonOf = (left: { readonly sessions: number; readonly outbox_records: number }): string =>
