@@ -7,7 +7,7 @@ import { openPostgres, openPostgresReader } from "../../src/store/postgres/Postg
 import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
 import type { OpenReader } from "../../src/store/StoreReader.ts"
 import { exportStore } from "../../src/store/transfer/exportStore.ts"
-import { importStore } from "../../src/store/transfer/importStore.ts"
+import { importStore } from "../support/importStore.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { bytes, changes, delivery, message, session, subscription } from "./rows.ts"
 import { sqliteFolder } from "./sqliteFolder.ts"

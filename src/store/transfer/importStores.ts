@@ -58,10 +58,6 @@ export const importStores = Effect.fnUntraced(function* <R>(
   return lines.number
 })
 
-/** Imports the export of one store. */
-export const importStore = (engine: Engine, texts: Iterable<string>, now: number) =>
-  importStores(() => Effect.succeed(engine), texts, now)
-
 class NumberedLines {
   /** The number of the last line that was read. */
   number = 0
