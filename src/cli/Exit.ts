@@ -17,7 +17,7 @@ export const ExitCode = {
   InputOutput: 74,
   /** The configuration has faults. */
   Configuration: 78,
-  /** A second SIGINT ended the process at once. */
+  /** A second SIGINT ended the process at once, or a signal ended a command before its work was complete. */
   Interrupted: 130
 } as const
 
@@ -51,9 +51,21 @@ export const exitWith = (
     return yield* new ExitWith({ code })
   })
 
+let codeAfterSignal = 0
+
+/** For work whose result a script relies on, such as a backup. A signal must not end it with exit code 0. */
+export const failIfInterrupted = <A, E, R>(work: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
+  Effect.onInterrupt(work, () =>
+    Effect.sync(() => {
+      console.error("emqttd: interrupted before the work was complete")
+      codeAfterSignal = ExitCode.Interrupted
+    }))
+
 /**
  * A signal interrupts the main fiber. That is an orderly end: systemd and Docker would count the library's exit code
  * 130 as a failure.
  */
 export const chooseExitCode: Runtime.Teardown = (exit, onExit) =>
-  Exit.isFailure(exit) && Cause.hasInterruptsOnly(exit.cause) ? onExit(0) : Runtime.defaultTeardown(exit, onExit)
+  Exit.isFailure(exit) && Cause.hasInterruptsOnly(exit.cause)
+    ? onExit(codeAfterSignal)
+    : Runtime.defaultTeardown(exit, onExit)

@@ -7,37 +7,42 @@ import * as path from "node:path"
 import type { BackupStore } from "../../manage/backups/api.ts"
 import { beginBundle } from "../../store/backup/backupFile.ts"
 import { ask } from "../ctl/verb.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
+import { ExitCode, exitWith, failIfInterrupted } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
 
-export const fetchBackup = Effect.fnUntraced(function* (given: string) {
-  const directory = path.resolve(given)
-  const cannotCreate = (reason: string) => exitWith(ExitCode.InputOutput, [`emqttd: cannot create ${given}: ${reason}`])
-  const attempt = <A>(work: () => A) => Effect.catch(Effect.try({ try: work, catch: fileErrorReason }), cannotCreate)
-  if (fs.existsSync(directory)) return yield* cannotCreate("it exists already")
-  const unfinished = yield* Effect.acquireRelease(
-    attempt(() => fs.mkdtempSync(`${directory}.unfinished-`)),
-    (made) => Effect.sync(() => fs.rmSync(made, { recursive: true, force: true }))
-  )
-  const { id, stores } = yield* Effect.acquireRelease(
-    ask((api) => api.backups.begin()),
-    // If this fails, the members end the backup by themselves.
-    ({ id }) => Effect.ignore(ask((api) => api.backups.end({ params: { id } })))
-  )
-  // All stores are fetched at the same time, because a member drops a copy for which nobody asks.
-  const nodes = yield* Effect.forEach(
-    Object.entries(Array.groupBy(stores, ({ node }) => node)),
-    ([node, workers]) =>
-      Effect.gen(function* () {
-        const name = `${encodeURIComponent(node).replaceAll("%40", "@")}.sqlite`
-        const bytes = yield* fetchNode(id, workers, path.join(unfinished, name))
-        return { node, workers: workers.length, file: path.join(given, name), bytes }
-      }),
-    { concurrency: "unbounded" }
-  )
-  yield* attempt(() => fs.renameSync(unfinished, directory))
-  return nodes
-}, Effect.scoped)
+export const fetchBackup = Effect.fnUntraced(
+  function* (given: string) {
+    const directory = path.resolve(given)
+    const cannotCreate = (reason: string) =>
+      exitWith(ExitCode.InputOutput, [`emqttd: cannot create ${given}: ${reason}`])
+    const attempt = <A>(work: () => A) => Effect.catch(Effect.try({ try: work, catch: fileErrorReason }), cannotCreate)
+    if (fs.existsSync(directory)) return yield* cannotCreate("it exists already")
+    const unfinished = yield* Effect.acquireRelease(
+      attempt(() => fs.mkdtempSync(`${directory}.unfinished-`)),
+      (made) => Effect.sync(() => fs.rmSync(made, { recursive: true, force: true }))
+    )
+    const { id, stores } = yield* Effect.acquireRelease(
+      ask((api) => api.backups.begin()),
+      // If this fails, the members end the backup by themselves.
+      ({ id }) => Effect.ignore(ask((api) => api.backups.end({ params: { id } })))
+    )
+    // All stores are fetched at the same time, because a member drops a copy for which nobody asks.
+    const nodes = yield* Effect.forEach(
+      Object.entries(Array.groupBy(stores, ({ node }) => node)),
+      ([node, workers]) =>
+        Effect.gen(function* () {
+          const name = `${encodeURIComponent(node).replaceAll("%40", "@")}.sqlite`
+          const bytes = yield* fetchNode(id, workers, path.join(unfinished, name))
+          return { node, workers: workers.length, file: path.join(given, name), bytes }
+        }),
+      { concurrency: "unbounded" }
+    )
+    yield* attempt(() => fs.renameSync(unfinished, directory))
+    return nodes
+  },
+  Effect.scoped,
+  failIfInterrupted
+)
 
 /** Returns the size of the file. */
 const fetchNode = Effect.fnUntraced(

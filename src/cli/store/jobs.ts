@@ -13,14 +13,14 @@ import type { Line } from "../../store/transfer/lines.ts"
 import type { WorkerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, openAllReaders, openReader } from "../../store/workers/workerStores.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
+import { ExitCode, exitWith, failIfInterrupted } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
 import { importNode } from "./importNode.ts"
 import { linesOf } from "./linesOf.ts"
 import { megabytes, statsJson, statsLines } from "./statsText.ts"
 
 const orExit = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) =>
-  Effect.catch(work, (failure) => exitWith(ExitCode.InputOutput, [`emqttd: ${failure.message}`]))
+  failIfInterrupted(Effect.catch(work, (failure) => exitWith(ExitCode.InputOutput, [`emqttd: ${failure.message}`])))
 
 const nothingKept = exitWith(ExitCode.Usage, [
   "emqttd: there is no store: with these values of store.engine and store.durability the node keeps its data in memory"

@@ -114,6 +114,7 @@ export class LiveCopy {
   private finish(reason: string): void {
     if (this.hasThreadEnded) return
     this.hasThreadEnded = true
+    void this.thread.terminate()
     removeDatabase(this.job.to)
     for (const stage of Object.values(this.stages)) {
       Deferred.doneUnsafe(stage, Effect.fail(storeFailure("other", reason)))

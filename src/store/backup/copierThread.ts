@@ -17,11 +17,14 @@ const { file, to }: CopyJob = workerData
 
 const report = (message: CopyReport): void => parentPort?.postMessage(message, [])
 
-const orders = { hold: Promise.withResolvers<boolean>(), release: Promise.withResolvers<boolean>() }
+const orders = { hold: Promise.withResolvers<CopyOrder>(), release: Promise.withResolvers<CopyOrder>() }
 parentPort?.on("message", (order: CopyOrder) => {
-  if (order !== "end") return orders[order].resolve(true)
-  for (const { resolve } of Object.values(orders)) resolve(false)
+  for (const awaited of order === "end" ? Object.values(orders) : [orders[order]]) awaited.resolve(order)
 })
+
+const awaitOrder = async (order: keyof typeof orders): Promise<void> => {
+  if (await orders[order].promise === "end") throw new StoreTrouble("other", "the backup has ended")
+}
 
 /** The copy must not fill the disk of the store. */
 const requireRoom = (): void => {
@@ -32,8 +35,7 @@ const requireRoom = (): void => {
   throw new StoreTrouble("full", `store ${file}: its copy needs ${Math.ceil(needed / 1e6)} MB of free space beside it`)
 }
 
-/** Returns false if the backup is given up. */
-const takeSnapshot = async (database: DatabaseSync): Promise<boolean> => {
+const takeSnapshot = async (database: DatabaseSync): Promise<void> => {
   const hold = holdCommits(file)
   let timer: ReturnType<typeof setTimeout> | undefined
   try {
@@ -41,7 +43,7 @@ const takeSnapshot = async (database: DatabaseSync): Promise<boolean> => {
     report({ _tag: "Held" })
     const late = new StoreTrouble("other", "the other members were too slow, so its commits go on")
     const tooLate = new Promise<never>((_, reject) => timer = setTimeout(() => reject(late), holdMillis))
-    return await Promise.race([orders.release.promise, tooLate])
+    await Promise.race([awaitOrder("release"), tooLate])
   } finally {
     clearTimeout(timer)
     hold.close()
@@ -54,15 +56,18 @@ const copy = async (): Promise<void> => {
   try {
     database.exec("PRAGMA busy_timeout = 1000")
     report({ _tag: "Prepared" })
-    if (!(await orders.hold.promise) || !(await takeSnapshot(database))) return
+    await awaitOrder("hold")
+    await takeSnapshot(database)
     report({ _tag: "Released" })
     createFreshDataFile(to)
     await backup(database, to)
-    report({ _tag: "Copied" })
   } finally {
     database.close()
   }
 }
 
-void copy().catch((error: unknown) => report({ _tag: "Failed", message: troubleOf(file, error).message }))
-  .finally(() => parentPort?.close())
+// LiveCopy.ts ends the thread after either report.
+copy().then(
+  () => report({ _tag: "Copied" }),
+  (error: unknown) => report({ _tag: "Failed", message: troubleOf(file, error).message })
+)
