@@ -1,10 +1,13 @@
 // A real broker while its PostgreSQL restarts, fails over, loses answers, or goes back in time.
 import { Effect } from "effect"
 import { describe, expect, it, onTestFinished } from "vitest"
+import { parseAddress } from "../../src/store/postgres/address.ts"
+import { PgConnector } from "../../src/store/postgres/PgConnector.ts"
 import { DatabaseRelay } from "../support/DatabaseRelay.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { publishBytes } from "../support/packets.ts"
+import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 
 const stoppedLater = (server: PostgresServer): PostgresServer => {
@@ -71,6 +74,20 @@ describe.skipIf(missingPostgres !== undefined)("a broker with PostgreSQL", { tim
     await publisher.receive("puback", { messageId: 9 })
     await expectStored("before", "unanswered")
   })
+
+  it.skipIf(missingPgBouncer !== undefined)(
+    "counts a silent server behind a pooler as unreachable, and frees it",
+    async () => {
+      const server = stoppedLater(PostgresServer.start())
+      const pooler = await PgBouncer.start(server.url("pooled"))
+      onTestFinished(() => pooler.stop())
+      const connector = new PgConnector(Effect.runSync(parseAddress(pooler.url("pooled"), "")), () => Effect.void)
+      const sleeping = connector.use((connection) => connection.query("SELECT pg_sleep(600)"), "300 millis")
+      expect((await Effect.runPromise(Effect.flip(sleeping))).kind).toBe("unreachable")
+      const sleepers = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+      await eventually("the statement has ended", () => server.query(sleepers) === "0")
+    }
+  )
 
   it("finds the primary among several hosts, also after a failover to a synchronous standby", async () => {
     const primary = stoppedLater(PostgresServer.start())

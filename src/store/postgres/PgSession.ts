@@ -50,6 +50,8 @@ export class PgSession {
     const { dispatch } = driver
     const query = driver.query.bind(driver)
     driver.dispatch = (message) => {
+      // The answer to this session's own request to cancel would look like a fault of the statement.
+      if (this.hasTimedOut) return
       this.silentMillis &&= 0
       return isUnreplicated(message) ? this.fail(unreplicated) : dispatch(message)
     }
