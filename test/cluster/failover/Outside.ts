@@ -29,7 +29,7 @@ export class Outside {
 
   static async start(): Promise<Outside> {
     const outside = new Outside(
-      await Mosquitto.start(["max_queued_messages 1000000", "set_tcp_nodelay true"])
+      await Mosquitto.start(["max_queued_messages 1000000", "max_inflight_messages 1000", "set_tcp_nodelay true"])
     )
     await new Promise<void>((resolve) => outside.service.listen(0, "127.0.0.1", resolve))
     return outside
