@@ -12,7 +12,7 @@ import { Supervisor } from "../otp/Supervisor.ts"
 import type { Plugins } from "../plugin/Plugins.ts"
 import { eachRecord } from "../store/eachRecord.ts"
 import type { StoreFailure } from "../store/Engine.ts"
-import { placementInCluster } from "./cluster/bridgesOfCluster.ts"
+import { placementInCluster, RunsBridges } from "./cluster/bridgesOfCluster.ts"
 import { bridgeFamilies } from "../manage/bridges/metrics.ts"
 import { messageRuleFamilies } from "../manage/messageRules/metrics.ts"
 import { pluginFamilies } from "../manage/plugins/metrics.ts"
@@ -62,6 +62,7 @@ export const listExtensions = Effect.fnUntraced(function* (
   // The results that are set aside belong to the recovery, so they are read before the node joins its cluster.
   yield* messageRules.prepare(services.settings)
   const register = sessions.bridges
+  const runsBridges = yield* RunsBridges
   const bridges = yield* LazyExtension.make<Bridges>({
     noun: "bridge",
     isNeeded: ({ bridges }) => bridges.length > 0 || register.made.length > 0 || register.named().length > 0,
@@ -70,7 +71,7 @@ export const listExtensions = Effect.fnUntraced(function* (
       ({ Bridges }) =>
         Bridges.prepare(host, {
           identity,
-          placement: clusteredNode && placementInCluster(clusteredNode, sessions),
+          placement: clusteredNode && placementInCluster(clusteredNode, sessions, runsBridges),
           onState
         })
     ),

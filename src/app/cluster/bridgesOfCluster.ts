@@ -1,6 +1,6 @@
 // The bridges of a node in a cluster: which node runs them, and how another node takes them over when this one stops or
 // leaves.
-import { Effect } from "effect"
+import { Context, Effect } from "effect"
 import type { Placement } from "../../bridge/Placement.ts"
 import { bridgeClientId, mostBridgeConnections } from "../../config/bridgeNames.ts"
 import type { Sessions } from "../../session/Sessions.ts"
@@ -8,9 +8,13 @@ import type { ClusteredNode } from "./ClusteredNode.ts"
 
 type BridgingNode = Pick<ClusteredNode, "bridges" | "cluster" | "membership">
 
+/** False for a stand-in. It would compete with the living members for the sessions that it has to give them. */
+export const RunsBridges = Context.Reference<boolean>("emqttd/RunsBridges", { defaultValue: () => true })
+
 export const placementInCluster = (
   { bridges, cluster, membership }: BridgingNode,
-  sessions: Pick<Sessions, "get">
+  sessions: Pick<Sessions, "get">,
+  runsBridges: boolean
 ): Placement => {
   bridges.heldSince = (bridge) => sessions.get(bridgeClientId(bridge, 0))?.token ?? 0
   return {
@@ -19,7 +23,8 @@ export const placementInCluster = (
     follow: (changed) => void (bridges.onChange = changed),
     offer: (names) =>
       Effect.callback<void>((resume) => {
-        if (!cluster.post(() => bridges.offer(names, () => resume(Effect.void)))) resume(Effect.void)
+        const offered = runsBridges ? names : []
+        if (!cluster.post(() => bridges.offer(offered, () => resume(Effect.void)))) resume(Effect.void)
       })
   }
 }

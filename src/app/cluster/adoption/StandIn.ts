@@ -11,6 +11,7 @@ import type { Settings } from "../../../config/Settings.ts"
 import { hostPort, unixPath } from "../../../platform/Tcp.ts"
 import { type Engine, type StoreFailure, storeFailure } from "../../../store/Engine.ts"
 import { Broker } from "../../Broker.ts"
+import { RunsBridges } from "../bridgesOfCluster.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
 import { nextEpoch } from "../nextEpoch.ts"
 import { standInFolder } from "./standInFolder.ts"
@@ -45,7 +46,10 @@ export class StandIn {
     yield* standInFolder(settings.node.dataDir)
     // The clock of the dead member may have been ahead of this one.
     yield* nextEpoch(settings.node.dataDir, replacedEpoch)
-    const broker = yield* Effect.annotateLogs(Broker.start(settings, Effect.succeed(engine)), { stand_in_for: name })
+    const broker = yield* Broker.start(settings, Effect.succeed(engine)).pipe(
+      Effect.provideService(RunsBridges, false),
+      Effect.annotateLogs({ stand_in_for: name })
+    )
     const { clusteredNode } = broker
     if (clusteredNode === undefined) return yield* Effect.die(new Error("a stand-in is in a cluster"))
     clusteredNode.introductions.change({ replacedEpoch })
