@@ -163,13 +163,14 @@ export class Fleet {
     for (const line of [...this.senderLines, this.atPeer.line, ...this.devices.map(({ line }) => line)]) line.sleep()
   }
 
-  /** One publisher sends a few messages at once, so some are always on their way. */
+  /** One publisher sends a few messages at once. It waits for their answers, so a slow machine gets fewer messages. */
   private publish(): void {
     const { random } = this.parts
     const sender = this.senders[random(this.senders.length)]
+    if (sender?.isIdle !== true) return
     for (let left = 1 + random(3); left > 0; left--) {
       const target = random(5) === 0 ? "all" : this.devices[random(this.devices.length)]?.subscriber.name
-      sender?.publish(`${sender === this.remote ? "remote" : "local"}/${target}`)
+      sender.publish(`${sender === this.remote ? "remote" : "local"}/${target}`)
     }
   }
 

@@ -15,8 +15,6 @@ export interface Sent {
 }
 
 const day = 86_400
-/** The limit of messages in flight. */
-const window = 20
 
 export class Sender {
   readonly name: string
@@ -56,10 +54,10 @@ export class Sender {
     }
   }
 
-  /** Does nothing while the publisher has no connection or its window is full. */
+  /** Does nothing while the publisher has no connection. */
   publish(topic: string): void {
     const messageId = this.sent.length % 65_535 + 1
-    if (this.client?.closed !== false || this.inFlight.size >= window) return
+    if (this.client?.closed !== false) return
     const stream = `${this.name}.${this.connections}`
     const payload = `${stream}:${this.sent.length + 1}`
     const message = { stream, payload, topic, qos: this.qos, isAcknowledged: false, isResent: false }
