@@ -73,8 +73,7 @@ async function* adoption(server: PostgresServer): AsyncGenerator<string> {
   try {
     for (const [way, database] of [["directly", server], ["behind PgBouncer", pooler]] as const) {
       for (const { limitMillis, signal, title } of failures) {
-        const url = database.url(`${title}_${database === server ? "direct" : "pooled"}`)
-        const { all, early } = await measureAdoption(signal, url, sessions)
+        const { all, early } = await measureAdoption(signal, database.url("emqttd"), sessions)
         yield row(way, title, seconds(early), seconds(all))
         if (database === server) demand(`the wait for a ${title} node in ms`, early, limitMillis)
       }

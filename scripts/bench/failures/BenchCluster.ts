@@ -1,6 +1,7 @@
 // Three nodes on loopback for the measurements of failures. Each `start` gives a node the same data directory again.
 import * as fs from "node:fs"
 import * as http from "node:http"
+import * as path from "node:path"
 import { text } from "node:stream/consumers"
 import { eventually } from "../../../test/support/eventually.ts"
 import { freePort } from "../../../test/support/freePort.ts"
@@ -53,6 +54,8 @@ export class BenchCluster {
       "[http]",
       "enabled = false",
       "[cluster]",
+      // The name keeps the clusters in one database apart.
+      `name = "${path.basename(this.folder).toLowerCase()}"`,
       `listen = "${this.addresses[index]}"`,
       `peers = ${JSON.stringify(this.addresses)}`,
       ...settings
