@@ -165,12 +165,13 @@ export class Fleet {
 
   /** One publisher sends a few messages at once. It waits for their answers, so a slow machine gets fewer messages. */
   private publish(): void {
-    const { random } = this.parts
+    const { random, tell } = this.parts
     const sender = this.senders[random(this.senders.length)]
     if (sender?.isIdle !== true) return
     for (let left = 1 + random(3); left > 0; left--) {
       const target = random(5) === 0 ? "all" : this.devices[random(this.devices.length)]?.subscriber.name
-      sender.publish(`${sender === this.remote ? "remote" : "local"}/${target}`)
+      const message = sender.publish(`${sender === this.remote ? "remote" : "local"}/${target}`)
+      if (message !== undefined) tell(`PUBLISH ${message.payload} to ${target}`)
     }
   }
 

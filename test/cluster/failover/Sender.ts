@@ -55,15 +55,16 @@ export class Sender {
   }
 
   /** Does nothing while the publisher has no connection. */
-  publish(topic: string): void {
+  publish(topic: string): Sent | undefined {
     const messageId = this.sent.length % 65_535 + 1
-    if (this.client?.closed !== false) return
+    if (this.client?.closed !== false) return undefined
     const stream = `${this.name}.${this.connections}`
     const payload = `${stream}:${this.sent.length + 1}`
     const message = { stream, payload, topic, qos: this.qos, isAcknowledged: false, isResent: false }
     this.sent.push(message)
     this.inFlight.set(messageId, message)
     this.send(messageId, message)
+    return message
   }
 
   private send(messageId: number, { isResent, payload, qos, topic }: Sent): void {
