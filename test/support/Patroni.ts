@@ -40,7 +40,7 @@ export class Patroni {
   /** Returns when the standby is synchronous. */
   static async start(): Promise<Patroni> {
     const members: Array<Member> = []
-    for (const name of ["first", "second"]) {
+    for (const name of ["east", "west"]) {
       const port = await freePort(3)
       members.push({ name, port, httpPort: port + 1, votePort: port + 2 })
     }
