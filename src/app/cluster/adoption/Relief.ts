@@ -1,8 +1,9 @@
 // The work of a running stand-in, if `cluster.ownership` is "database": it empties its store and leaves the cluster.
 // Invariant: the stand-in stays while it has a session, while it owes a message, or while a member that it has not met
 // may keep messages for it. It serves waiting clients meanwhile, so nothing is gained by giving up.
-import { Effect } from "effect"
+import { Effect, Schedule } from "effect"
 import { bucketCount } from "../../../cluster/replicas/ReplicaStamps.ts"
+import { awaitBatch } from "../../../store/awaitBatch.ts"
 import { storeFailure } from "../../../store/Engine.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import type { HeldLease } from "../../../store/shared/HeldLease.ts"
@@ -28,8 +29,9 @@ const offerAgainMillis = 5_000
 /** After this time the log says why the stand-in stays. */
 const patienceMillis = 30_000
 
-const committed = (journal: Journal): Effect.Effect<void> =>
-  Effect.callback<void>((resume) => journal.whenIdle(() => resume(Effect.void)))
+/** Waits for all changes so far, also through a failure of the store. */
+const committed = (journal: Journal) =>
+  Effect.retry(Effect.suspend(() => awaitBatch(journal, journal.barrier())), Schedule.spaced("1 second"))
 
 export class Relief {
   private readonly adoption: Adoption
@@ -37,8 +39,8 @@ export class Relief {
   private readonly engine: MemberEngine
   /** The members that get no sessions. A running hand-over reads this list again for each session. */
   private readonly excluded: Array<string> = []
-  /** Why the stand-in has not left yet. */
-  private obstacle = "the sessions are on their way"
+  /** Why the stand-in has not left yet. Undefined while its work goes on. */
+  private obstacle: string | undefined
 
   constructor(adoption: Adoption, standIn: StandIn, engine: MemberEngine) {
     this.adoption = adoption
@@ -47,13 +49,14 @@ export class Relief {
   }
 
   readonly run = Effect.gen({ self: this }, function* () {
-    yield* Effect.forkChild(Effect.delay(Effect.sync(() => this.reportObstacle()), patienceMillis))
+    yield* Effect.forkChild(Effect.delay(this.reportObstacles, patienceMillis))
     yield* Effect.sleep(lingerMillis)
     yield* this.passOnReplicas
     while (true) {
       yield* until(() => this.isInTouch())
       yield* this.handOver
       if ((yield* this.isEmpty) && this.isInTouch()) break
+      this.obstacle ??= "the other members do not take all sessions"
       yield* Effect.sleep(offerAgainMillis)
     }
     yield* this.standIn.node.leave(this.excluded)
@@ -81,7 +84,7 @@ export class Relief {
   private readonly handOver = Effect.suspend(() => {
     const standIns = this.engine.lease.watch.members.filter(({ host }) => host !== "").map(({ name }) => name)
     this.excluded.splice(0, Infinity, ...standIns, ...this.standIn.otherStandIns)
-    this.obstacle = "the other members do not take all sessions"
+    this.obstacle = undefined
     return Effect.forEach(this.standIn.node.handOver, (step) => step(this.excluded), { discard: true })
   })
 
@@ -112,8 +115,11 @@ export class Relief {
     return false
   }
 
-  private reportObstacle(): void {
+  private readonly reportObstacles = Effect.gen({ self: this }, function* () {
     const { host, seen } = this.adoption
-    host.services.log.warning("cluster: the stand-in stays", { node: seen.name, reason: this.obstacle })
-  }
+    for (let reported: string | undefined;; reported = this.obstacle) {
+      yield* until(() => this.obstacle !== undefined && this.obstacle !== reported)
+      host.services.log.warning("cluster: the stand-in stays", { node: seen.name, reason: this.obstacle })
+    }
+  })
 }
