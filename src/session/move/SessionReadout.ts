@@ -86,7 +86,9 @@ export class SessionReadout implements Readout {
       const { journal, reads } = this.services
       const { lastSequence } = durable
       const pageSize = this.departing.outgoing.owed > longQueue ? largePage : smallPage
-      whenCommitted(journal, Math.max(durable.changedIn, durable.deliveredIn), () =>
+      whenCommitted(journal, Math.max(durable.changedIn, durable.deliveredIn), () => {
+        // The store reads one page at a time. So many moves must not queue up there for pages that are empty.
+        if (lastSequence <= this.after) return reply([], this.after < this.marked)
         reads.request({
           session: durable.number,
           after: this.after,
@@ -97,7 +99,8 @@ export class SessionReadout implements Readout {
             this.after = Math.max(this.after, read, hasMore(rows, pageSize) ? 0 : lastSequence)
             reply(rows, this.after < this.marked)
           }
-        }))
+        })
+      })
     })
   }
 
