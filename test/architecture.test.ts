@@ -70,6 +70,7 @@ const readsOwnJson = [
   "access/rules/RuleDatabase.ts",
   "access/users/User.ts",
   "store/postgres/MemberStores.ts",
+  "store/postgres/cluster/PgOwnerTable.ts",
   "messageRules/storedJson.ts",
   "session/will/storedSubject.ts",
   "store/transfer/lines.ts",

@@ -2,6 +2,7 @@
 // settings and the adoption of dead members. The command line uses this. Stand-ins and most tests start only a `Broker`.
 import { Effect } from "effect"
 import type { Settings } from "../config/Settings.ts"
+import { leaseOf } from "../store/shared/HeldLease.ts"
 import { Broker } from "./Broker.ts"
 import { startWatchdog } from "./watchdog/startWatchdog.ts"
 
@@ -13,9 +14,10 @@ export const startNode = Effect.fnUntraced(
     if (clusteredNode === undefined) return broker
     clusteredNode.shareSettings(broker.currentSettings)
     if (engine === undefined || settings.store.engine !== "postgres") return broker
-    if (engine.lease !== undefined) {
+    const lease = leaseOf(engine)
+    if (lease !== undefined) {
       const { adoptLostMembers } = yield* Effect.promise(() => import("./cluster/adoption/adoptLostMembers.ts"))
-      yield* Effect.forkScoped(adoptLostMembers(broker, clusteredNode, engine.lease))
+      yield* Effect.forkScoped(adoptLostMembers(broker, clusteredNode, lease))
     }
     const { adoptDeadMembers } = yield* Effect.promise(() => import("./cluster/adoption/adoptDeadMembers.ts"))
     yield* Effect.forkScoped(adoptDeadMembers(broker, clusteredNode, engine))

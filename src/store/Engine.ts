@@ -4,8 +4,6 @@
 // Invariants: an engine never blocks the event loop. A batch is committed before the next one begins. A committed
 // change survives everything that the `durability` setting promises.
 import type { Effect, Scope } from "effect"
-import type { HeldLease } from "./shared/HeldLease.ts"
-import type { OwnerTable } from "./shared/OwnerTable.ts"
 
 /**
  * A will: its PUBLISH packet in MQTT 5 form, its delay, and when it is due. Infinity = it is not due, because the
@@ -241,10 +239,6 @@ export interface Engine {
   readonly usedBytes?: number | undefined
   /** Fails when another broker has taken the store over. Undefined if that cannot happen. */
   readonly whenLost?: Effect.Effect<never, StoreFailure> | undefined
-  /** The owners of the cluster's sessions. Undefined unless `cluster.ownership` is "database". */
-  readonly owners?: OwnerTable | undefined
-  /** The lease of this store in the shared database. Undefined unless `cluster.ownership` is "database". */
-  readonly lease?: HeldLease | undefined
   /**
    * Finishes when the batch is as durable as configured. Only one commit may run at a time. `now` becomes
    * `committedAt`.

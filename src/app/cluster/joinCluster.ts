@@ -11,6 +11,7 @@ import type { Timed } from "../../otp/TimerWheel.ts"
 import { tcp } from "../../platform/runtimeTcp.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import { leaseOf } from "../../store/shared/HeldLease.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
 import type { Core } from "../startCore.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
@@ -30,7 +31,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   const { cluster, links, membership, routes, transport } = clusteredNode
   const { root, services, sessions } = core
   const { log, scheduler, settings, wheel } = services
-  yield* startTakeover(clusteredNode, core, engine?.owners)
+  yield* startTakeover(clusteredNode, core, leaseOf(engine)?.tenure.owners)
   routes.sessions = sessionKnowledge(services)
   yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, engine)
   if (engine !== undefined) yield* restoreClusterRoutes(engine, routes, log)

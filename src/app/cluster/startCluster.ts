@@ -3,6 +3,7 @@
 import { Effect, type Scope } from "effect"
 import { isClustered } from "../../config/sections/cluster.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { readStoredMember, storedMemberRecord } from "../../store/workers/storedMember.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
 import type { Foundation } from "../makeFoundation.ts"
@@ -26,7 +27,7 @@ export const prepareCluster = Effect.fnUntraced(function* (
   // A restored store may come from a machine whose clock was ahead. With a lower epoch, new messages would count as old.
   const former = engine === undefined ? undefined : yield* readStoredMember(engine)
   if (former !== undefined && former.epoch >= Date.now()) yield* nextEpoch(node.dataDir, former.epoch)
-  const clusteredNode = yield* makeClusteredNode({ ...foundation, journal }, engine?.lease)
+  const clusteredNode = yield* makeClusteredNode({ ...foundation, journal }, leaseOf(engine))
   const { key, kind, value } = storedMemberRecord(clusteredNode.links.self)
   journal.putRecord(kind, key, value)
   return clusteredNode

@@ -5,6 +5,7 @@ import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"
 import { aliveAt } from "../../store/aliveFile.ts"
 import { Journal } from "../../store/Journal.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
+import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { StoreReads } from "../../store/StoreReads.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { restoreClock, type StoredClock } from "./StoredClock.ts"
@@ -35,6 +36,7 @@ export const openStore = Effect.fn("openStore")(function* (
   }
   const engine = yield* given ?? openNodeEngine(settings, sink)
   const { message, session } = engine.highest
+  const lease = leaseOf(engine)
   const onDelay = ({ kind, message }: StoreFailure) =>
     log.warning("store: a commit has failed, clients wait for up to store.refuse_after", {
       store: engine.description,
@@ -62,7 +64,7 @@ export const openStore = Effect.fn("openStore")(function* (
     session,
     message,
     refuseAfterMillis,
-    leaseMillis: () => engine.lease?.safeMillis ?? Infinity,
+    leaseMillis: () => lease?.safeMillis ?? Infinity,
     onDelay,
     onAlarm,
     onUnstorable

@@ -1,9 +1,9 @@
 // The lease that a broker holds in the shared database. It renews the lease, and each renewal shows the leases of the
-// other members. The broker finds it at `Engine.lease`.
+// other members. The broker finds it with `leaseOf`.
 // Invariant: the watch gets a roster only with a renewal. So a node without its own lease sees no other lease as lost.
 import { Deferred, Effect } from "effect"
 import type { LogSink } from "../../metrics/EventLog.ts"
-import { type StoreFailure, storeFailure } from "../Engine.ts"
+import { type Engine, type StoreFailure, storeFailure } from "../Engine.ts"
 import { allowedSilence, leaseMillis, LeaseWatch, renewMillis } from "./LeaseWatch.ts"
 import { Stage } from "./OwnerTable.ts"
 import type { LeaseRequest, SharedDatabase, Tenure } from "./SharedDatabase.ts"
@@ -87,3 +87,7 @@ export class HeldLease {
     this.access.log("error", "cluster: the lease of this node has run out", { reason: message })
   }
 }
+
+/** Undefined unless `cluster.ownership` is "database". openMemberStore.ts gives an engine its lease. */
+export const leaseOf = (engine: Engine | undefined): HeldLease | undefined =>
+  engine !== undefined && "lease" in engine && engine.lease instanceof HeldLease ? engine.lease : undefined

@@ -3,13 +3,14 @@ import { Array, Effect } from "effect"
 import { kindOf, sessionIdOfRow } from "../../config/sessionIds.ts"
 import { eachSession } from "../eachSession.ts"
 import type { Engine } from "../Engine.ts"
+import { leaseOf } from "../shared/HeldLease.ts"
 import type { OwnerChange } from "../shared/OwnerTable.ts"
 
 const changesAtOnce = 1_000
 
 /** Returns the number of sessions whose clients have a later session in the cluster. `self` names the member. */
 export const enterOwners = Effect.fnUntraced(function* (engine: Engine, self: string) {
-  const { owners } = engine
+  const owners = leaseOf(engine)?.tenure.owners
   if (owners === undefined) return 0
   const tokens = new Map<string, number>()
   yield* eachSession(engine, ({ row }) => {

@@ -12,6 +12,7 @@ import type { Engine } from "../../../store/Engine.ts"
 import type { Broker } from "../../Broker.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
 import { type MemberStore, MemberStores, readMemberStores } from "../../../store/postgres/MemberStores.ts"
+import { leaseOf } from "../../../store/shared/HeldLease.ts"
 import { runStandIn } from "./runStandIn.ts"
 
 const checkMillis = 200
@@ -25,7 +26,7 @@ export const adoptDeadMembers = Effect.fnUntraced(function* (
 ): Effect.fn.Return<void, never, Scope.Scope> {
   const { log, scheduler, settings } = broker.services
   const { introductions, membership } = clusteredNode
-  const { lease } = engine
+  const lease = leaseOf(engine)
   const ownSchema = lease?.tenure.schema ?? schemaOf(settings.store.url)
   const stores = yield* exchangeStores(broker, clusteredNode, engine, ownSchema).pipe(
     Effect.retry(Schedule.spaced(settings.store.retryIntervalMillis)),
