@@ -55,7 +55,8 @@ export const cluster = section({
       this file.`,
     secretFile: setting("secret_file", file, "", "live")`
       A file with the secret in its first line, instead of secret. A second line of at least 16 characters is another
-      accepted secret, to change the secret node by node (docs/cluster.md). SIGHUP reads the file again.`,
+      accepted secret, to change the secret node by node (docs/cluster-security.md). SIGHUP reads the file
+      again.`,
     allowProtocol1: setting("allow_protocol_1", trueOrFalse, false, "live")`
       For a rolling upgrade from release 0.1.0: accepts nodes of that release. An attacker on the network path to such a
       node can change its messages, so remove this setting when all nodes are upgraded.`,

@@ -145,6 +145,18 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     assert.equal(await answerTo(stage, client, b, 1_000), "new")
   },
 
+  "restart: with wait_after_crash, a crash during a CONNECT keeps the session": async (stage) => {
+    const { a, b, machines } = stage
+    for (const { broker } of machines) broker.services.settings.cluster.waitAfterCrash = true
+    for (const { broker } of machines) broker.clusteredNode.later.reconciler.absences.trouble()
+    const client = await sleeper(stage, a)
+    a.disk.slowness = 60_000
+    assert.equal(await answerTo(stage, client, a, 20), "no answer")
+    a.disk.slowness = 0
+    await stage.restart(a)
+    assert.equal(await answerTo(stage, client, b), "resumed")
+  },
+
   "restart: with wait_after_crash, clients wait for a frozen node and for a killed one": async (stage) => {
     const { a, b, c, world } = stage
     for (const { broker } of [b, c]) broker.services.settings.cluster.waitAfterCrash = true

@@ -122,7 +122,10 @@ export class ClusterReconciler implements Reconciler, BusPart {
   }
 
   connected(clientId: string, token: number, cleanStart: boolean): void {
-    this.facts.record(clientId, { node: this.options.bus.self.name, token, endedBefore: cleanStart ? token : 0 })
+    const fact = { node: this.node, token, endedBefore: cleanStart ? token : 0 }
+    // If a crash undid the connection, this fact would make the client's only session count as outdated.
+    if (this.options.services.settings.cluster.waitAfterCrash && !cleanStart) this.facts.recordSafely(clientId, fact)
+    else this.facts.record(clientId, fact)
   }
 
   ended(clientId: string, token: number): void {

@@ -4,6 +4,7 @@
 // Invariant: the tokens of a fact only grow, so facts can arrive twice and in any order.
 import type { ClientFact } from "../../../session/move/Reconciler.ts"
 import type { Journal } from "../../../store/Journal.ts"
+import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
@@ -33,7 +34,7 @@ interface Backlog {
 
 export interface ReplicatedFactsOptions {
   readonly bus: Bus
-  readonly journal: Pick<Journal, "deleteRecordLazily" | "putRecordLazily">
+  readonly journal: Journal
   readonly clock: HybridClock
   readonly rememberMillis: number
   /** Above this number, the oldest fact is dropped. */
@@ -75,10 +76,26 @@ export class ReplicatedFacts implements BusPart {
 
   /** The change is stored with the next batch, so it is on disk with the session that it is about. */
   record(clientId: string, change: Partial<ClientFact>): void {
-    const { bus, clock, journal, post } = this.options
-    if (!this.join(clientId, { ...nothing, ...change, author: bus.self.name, stamp: clock.next(), isOwn: true })) return
+    if (this.store(clientId, change)) this.spread(clientId)
+  }
+
+  /** Like `record`, but the peers learn of the change only when a crash cannot undo it. */
+  recordSafely(clientId: string, change: Partial<ClientFact>): void {
+    const { journal } = this.options
+    if (this.store(clientId, change)) whenCommitted(journal, journal.barrier(), () => this.spread(clientId))
+  }
+
+  /** Returns true if the change is new. */
+  private store(clientId: string, change: Partial<ClientFact>): boolean {
+    const { bus, clock, journal } = this.options
+    const fact = { ...nothing, ...change, author: bus.self.name, stamp: clock.next(), isOwn: true }
+    if (!this.join(clientId, fact)) return false
     journal.putRecordLazily(factKind, clientId, this.write(this.body.reset(), clientId).written().slice())
-    if (this.unsent.size === 0) post(() => this.flush())
+    return true
+  }
+
+  private spread(clientId: string): void {
+    if (this.unsent.size === 0) this.options.post(() => this.flush())
     this.unsent.add(clientId)
   }
 
