@@ -118,6 +118,8 @@ export const prepareStopping = (
     const awaited = sessions.keptOfClients()
     cluster.post(() => {
       takeover.sayClosing()
+      // Slow clients can use up the time for the stop, so a first list goes out now.
+      announceStop(clusteredNode, takeover, sessions)
       // Wills that wait for an answer of other nodes are only in memory.
       clusteredNode.later.reconciler?.consultation.end()
     })
@@ -137,26 +139,29 @@ export const prepareStopping = (
     })
     return Effect.andThen(
       Effect.all([bridgesGone, clientsGone], { concurrency: "unbounded" }),
-      announceStop(clusteredNode, takeover, sessions)
+      confirmStop(clusteredNode, takeover, sessions)
     )
   }
 }
 
 /** Tells the peers which sessions stay on this node, so that their clients wait for its return. */
-const announceStop = Effect.fnUntraced(function* ({ later }: ClusteredNode, takeover: Takeover, sessions: Sessions) {
-  const awaited = later.reconciler?.awaited
-  if (awaited === undefined || takeover.ownership.name === "database") return
-  let arrivedBefore = -1
+const announceStop = ({ later }: ClusteredNode, takeover: Takeover, sessions: Sessions): void => {
+  if (takeover.ownership.name === "database") return
+  const clientIds = sessions.services.journal.enabled ? sessions.resumableIds() : []
+  later.reconciler?.awaited.announceStop(clientIds, takeover.closing)
+}
+
+/** Sends the final list, and waits until the peers have it. It is sent again if a session arrives meanwhile. */
+const confirmStop = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, takeover: Takeover, sessions: Sessions) {
+  let listedArrivals = -1
   const announce = () => {
-    // A session that arrives now is missing in the last list.
-    if (arrivedBefore === takeover.arrived) return
-    arrivedBefore = takeover.arrived
-    awaited.announceStop(sessions.resumableIds(), takeover.closing)
+    if (listedArrivals !== takeover.arrived) announceStop(clusteredNode, takeover, sessions)
+    listedArrivals = takeover.arrived
   }
   for (let looks = noticeMillis / lookMillis; looks > 0; looks--) {
     takeover.post(announce)
     yield* Effect.sleep(lookMillis)
-    if (awaited.isStopNoted && arrivedBefore === takeover.arrived) return
+    if (listedArrivals === takeover.arrived && clusteredNode.later.reconciler?.awaited.isStopNoted !== false) return
   }
   sessions.services.log.warning("cluster: a node has not confirmed the list of the sessions that stay here", {})
 })

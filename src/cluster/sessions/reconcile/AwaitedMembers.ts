@@ -124,7 +124,7 @@ export class AwaitedMembers implements BusPart, MembersListener {
 
   /** True when all peers have the list of this node. */
   get isStopNoted(): boolean {
-    return this.notice !== undefined && this.unconfirmed.size === 0
+    return this.unconfirmed.size === 0
   }
 
   /** Takes a record of the store, before the first link is up. */
