@@ -12,8 +12,7 @@ const stopped = (clientIds: ReadonlyArray<string>): Absence => ({
   since: 1_000,
   token: 2 ** 50,
   sessions: sessionListOf(clientIds),
-  told: ["b@host"],
-  outlived: []
+  told: ["b@host"]
 })
 
 /** The clock of the receiver is 500 ms ahead. */

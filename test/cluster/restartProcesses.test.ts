@@ -73,9 +73,9 @@ describe("a planned restart", { timeout: 300_000 }, () => {
     await stop(a, b)
     await stop(b)
     b = await start("b@test")
-    expect([await answerTo(b, "valve"), await answerTo(b, "meter")]).toEqual([true, serverUnavailable])
+    expect(await answerTo(b, "meter")).toBe(serverUnavailable)
     expect((await b.ctl("cluster", "remove", "a@test")).code).toBe(0)
-    expect(await answerTo(b, "meter")).toBe(false)
+    expect([await answerTo(b, "valve"), await answerTo(b, "meter")]).toEqual([true, false])
   })
 
   it("that takes too long gives the client a new session, which is counted and logged", async () => {

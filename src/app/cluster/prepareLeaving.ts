@@ -148,7 +148,7 @@ export const prepareStopping = (
 const announceStop = ({ later }: ClusteredNode, takeover: Takeover, sessions: Sessions): void => {
   if (takeover.ownership.name === "database") return
   const clientIds = sessions.services.journal.enabled ? sessions.resumableIds() : []
-  later.reconciler?.awaited.announceStop(clientIds, takeover.closing)
+  later.reconciler?.awaited.announceStop(clientIds)
 }
 
 /** Sends the final list, and waits until the peers have it. It is sent again if a session arrives meanwhile. */

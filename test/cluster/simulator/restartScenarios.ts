@@ -71,14 +71,35 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     assert.equal(a.broker.sessions.size, 0)
   },
 
-  "restart: after a stop of all nodes, the last one serves its own clients at once": async (stage) => {
+  "restart: after a stop of all nodes, clients wait until all are back": async (stage) => {
     const { a, b, c } = stage
     const [first, last] = [await sleeper(stage, a), await sleeper(stage, c, "sub1")]
     for (const machine of [a, b, c]) await stop(stage, machine)
-    await start(stage, c)
-    assert.deepEqual([await answerTo(stage, last, c), await answerTo(stage, first, c)], ["resumed", "refused"])
-    await start(stage, a, b)
-    assert.equal(await answerTo(stage, first, c), "resumed")
+    await start(stage, b, c)
+    assert.deepEqual([await answerTo(stage, first, c), await answerTo(stage, last, c)], ["refused", "refused"])
+    await start(stage, a)
+    assert.deepEqual([await answerTo(stage, first, c), await answerTo(stage, last, c)], ["resumed", "resumed"])
+  },
+
+  "restart: a node does not wait for a member that has left meanwhile": async (stage) => {
+    const { a, b, world } = stage
+    const client = await sleeper(stage, a)
+    await stop(stage, a)
+    b.leave([], () => {})
+    await world.advance(5_000)
+    await start(stage, a)
+    assert.equal(await answerTo(stage, client, a, 100), "resumed")
+  },
+
+  "restart: a member that only the returning node remembers holds up nobody": async (stage) => {
+    const { a, b, world } = stage
+    const client = await sleeper(stage, a)
+    await world.advance(restartTimeoutMillis)
+    a.broker.clusteredNode.later.reconciler.awaited.restore("forgotten")
+    await stop(stage, a)
+    await start(stage, a)
+    assert.equal(await answerTo(stage, stage.client("sub1"), b, 100), "new")
+    assert.equal(await answerTo(stage, client, a, 100), "resumed")
   },
 
   "restart: the first node does not resume a session that has ended on a later one": async (stage) => {

@@ -44,11 +44,11 @@ export class Resumptions {
     this.rollCalls = new RollCalls({ ...options, isHere: this.answerRollCall.bind(this) })
   }
 
-  /** Returns false if the claim has to wait, because the client may have ended its session on an awaited member. */
+  /** Returns false if the claim has to wait, because even a session within reach may be outdated. */
   admits(claim: ConnectClaim): boolean {
-    const outliver = resumes(claim) ? this.outliverOf(claim.clientId) : undefined
-    if (outliver !== undefined) this.postpone(claim, outliver)
-    return outliver === undefined
+    const unseen = resumes(claim) ? this.options.members.unseenFor(claim.clientId) : undefined
+    if (unseen !== undefined) this.postpone(claim, unseen)
+    return unseen === undefined
   }
 
   /** The claim has brought no session. Calls `serve` if there is none to wait for. */
@@ -88,7 +88,7 @@ export class Resumptions {
     const { claimAgain, members } = this.options
     const { clientId, deadline } = claim
     const isHere = this.isResumable(clientId)
-    const member = isHere ? this.outliverOf(clientId) : members.holderOf(clientId)
+    const member = isHere ? members.unseenFor(clientId) : members.holderOf(clientId)
     const isLate = now >= deadline && (!isHere || member !== undefined)
     if (isLate || claim.isAbandoned()) refuse(claim, member)
     else if (member === undefined) claimAgain(claim)
@@ -124,11 +124,6 @@ export class Resumptions {
     // The next attempt finds the session only if the directory lists it.
     directory.announce(clientId)
     return true
-  }
-
-  private outliverOf(clientId: string): Absence | undefined {
-    const { bus, members } = this.options
-    return members.outliverOf(clientId, this.isResumable(clientId) ? bus.self.name : undefined)
   }
 
   private isResumable(clientId: string): boolean {

@@ -35,10 +35,9 @@ export class AwaitedMembers implements BusPart, MembersListener {
   private readonly absences = new Map<string, Absence>()
   /** The peers whose release has this part. */
   private readonly readers = new Map<string, AbsenceReader>()
-  /** A peer may report a member that has left, because it does not know this yet. */
-  private readonly left = new Set<string>()
   /** The members that have a record in the store. */
   private readonly stored = new Set<string>()
+  private readonly startedAt: number
   private settlesAt = 0
   /** The notice of this node, once it stops. */
   private notice: Absence | undefined
@@ -47,6 +46,7 @@ export class AwaitedMembers implements BusPart, MembersListener {
 
   constructor(options: AwaitedMembersOptions) {
     this.options = options
+    this.startedAt = options.now()
     this.settings = options.services.settings.cluster
     this.frames = new FrameQueue(options.bus, options.services.counters)
   }
@@ -75,15 +75,13 @@ export class AwaitedMembers implements BusPart, MembersListener {
     return this.expected.find((absence) => this.isOverdue(absence) && this.mayHave(absence, clientId))
   }
 
-  /** Returns an awaited member on which a client may have ended a session of this node, or of any running node. */
-  outliverOf(clientId: string, node: string | undefined): Absence | undefined {
-    return this.awaited.find((absence) =>
-      absence.outlived.some((name) => name === (node ?? name)) && this.mayHave(absence, clientId)
-    )
+  /** Returns an unseen member. The client may have ended its session there, or have a newer one there. */
+  unseenFor(clientId: string): Absence | undefined {
+    return this.awaited.find((absence) => absence.cause === "unseen" && this.mayHave(absence, clientId))
   }
 
   has(name: string): boolean {
-    return this.absences.has(name)
+    return this.expected.some((absence) => absence.name === name)
   }
 
   /** False for a peer of an earlier release, and until the first frame on a new link. */
@@ -98,7 +96,8 @@ export class AwaitedMembers implements BusPart, MembersListener {
   }
 
   private isExpected({ cause }: Absence): boolean {
-    return this.settings.restartTimeoutMillis > 0 && (cause !== "lost" || this.settings.waitAfterCrash)
+    const { restartTimeoutMillis, waitAfterCrash } = this.settings
+    return restartTimeoutMillis > 0 && cause !== "gone" && (cause !== "lost" || waitAfterCrash)
   }
 
   private isOverdue({ since }: Absence): boolean {
@@ -113,11 +112,10 @@ export class AwaitedMembers implements BusPart, MembersListener {
 
   // --- this node stops and starts ----------------------------------------------------------------------------------
 
-  /** This node stops with these sessions. The peers in `closing` stop too, so they serve no more clients. */
-  announceStop(clientIds: ReadonlyArray<string>, closing: ReadonlySet<string>): void {
+  /** This node stops with these sessions. */
+  announceStop(clientIds: ReadonlyArray<string>): void {
     const { peers, self } = this.options.bus
-    for (const name of peers.keys()) this.store(name, !closing.has(name))
-    for (const { name, outlived } of this.awaited) this.store(name, outlived.includes(self.name))
+    for (const { name } of [...peers.values(), ...this.awaited]) this.store(name)
     this.notice = { ...this.beginning(self, "stopped"), sessions: sessionListOf(clientIds), told: [...peers.keys()] }
     for (const name of this.readers.keys()) this.tellNotice(name)
   }
@@ -128,16 +126,15 @@ export class AwaitedMembers implements BusPart, MembersListener {
   }
 
   /** Takes a record of the store, before the first link is up. */
-  restore(name: string, value: Uint8Array): boolean {
-    const outlived = value[0] === 1 ? [this.options.bus.self.name] : []
+  restore(name: string): boolean {
     this.stored.add(name)
-    this.absences.set(name, { ...this.beginning({ name, epoch: 0 }, "unseen"), outlived })
+    this.absences.set(name, this.beginning({ name, epoch: 0 }, "unseen"))
     return true
   }
 
-  private store(name: string, outlives: boolean): void {
+  private store(name: string): void {
     this.stored.add(name)
-    this.options.services.journal.putRecord(awaitedKind, name, Uint8Array.of(outlives ? 1 : 0))
+    this.options.services.journal.putRecord(awaitedKind, name, new Uint8Array(1))
   }
 
   private tellNotice(peer: string): void {
@@ -149,9 +146,8 @@ export class AwaitedMembers implements BusPart, MembersListener {
   // --- other members come and go -----------------------------------------------------------------------------------
 
   linkUp({ name }: Peer): void {
-    this.left.delete(name)
     this.forget(name)
-    if (this.settings.waitAfterCrash || this.notice !== undefined) this.store(name, this.notice !== undefined)
+    if (this.settings.waitAfterCrash || this.notice !== undefined) this.store(name)
     // The absences go first, so a peer that knows of this node's part has them too.
     for (const absence of this.absences.values()) this.tell(name, absence)
     this.frames.send(name, FrameKind.AwaitsMembers, empty)
@@ -164,17 +160,16 @@ export class AwaitedMembers implements BusPart, MembersListener {
     this.unconfirmed.delete(name)
     const { bus, members } = this.options
     // A node that goes closes its links itself.
-    if (this.left.has(name) || members.status(bus.self.name) !== "alive") return
+    if (members.status(bus.self.name) !== "alive") return
     const absence = this.absences.get(name) ?? this.beginning(peer, "lost")
     this.absences.set(name, absence)
     for (const other of bus.peers.keys()) if (!absence.told.includes(other)) this.tell(other, absence)
   }
 
   memberChanged(name: string, status: string): void {
-    if (status !== "left" && status !== "forgotten") return void this.left.delete(name)
-    this.forget(name)
-    if (status === "forgotten") return
-    this.left.add(name)
+    if (status !== "left" && status !== "forgotten") return
+    const epoch = (this.options.bus.peers.get(name) ?? this.absences.get(name))?.epoch ?? 0
+    this.absences.set(name, this.beginning({ name, epoch }, "gone"))
     this.settlesAt = this.options.now() + settleMillis
   }
 
@@ -194,9 +189,8 @@ export class AwaitedMembers implements BusPart, MembersListener {
   tick(now: number): void {
     const { options: { bus, services: { journal } }, settings } = this
     this.frames.tick()
-    for (const { cause, name, since } of this.absences.values()) {
-      // Membership does not know an unseen member, so it never forgets it.
-      if (cause === "unseen" && now - since > settings.forgetAfterMillis) this.absences.delete(name)
+    for (const { name, since } of this.absences.values()) {
+      if (now - since > settings.forgetAfterMillis) this.absences.delete(name)
     }
     if (this.stored.size === 0 || this.notice !== undefined) return
     const awaited = new Set(this.awaited.map(({ name }) => name))
@@ -207,14 +201,18 @@ export class AwaitedMembers implements BusPart, MembersListener {
     }
   }
 
-  private learn(absence: Absence, from: string): void {
-    const { bus, clock } = this.options
-    const { name } = absence
+  private learn(news: Absence, from: string): void {
+    const { bus, clock, now } = this.options
+    const { name } = news
     if (name === from) this.frames.send(from, FrameKind.StopNoted, empty)
-    else if (name === bus.self.name || bus.peers.has(name) || this.left.has(name)) return
-    clock.observe(absence.token)
+    else if (name === bus.self.name || bus.peers.has(name)) return
+    clock.observe(news.token)
     const known = this.absences.get(name)
-    this.absences.set(name, known === undefined ? absence : moreExact(known, absence))
+    // A node that has run for so long knows all members for which anybody should wait.
+    const isGone = known === undefined && news.cause === "unseen" &&
+      now() - this.startedAt > this.settings.restartTimeoutMillis
+    if (isGone) this.tell(from, this.beginning(news, "gone"))
+    else if (known === undefined || isMoreExact(news, known)) this.absences.set(name, news)
   }
 
   private forget(name: string): void {
@@ -232,8 +230,7 @@ export class AwaitedMembers implements BusPart, MembersListener {
       since: now(),
       token: clock.next(),
       sessions: sessionListOf([]),
-      told: [],
-      outlived: []
+      told: []
     }
   }
 
@@ -242,10 +239,8 @@ export class AwaitedMembers implements BusPart, MembersListener {
   }
 }
 
-/** Chooses between two reports about one member. */
-const moreExact = (known: Absence, news: Absence): Absence => {
+/** Compares two reports about one member. A node that stops can send a second list. */
+const isMoreExact = (news: Absence, known: Absence): boolean => {
   const order = news.epoch - known.epoch || causes.indexOf(news.cause) - causes.indexOf(known.cause)
-  if (order !== 0) return order > 0 ? news : known
-  if (news.cause === "stopped") return news.token > known.token ? news : known
-  return { ...known, outlived: [...new Set([...known.outlived, ...news.outlived])] }
+  return order === 0 ? news.cause === "stopped" && news.token > known.token : order > 0
 }

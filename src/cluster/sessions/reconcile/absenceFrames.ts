@@ -1,17 +1,20 @@
-// What a node knows about an absent member, and the frames in which it tells its peers. Plain code. A read beyond the
+// A node's knowledge about an absent member, and the frames in which it tells its peers. Plain code. A read beyond the
 // end throws a RangeError, which closes the link.
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 import type { SessionList } from "./SessionList.ts"
 
 /** Of two reports about one life of a member, the one with the later cause in this list is more exact. */
-export const causes = ["unseen", "lost", "stopped"] as const
+export const causes = ["unseen", "lost", "stopped", "gone"] as const
 
 export interface Absence {
   readonly name: string
-  /** The life of the member that has ended. 0: it is unseen. */
+  /** The life of the member that has ended. 0: it is not known. */
   readonly epoch: number
-  /** "unseen": a node has started and has not met the member yet. "lost": its link has broken without a notice. */
+  /**
+   * "unseen": a node has started and has not met the member yet. "lost": its link has broken without a notice. "gone":
+   * it is no member any more.
+   */
   readonly cause: (typeof causes)[number]
   /** The beginning of the absence, in ms on this node's clock and as a token. */
   readonly since: number
@@ -20,19 +23,17 @@ export interface Absence {
   readonly sessions: SessionList
   /** The nodes that a stopped member has told itself. */
   readonly told: ReadonlyArray<string>
-  /** An unseen member still served clients when these nodes stopped. So it may have ended their sessions. */
-  readonly outlived: ReadonlyArray<string>
 }
 
 const hashesPerFrame = 16_384
 
 /** Each frame has the whole head, and a part of the list. */
 export function* absenceFrames(absence: Absence, now: number): Iterable<Uint8Array> {
-  const { cause, epoch, name, outlived, sessions, since, token, told } = absence
+  const { cause, epoch, name, sessions, since, token, told } = absence
   const body = new BodyWriter()
   for (let at = 0; at === 0 || at < sessions.length; at += hashesPerFrame) {
     body.reset().text(name).uint64(epoch).uint8(causes.indexOf(cause)).float64(now - since).uint64(token)
-    body.uint16(told.length).texts(told).uint16(outlived.length).texts(outlived).uint32(sessions.length).uint32(at)
+    body.uint16(told.length).texts(told).uint32(sessions.length).uint32(at)
     for (const hash of sessions.subarray(at, at + hashesPerFrame)) body.uint32(hash)
     yield body.written()
   }
@@ -45,17 +46,17 @@ export class AbsenceReader {
   /** Returns undefined until the last frame of an absence has come. */
   read(bytes: Buffer, now: number): Absence | undefined {
     const reader = new BodyReader(bytes)
-    const names = () => Array.from({ length: reader.uint16() }, () => reader.text())
     const [name, epoch, cause] = [reader.text(), reader.uint64(), causes[reader.uint8()]]
     if (cause === undefined) throw new RangeError("an unknown cause of an absence")
     const head = { name, epoch, cause, since: now - reader.float64(), token: reader.uint64() }
-    const [told, outlived, count] = [names(), names(), reader.uint32()]
+    const told = Array.from({ length: reader.uint16() }, () => reader.text())
+    const count = reader.uint32()
     let at = reader.uint32()
     if (at === 0) this.sessions = new Uint32Array(count)
     const { sessions } = this
     while (!reader.atEnd) sessions[at++] = reader.uint32()
     if (at < count) return undefined
     this.sessions = new Uint32Array(0)
-    return { ...head, told, outlived, sessions }
+    return { ...head, told, sessions }
   }
 }
