@@ -667,6 +667,8 @@ export class Session extends Actor
   outdate(): void {
     if (!this.isOfClient || this.isOutdated || this.services.cluster.reconciler === null) return
     this.move.isOutdated = true
+    // Other nodes have kept no messages for it since the client left. So later positions say nothing about what it has.
+    this.move.keepReceipts()
     this.willChanges()
     if (this.lastWill?.content !== undefined && !this.isLeaving) this.services.counters.wills_outdated_total++
     this.lastWill = null

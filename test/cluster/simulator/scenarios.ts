@@ -182,6 +182,32 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual(mover.received.map(({ payload }) => payload), ["first", "second"])
   },
 
+  "an old session does not hide the messages that were kept from it": async (stage) => {
+    const { a, b, c, world } = stage
+    const [mover, stayer, publisher] = ["sub0", "sub1", "pub0"].map((id) => stage.client(id))
+    mover.topicFilter = "data"
+    stayer.topicFilter = "other"
+    await world.advance(40_000)
+    for (const client of [mover, stayer]) await stage.visit(client, b)
+    await stage.visit(publisher, c)
+    await world.advance(5_000)
+    b.kill()
+    await stage.visit(mover, a, 3_000)
+    mover.leave("disconnect")
+    await world.advance(1_000)
+    // The first message goes only to a. The second one takes b's position beyond it.
+    publisher.publish("data", "first", 1)
+    publisher.publish("other", "second", 1)
+    await world.advance(1_000)
+    a.kill()
+    b.start()
+    await world.advance(5_000)
+    await stage.visit(mover, c, 3_000)
+    a.start()
+    await world.advance(10_000)
+    assert.deepEqual(mover.received.map(({ payload }) => payload), ["first"])
+  },
+
   "a will that has moved still replaces the status of its own connection": async (stage) => {
     const { a, b, world } = stage
     const device = stage.device()
