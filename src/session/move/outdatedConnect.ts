@@ -39,7 +39,7 @@ export const needsOwnClaim = (
   claimed: Claimed
 ): boolean => {
   if (first === last) return false
-  if (claimed._tag !== "Granted") return true
+  if (claimed._tag !== "Granted") return last.connection.hasClosed !== true
   if (claimed.isFinal !== true) return hasLostSession(facts, first, claimed)
   return first.connect.cleanStart !== last.connect.cleanStart || first.expiryMillis !== last.expiryMillis
 }

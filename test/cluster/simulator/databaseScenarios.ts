@@ -1,6 +1,7 @@
 // Scripted runs of three simulated nodes with a shared database. scenarios.ts plays them.
 import assert from "node:assert/strict"
 import type { Client } from "./Client.ts"
+import { databaseHost } from "./DatabaseServer.ts"
 import type { Stage } from "./Stage.ts"
 
 const payloadsOf = ({ received }: Client) => received.map(({ payload }) => payload)
@@ -20,5 +21,47 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     await world.advance(2_000)
     await stage.visit(publisher, b)
     assert.deepEqual(payloadsOf(subscriber), ["first"])
+  },
+
+  "a claim that reaches the database late leaves no session after the end of a later one": async (stage) => {
+    const { a, b, network, world } = stage
+    const client = stage.client()
+    a.broker.clusteredNode.later.reconciler.absences.trouble()
+    const heal = network.cut([[a.name, databaseHost]])
+    await stage.visit(client, a, 300)
+    client.terms = { cleanStart: true, isDurable: false }
+    await stage.visit(client, b, 300)
+    client.leave("disconnect")
+    await world.advance(300)
+    heal()
+    await world.advance(4_000)
+    assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 0])
+  },
+
+  "a CONNECT that was closed while it waited makes no claim of its own": async (stage) => {
+    const { a, c, world } = stage
+    const client = stage.client()
+    await stage.visit(client, c)
+    c.losePower()
+    await world.advance(6_000)
+    await stage.visit(client, a, 200)
+    await stage.visit(client, a, 200)
+    const claimed = a.broker.counters.sessions_claimed_total
+    client.leave("close")
+    await world.advance(500)
+    assert.equal(a.broker.counters.sessions_claimed_total, claimed)
+  },
+
+  "an isolated node with a stand-in serves no device whose will it cannot keep": async (stage) => {
+    const { a, b, c, network, world } = stage
+    c.kill()
+    await world.advance(4_000)
+    const [host, other] = a.brokers.size > 1 ? [a, b] : [b, a]
+    assert.equal(host.brokers.size, 2)
+    network.cut([other.name, databaseHost].flatMap((name) => [[host.name, name], [name, host.name]]))
+    const device = stage.device()
+    device.terms = { ...device.terms, cleanStart: true, isDurable: false }
+    await stage.visit(device, host, 3_000)
+    assert.ok(!device.isConnected)
   }
 }

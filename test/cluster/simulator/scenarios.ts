@@ -2,7 +2,6 @@
 // simulator.test.ts runs this file. It prints one line for each scenario, and arguments choose some by their names.
 import assert from "node:assert/strict"
 import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
-import { databaseScenarios } from "./databaseScenarios.ts"
 import { replacePlatform } from "./platform.ts"
 import { restartScenarios } from "./restartScenarios.ts"
 import type { Stage } from "./Stage.ts"
@@ -477,6 +476,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 
 replacePlatform(undefined)
 const { openStage } = await import("./Stage.ts")
+const { databaseScenarios } = await import("./databaseScenarios.ts")
 const chosen = process.argv.slice(2)
 const { SEED, SEEDS, TRACE } = process.env
 const seeds = Array.from({ length: Number(SEEDS || 1) }, (_, index) => Number(SEED || 1) + index)

@@ -3,7 +3,7 @@
 // Invariants: a claim is granted only if the row names this node and has the claim's token. The former owner may delete
 // its copy only after the row names this node.
 import { kindOf } from "../../../config/sessionIds.ts"
-import { isSuperseded } from "../../../session/move/outdatedConnect.ts"
+import { isTooLateToSearch } from "../../../session/move/outdatedConnect.ts"
 import type { Reconciler } from "../../../session/move/Reconciler.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
 import type { OwnerRow } from "../../../store/shared/OwnerTable.ts"
@@ -108,9 +108,11 @@ export class OwnerClaim {
       if (row?.node !== cause.from || row.token !== this.token) return this.refuseOffer(cause.from)
     } else {
       if (this.connect === undefined) return this.finish()
-      // The owner has released the row, or has left the cluster. Or a later session of the client has come and gone.
-      if (row === undefined && !isSuperseded(reconciler, cause.request)) return this.ask("Claim")
-      if (row?.token !== this.token) return this.finish({ _tag: "Superseded" })
+      // The row does not show a later session that has come and gone, or one that began while this claim was on its way.
+      if (isTooLateToSearch(reconciler, cause.request)) return this.finish({ _tag: "Superseded" })
+      // The owner has released the row, or has left the cluster.
+      if (row === undefined) return this.ask("Claim")
+      if (row.token !== this.token) return this.finish({ _tag: "Superseded" })
     }
     this.owner = row.node
     if (cause._tag === "Connect" && !cause.request.resume) return this.startClean(row)
