@@ -52,6 +52,27 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.equal(a.broker.counters.sessions_claimed_total, claimed)
   },
 
+  "an outdated copy follows a session that leaves during their merge": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = stage.client()
+    await stage.visit(client, a)
+    // The move fails at its end, and the copy stays on a.
+    const { clusteredNode: { later: { takeover: { departures, ownership } } }, services: { reads } } = a.broker
+    departures.taken = (clientId, token) => departures.refused(clientId, token)
+    ownership.keeps = () => {}
+    await stage.visit(client, b, 12_000)
+    delete departures.taken
+    delete ownership.keeps
+    // The merge waits for its first page until the session has left again.
+    reads.request = (read) => {
+      delete reads.request
+      world.after(3_000, () => reads.request(read), a.process)
+    }
+    await stage.visit(client, a)
+    await stage.visit(client, c, 5_000)
+    assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 1])
+  },
+
   "an isolated node with a stand-in serves no device whose will it cannot keep": async (stage) => {
     const { a, b, c, network, world } = stage
     c.kill()
