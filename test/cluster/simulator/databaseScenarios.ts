@@ -73,6 +73,27 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 1])
   },
 
+  "an isolated node confirms no clean start, because it cannot end the former session": async (stage) => {
+    const { a, b, c, network } = stage
+    const client = stage.client()
+    await stage.visit(client, a)
+    network.cut([a.name, c.name, databaseHost].flatMap((name) => [[b.name, name], [name, b.name]]))
+    client.terms = { cleanStart: true, isDurable: false }
+    await stage.visit(client, b, 3_000)
+    assert.ok(!client.isConnected)
+  },
+
+  "a clean session begins while the database is down": async (stage) => {
+    const client = stage.client()
+    client.terms = { cleanStart: true, isDurable: false }
+    stage.database.server.stop()
+    for (const machine of stage.machines) {
+      await stage.visit(client, machine, 1_500)
+      assert.ok(client.isConnected)
+    }
+    assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 1])
+  },
+
   "an isolated node with a stand-in serves no device whose will it cannot keep": async (stage) => {
     const { a, b, c, network, world } = stage
     c.kill()

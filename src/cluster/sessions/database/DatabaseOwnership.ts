@@ -6,7 +6,7 @@ import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
 import { isSuperseded } from "../../../session/move/outdatedConnect.ts"
 import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../../session/Sessions.ts"
-import { type Bus, FrameKind, type Peer } from "../../Bus.ts"
+import { type Bus, FrameKind, type Members, type Peer } from "../../Bus.ts"
 import { readNames, Wanted } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
@@ -18,7 +18,8 @@ import { type OwnerOrder, readOwnerOrder, writeOwnerOrder } from "./ownerFrames.
 
 export interface DatabaseOwnershipOptions extends Omit<OwnerBatchesOptions, "post"> {
   readonly bus: Bus
-  /** True if this node sees most members, and none of them runs in this process. */
+  readonly members: Pick<Members, "present">
+  /** True if this node sees most members, and none of them runs in this process. So another one can keep a will. */
   readonly isAmongOthers: () => boolean
   readonly sessions: Sessions
   readonly reconciler: ClusterReconciler
@@ -40,6 +41,8 @@ export class DatabaseOwnership implements Ownership {
   private readonly parts: ClaimParts
   /** The open claims of each client id. Only the first one runs. */
   private readonly claims = new Map<string, Array<OwnerClaim>>()
+  /** The claims for which all members were told to end their sessions. */
+  private readonly endOrdered = new WeakSet<OwnerClaim>()
   private hasBegun = false
 
   constructor(takeover: Takeover, options: DatabaseOwnershipOptions) {
@@ -142,20 +145,31 @@ export class DatabaseOwnership implements Ownership {
   }
 
   /**
-   * A clean session needs no store. So the node ends the client's other sessions by an order to all peers, and enters
-   * the new one when the database is back. A node that is cut off from most members cannot do that.
-   * Another process also has to keep the will, because the store cannot.
+   * A clean session needs no store. So the node asks all present members to end the client's other sessions, and enters
+   * the new one when the database is back. It waits for their answers, because it may be cut off without knowing it.
    */
   private serveWithoutDatabase(claim: OwnerClaim): void {
-    const { bus, clock, isAmongOthers } = this.options
-    const request = claim.connect?.request
-    if (request === undefined || request.resume || request.isDurable || !isOfClient(request.clientId)) return
-    if (this.batches.silentMillis < cleanPatienceMillis || !isAmongOthers()) return
-    const order = { clientId: request.clientId, token: clock.next(), wanted: Wanted.End, mark: null }
+    const { batches, checks, endOrdered, options: { bus, clock, isAmongOthers, members }, takeover } = this
+    const { clientId, connect } = claim
+    if (connect === undefined || connect.request.resume || connect.request.isDurable || !isOfClient(clientId)) return
+    if (batches.silentMillis < cleanPatienceMillis || endOrdered.has(claim) || !isAmongOthers()) return
+    const others = members.present.filter((name) => name !== bus.self.name)
+    if (!others.every((name) => bus.peers.has(name))) return
+    const token = clock.next()
+    const unconfirmed = new Set(members.present)
+    const confirm = (name: string) => {
+      unconfirmed.delete(name)
+      if (unconfirmed.size > 0 || claim.connect === undefined) return
+      checks.unentered.add(clientId)
+      claim.answer({ _tag: "Granted", token, state: null, isFinal: true })
+    }
+    endOrdered.add(claim)
     this.trouble()
-    for (const peer of bus.peers.keys()) bus.send(peer, FrameKind.OwnerOrder, writeOwnerOrder(order))
-    this.checks.unentered.add(order.clientId)
-    claim.answer({ _tag: "Granted", token: order.token, state: null, isFinal: true })
+    for (const name of others) {
+      bus.send(name, FrameKind.OwnerOrder, writeOwnerOrder({ clientId, token, wanted: Wanted.End, mark: null }))
+      takeover.arrivals.granted(clientId, token, name, (outcome) => outcome === "none" && confirm(name))
+    }
+    confirm(bus.self.name)
   }
 
   private isClaiming(clientId: string): boolean {
