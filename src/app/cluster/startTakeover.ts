@@ -51,7 +51,7 @@ export const startTakeover = Effect.fnUntraced(function* (
         routes.routes.flush()
         return routes.routes.ownVersion
       },
-      knowsRoutes: (peer, version) => routes.routes.hasReached(peer, version),
+      knowsRoutes: (peer, version) => routes.absent.confirmsRoutes(peer, version),
       gaps: routes.gaps,
       reconciler,
       afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),

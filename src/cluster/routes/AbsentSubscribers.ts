@@ -9,6 +9,7 @@ import { isWildcard } from "../../router/TopicTrie.ts"
 import type { Bus, BusPart, Members, MembersListener, Peer } from "../Bus.ts"
 import type { Holder, HolderList, HolderLists } from "./HolderLists.ts"
 import { everything, type RouteExchange } from "./RouteExchange.ts"
+import type { SetVersion } from "./routeFrames.ts"
 
 export interface AbsentSubscribersOptions {
   readonly bus: Bus
@@ -22,6 +23,8 @@ export interface AbsentSubscribersOptions {
 }
 
 const checkMillis = 300
+/** A link that carries nothing is closed long before this time, in ms. */
+const doubtMillis = 30_000
 /** How many subscriptions of a topic can count as busy, and how many filters the name of a share has. */
 const mostFilters = 8
 
@@ -32,6 +35,8 @@ export class AbsentSubscribers implements BusPart, MembersListener {
   private readonly options: AbsentSubscribersOptions
   private sampled: ReadonlyArray<string> = []
   private checkAt = 0
+  /** The peers whose lists may lack a holder. The doubt ends only if the peer has a link after this time. */
+  private readonly doubtedUntil = new Map<string, number>()
 
   constructor(options: AbsentSubscribersOptions) {
     this.options = options
@@ -53,13 +58,25 @@ export class AbsentSubscribers implements BusPart, MembersListener {
     return `(unknown) ${nameOf([`${level}/#`, ...others.filter((one) => one !== everything && isWildcard(one))])}`
   }
 
+  /**
+   * True if this node knows this version of a peer's routes, to which a session has moved. The version does not show a
+   * new holder of a known filter. So the peer's list is in doubt until its frames have had time to arrive.
+   */
+  confirmsRoutes(peer: string, version: SetVersion): boolean {
+    if (!this.options.routes.hasReached(peer, version)) return false
+    this.keepAll(peer)
+    this.doubtedUntil.set(peer, this.checkAt + doubtMillis)
+    return true
+  }
+
   tick(now: number): void {
     this.listBusyFilters()
     if (now < this.checkAt) return
     this.checkAt = now + checkMillis
     const { bus, lists, members, routes } = this.options
     for (const [peer, list] of lists.ofPeers) {
-      if (members.status(peer) !== "dead" || bus.peers.has(peer)) continue
+      if (bus.peers.has(peer) && now >= (this.doubtedUntil.get(peer) ?? Infinity)) this.doubtedUntil.delete(peer)
+      if (members.status(peer) !== "dead" || bus.peers.has(peer) || this.doubtedUntil.has(peer)) continue
       routes.table.leaveOut(routes.numberOf(peer), this.unneededOf(peer, list))
     }
   }
@@ -101,13 +118,19 @@ export class AbsentSubscribers implements BusPart, MembersListener {
     }
   }
 
-  linkUp({ name }: Pick<Peer, "name">): void {
+  private keepAll(peer: string): void {
     const { routes } = this.options
-    routes.table.leaveOut(routes.numberOf(name), new Set())
+    routes.table.leaveOut(routes.numberOf(peer), new Set())
   }
 
-  memberChanged(name: string): void {
-    this.linkUp({ name })
+  linkUp({ name }: Pick<Peer, "name">): void {
+    this.keepAll(name)
+    this.doubtedUntil.delete(name)
+  }
+
+  memberChanged(name: string, status: string): void {
+    this.keepAll(name)
+    if (status === "left" || status === "forgotten") this.doubtedUntil.delete(name)
   }
 
   linkDown(): void {}

@@ -94,6 +94,32 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 1])
   },
 
+  "a node keeps messages for a dead member that has got a subscriber during a cut": async (stage) => {
+    const { a, b, c, network, world } = stage
+    const [comer, leaver, third, publisher] = ["sub0", "sub1", "sub2", "pub0"].map((id) => stage.client(id))
+    comer.topicFilter = leaver.topicFilter = third.topicFilter = "data"
+    await stage.visit(comer, a)
+    await stage.visit(leaver, b)
+    await stage.visit(publisher, c)
+    const heal = network.cut([[b.name, c.name]])
+    await stage.visit(comer, b, 1_500)
+    await stage.visit(leaver, a, 1_500)
+    // This makes a list its holders again, with their latest tokens.
+    await stage.visit(third, a, 100)
+    b.losePower()
+    heal()
+    // No node adopts b before the message is published.
+    const stop = network.cut([[a.name, databaseHost]])
+    c.broker.engine.lease.watch.isLost = () => false
+    await world.advance(9_000)
+    publisher.publish("data", "first", 1)
+    await world.advance(1_000)
+    stop()
+    await world.advance(15_000)
+    await stage.visit(comer, c, 3_000)
+    assert.deepEqual(payloadsOf(comer), ["first"])
+  },
+
   "an isolated node with a stand-in serves no device whose will it cannot keep": async (stage) => {
     const { a, b, c, network, world } = stage
     c.kill()
