@@ -82,6 +82,8 @@ interface NamedTables extends Table<Fields> {
   readonly example: string
   /** True if all nodes of a cluster must have tables of the same names. */
   readonly hasUniformNames?: true
+  /** True if the tables should be equal on all nodes. They compare digests, without secrets and paths. */
+  readonly hasUniformTables?: true
 }
 
 /** A table of the file, or several with names that the operator chooses. `Value` is its part of `Settings`. */

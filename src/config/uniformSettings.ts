@@ -1,24 +1,57 @@
 // The settings that should be the same on all nodes of a cluster. If they differ, a client gets other rights, limits or
 // messages when it connects to another node. Pure.
-// Invariant: secrets, paths and addresses are not among them.
+// Invariant: secrets, paths and the addresses of nodes are not among them.
 import { Record, Schema } from "effect"
+import { createHash } from "node:crypto"
+import { isDeepStrictEqual } from "node:util"
 import { sections, type Settings } from "./Settings.ts"
 import { valueAt } from "./SettingsSource.ts"
+import type { Fields, Named } from "./table.ts"
+
+/** The ending of a key whose value has a digest for each named table, as "bridges.*" has. */
+const eachTable = ".*"
+/** Other nodes get no longer value. Above it, one digest stands for all tables. */
+const mostDigestsLength = 2_000
 
 /** Values as texts, by keys such as "queue.capacity". Nodes of earlier releases get them too, so keep their form. */
 export const uniformSettings = (settings: Settings): ReadonlyMap<string, string> => {
   const values: Array<readonly [key: string, value: string]> = []
   const names: typeof values = []
-  for (const [table, { fields, hasUniformNames }] of Record.toEntries(sections)) {
+  for (const [table, { fields, hasUniformNames, hasUniformTables }] of Record.toEntries(sections)) {
     for (const [name, { codec, key, marks }] of Object.entries(fields)) {
       if (!marks.includes("uniform")) continue
       values.push([`${table}.${key}`, String(Schema.encodeSync(codec.schema())(valueAt(settings, [table, name])))])
     }
     const tables = settings[table]
-    if (hasUniformNames && Array.isArray(tables)) names.push([table, tables.map(({ name }) => name).sort().join()])
+    if (!Array.isArray(tables)) continue
+    if (hasUniformNames) names.push([table, tables.map(({ name }) => name).sort().join()])
+    if (hasUniformTables) names.push([table + eachTable, digestsOf(tables, fields)])
   }
   return new Map([values, names].flatMap((list) => list.sort(([a], [b]) => a < b ? -1 : 1)))
 }
+
+const digestsOf = (tables: ReadonlyArray<Named<object>>, fields: Fields): string => {
+  const sorted = tables.toSorted((one, other) => one.name < other.name ? -1 : 1)
+  const digests = sorted.map(({ name, ...table }) =>
+    `${encodeURIComponent(name)}=${digestOf(comparable(table, fields))}`
+  )
+  const all = digests.join("&")
+  return all.length <= mostDigestsLength ? all : `*=${digestOf(all)}`
+}
+
+/** Encoding hides secrets. Defaults are left out, so that a release with a further setting has the same digests. */
+const comparable = (table: object, fields: Fields): unknown =>
+  Object.entries(table).flatMap(([name, value]) => {
+    const field = fields[name]
+    if (field === undefined) return Object.keys(value ?? {}).length === 0 ? [] : [[name, value]]
+    if (field.codec.shape.kind === "path" || isDeepStrictEqual(value, field.default)) return []
+    const { codec, fields: inner } = field
+    if (inner !== undefined && Array.isArray(value)) return [[name, value.map((one) => comparable(one, inner))]]
+    return [[name, Schema.encodeSync(codec.schema())(value)]]
+  })
+
+const digestOf = (value: unknown): string =>
+  createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 8)
 
 export interface DifferentSetting {
   readonly key: string
@@ -33,11 +66,28 @@ export const differentSettings = (
   byNode: ReadonlyMap<string, ReadonlyMap<string, string>>
 ): ReadonlyArray<DifferentSetting> => {
   const rows = [...byNode].flatMap(([node, uniform]) => [...uniform].map(([key, value]) => ({ node, key, value })))
-  return [...Map.groupBy(rows, ({ key }) => key)]
+  return [...Map.groupBy(rows, ({ key }) => key).values()]
+    .flatMap((ofKey) => [...Map.groupBy(byTable(ofKey), ({ key }) => key)])
     .map(([key, ofKey]) => ({
       key,
       values: [...Map.groupBy(ofKey, ({ value }) => value)]
         .map(([value, same]) => ({ value, nodes: same.map(({ node }) => node).sort() }))
     }))
     .filter(({ values }) => values.length > 1)
+}
+
+interface Row {
+  readonly node: string
+  readonly key: string
+  readonly value: string
+}
+
+/** Splits rows of "bridges.*" into those of "bridges.cloud" and so on. A node without the table has the value "". */
+const byTable = (ofKey: ReadonlyArray<Row>): ReadonlyArray<Row> => {
+  if (ofKey[0]?.key.endsWith(eachTable) !== true) return ofKey
+  const names = new Set(ofKey.flatMap(({ value }) => [...new URLSearchParams(value).keys()]))
+  return ofKey.flatMap(({ key, node, value }) => {
+    const digests = new URLSearchParams(value)
+    return Array.from(names, (name) => ({ node, key: key.slice(0, -1) + name, value: digests.get(name) ?? "" }))
+  })
 }

@@ -8,7 +8,7 @@ import { parseSettings } from "../../src/config/parseSettings.ts"
 import { duration } from "../../src/config/settingCodecs.ts"
 import { defaultSettings, sections } from "../../src/config/Settings.ts"
 import { setting } from "../../src/config/table.ts"
-import { uniformSettings } from "../../src/config/uniformSettings.ts"
+import { differentSettings, uniformSettings } from "../../src/config/uniformSettings.ts"
 
 const decoded = (text: string) => decodeSettings([Result.getOrThrow(parseSettings("a.toml", text))])
 const settingsOf = (text: string) => Result.getOrThrow(decoded(text))
@@ -123,6 +123,33 @@ describe("the settings that nodes compare", () => {
       "message_rules": "a,b",
       "zones": ""
     })
+  })
+
+  const differing = (one: string, other: string) =>
+    differentSettings(new Map([one, other].map((text, node) => [`n${node}`, uniformSettings(settingsOf(text))])))
+  const far = 'addresses = ["mqtts://far"]'
+  const bridge = (lines: string, filter = "a/#") =>
+    `[bridges.up]\n${lines}\n[[bridges.up.topics]]\nfilter = "${filter}"`
+  const rules = (last: string) =>
+    Array.from({ length: 200 }, (_, at) => `[message_rules.r${at}]\nsql = "${at === 199 ? last : "a"}"`).join("\n")
+
+  it.each([
+    ["message_rules.r", '[message_rules.r]\nsql = "a"', '[message_rules.r]\nsql = "b"'],
+    ["message_rules.*", rules("a"), rules("b")],
+    ["bridges.up", bridge(far), ""],
+    ["bridges.up", bridge(far), bridge(far, "b/#")],
+    ["bridges.up", bridge(far), bridge('addresses = ["mqtt://two"]')],
+    ["sinks.s", '[sinks.s]\ntype = "http"\nbody = "list"', '[sinks.s]\ntype = "http"'],
+    ["zones.z", "[zones.z.queue]\ncapacity = 5", "[zones.z.queue]\ncapacity = 6"]
+  ])("include the content of %s", (key, one, other) => {
+    assert.deepStrictEqual(differing(one, other).map((different) => different.key), [key])
+    assert.deepStrictEqual(differing(one, one), [])
+  })
+
+  it("do not depend on secrets, paths or written defaults", () => {
+    const one = bridge('username = "u"\npassword = "one"\nca = "/one.pem"\nmax_hops = 3\naddresses = ["mqtts://far"]')
+    const other = bridge('username = "u"\npassword = "two"\nca = "/two.pem"\naddresses = ["mqtts://far"]')
+    assert.deepStrictEqual(differing(one, other), [])
   })
 
   it("have no secret", () => {

@@ -147,6 +147,7 @@ export const bridgeDefaults = defaultsOf(fields)
 
 export const bridges = namedSection({
   example: "cloud",
+  hasUniformTables: true,
   isLive: true,
   explanation: `
     Bridges connect this broker to others and carry messages between them (docs/bridges.md). Each table [bridges.NAME]

@@ -77,6 +77,7 @@ export const messageRuleDefaults = defaultsOf(fields)
 export const messageRules = namedSection({
   example: "temperatures",
   hasUniformNames: true,
+  hasUniformTables: true,
   isLive: true,
   explanation: `
     A message rule picks messages and events with SQL, and writes the results to a sink or publishes them again

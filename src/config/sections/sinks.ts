@@ -81,6 +81,7 @@ export const sinkDefaults = defaultsOf(fields)
 
 export const sinks = namedSection({
   example: "database",
+  hasUniformTables: true,
   isLive: true,
   explanation: `
     Message rules write to sinks. Each table [sinks.NAME] is one database, web service or file, and several rules can

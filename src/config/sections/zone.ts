@@ -20,6 +20,7 @@ const zone = Schema.Struct({
 export const zones = namedSection({
   example: "field",
   hasUniformNames: true,
+  hasUniformTables: true,
   isLive: true,
   explanation: `
     Zones have other limits for the clients of some listeners: those with zone = "<name>". The tables
