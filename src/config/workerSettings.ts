@@ -113,3 +113,9 @@ export const settingsOfWorker = (settings: Settings, worker: number): Settings =
   workerSettings({ ...settings, node: { ...settings.node, worker } })
 
 export const nameAsWorker = (settings: Settings, worker: number): string => nameOf(nodeNameOf(settings), worker)
+
+/** The members that a name stands for: `n@host` means `n-1@host`, `n-2@host` and so on, if they are among `all`. */
+export const membersCalled = (all: ReadonlyArray<string>, name: string): ReadonlyArray<string> => {
+  const workers = all.filter((one) => nodeOfWorker(one) === name)
+  return all.includes(name) || workers.length === 0 ? [name] : workers
+}

@@ -238,6 +238,8 @@ export class Counters {
    * connection.
    */
   forward_dropped_dead_total = 0
+  /** Messages that were kept for a node until it was removed or forgotten. */
+  forward_dropped_removed_total = 0
   /** Dropped because they exceed cluster.max_frame. */
   forward_dropped_too_long_total = 0
   /** Messages received from other nodes, and how many of them had been received before. */

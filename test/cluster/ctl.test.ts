@@ -63,7 +63,10 @@ describe("emqttd ctl cluster", { timeout: 300_000 }, () => {
     assert.match(alive.stderr, /b@test: this member is alive: only a dead member can be removed/)
     b.process.signal("SIGTERM")
     await a.logged("cluster: member is dead", "node=b@test")
-    assert.deepInclude(await a.ctl("cluster", "remove", "b@test"), { code: 0, stdout: "removed: b@test\n" })
+    assert.deepInclude(await a.ctl("cluster", "remove", "b@test"), {
+      code: 0,
+      stdout: "removed: b@test\nmessages kept for it: 0\n"
+    })
     await c.logged("cluster: member has left", "node=b@test")
     assert.notMatch(a.process.stderr, /member is suspect/)
   })

@@ -4,6 +4,7 @@ import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/b
 import type { Settings } from "../../src/config/Settings.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
+import { killAndWait, subscribe } from "./deadMembers.ts"
 import { numbered, publishAll, takeUntil } from "./streamsOfMessages.ts"
 
 let cluster: BrokerCluster
@@ -14,19 +15,7 @@ const start = (settings: Partial<Settings["cluster"]> = {}, more: Partial<Settin
   return cluster.start("a", "b", "c")
 }
 
-const subscribe = async (node: ClusteredBroker, clientId: string, filter: string) => {
-  const client = await node.durable(clientId)
-  await client.subscribe(filter, 1)
-  return client
-}
-
-const kill = async (name: string) => {
-  await cluster.settled()
-  await cluster.kill(name)
-  for (const { broker } of cluster.nodes.values()) {
-    await until(`${name} is dead`, () => broker.clusteredNode?.membership.status(name) === "dead")
-  }
-}
+const kill = (name: string) => killAndWait(cluster, name)
 
 const keepsFor = ({ remote }: ClusteredBroker, peer: string, topic: string): boolean =>
   remote.routes.table.match(topic).nodes.includes(remote.routes.numberOf(peer))

@@ -3,7 +3,7 @@ import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import type { TestClient } from "../support/TestClient.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
-import { removeMember } from "../../src/manage/cluster/handlers.ts"
+import { removeMember } from "../../src/manage/cluster/removeMembers.ts"
 
 let cluster: BrokerCluster
 beforeEach(() => {

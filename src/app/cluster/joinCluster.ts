@@ -32,7 +32,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   const { root, services, sessions } = core
   const { log, scheduler, settings, wheel } = services
   yield* startTakeover(clusteredNode, core, leaseOf(engine)?.tenure.owners)
-  routes.sessions = sessionKnowledge(services)
+  routes.sessions = sessionKnowledge(core)
   yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, engine)
   if (engine !== undefined) yield* restoreClusterRoutes(engine, routes, log)
   warnOfProtocol1(settings.cluster, log)

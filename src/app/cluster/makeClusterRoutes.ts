@@ -10,6 +10,7 @@ import {
   type SessionKnowledge
 } from "../../cluster/routes/ClusterRoutes.ts"
 import { listedKind } from "../../cluster/routes/HolderLists.ts"
+import { isAfter } from "../../cluster/forward/Entry.ts"
 import { filledKind, gapKind } from "../../cluster/forward/gapFrames.ts"
 import { outboxKind, positionKind } from "../../cluster/forward/outboxRecords.ts"
 import type { Links } from "../../cluster/links/Links.ts"
@@ -17,6 +18,7 @@ import type { Membership } from "../../cluster/membership/Membership.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import type { Core } from "../startCore.ts"
 
 export type ClusterRoutesNeeds = Pick<
   SessionServices,
@@ -35,7 +37,7 @@ export const makeClusterRoutes = (
   membership: Membership
 ): ClusterRoutes => {
   const { forwardTimeoutMillis, maxFrameBytes, outboxBytes, outboxMessages, outboxWhenFull } = settings.cluster
-  const routes = new ClusterRoutes({
+  const routes: ClusterRoutes = new ClusterRoutes({
     bus: links,
     members: membership,
     strategy: settings.shared.strategy,
@@ -73,8 +75,15 @@ export const makeClusterRoutes = (
         node,
         dropped: Array.from(losses, ([subscription, messages]) => `${messages} for ${subscription}`).join("; ")
       }),
-    onDropped: (node, messages) =>
-      log.warning("cluster: messages for a node that is gone were dropped", { node, messages })
+    onDrop: (stream) => {
+      const { byteSize: bytes, peer: node, size: kept } = stream
+      const delivered = routes.redelivery.conclude(stream)
+      const dropped = Math.max(0, kept - delivered)
+      counters.forward_dropped_removed_total += dropped
+      const fields = { node, messages: dropped, kept, bytes, delivered }
+      if (dropped > 0) log.warning("cluster: messages for a node that is gone were dropped", fields)
+      else if (kept > 0) log.info("cluster: messages for a node that is gone were delivered", fields)
+    }
   })
   membership.listen(routes.routes)
   membership.listen(routes.forwarder)
@@ -96,16 +105,25 @@ export const makeClusterRoutes = (
     routes.filler,
     routes.gaps,
     routes.holders,
-    routes.absent
+    routes.absent,
+    routes.backlogs,
+    routes.redelivery
   )
   return routes
 }
 
 /** Answers the questions of the routes about sessions. */
-export const sessionKnowledge = ({ cluster }: SessionServices): SessionKnowledge => ({
+export const sessionKnowledge = ({ services: { cluster }, sessions }: Core): SessionKnowledge => ({
   hasEnded: ({ clientId, token }, node) => {
     const fact = cluster.reconciler?.factOf(clientId)
     return fact !== undefined && token < fact.endedBefore && fact.node !== node
+  },
+  mayLack: (clientId, place, isAgain) => {
+    const session = sessions.get(clientId)
+    // A session with receipts skips by itself what it has had.
+    if (!isAgain || (session?.move.receipts ?? null) !== null) return true
+    // Any other session has got the original, unless it has subscribed to something since then.
+    return session?.subscribedAt?.some((last) => last.node === place.node && !isAfter(place, last)) === true
   }
 })
 

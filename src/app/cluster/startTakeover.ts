@@ -53,6 +53,7 @@ export const startTakeover = Effect.fnUntraced(function* (
       },
       knowsRoutes: (peer, version) => routes.absent.confirmsRoutes(peer, version),
       gaps: routes.gaps,
+      backlogs: routes.backlogs,
       reconciler,
       afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
       bus: links,

@@ -34,6 +34,8 @@ export const mostHopsInFrame = 7
  */
 export const isGapKey = (key: string): boolean => key.startsWith("$gap/")
 
+export const isForGroups = ({ groups: [key] }: Target): boolean => key !== undefined && !isGapKey(key)
+
 /**
  * Position in the stream from one node to another. `epoch` identifies one start of the sender. `sequence` counts the
  * messages that the sender has published and kept. A message for several nodes has the same position in each stream, so
@@ -54,6 +56,10 @@ export const isAfter = (one: Position, other: Position): boolean =>
  * the epoch, and the distance to the former sequence. A node of protocol 1 treats this as a gap that no session has.
  */
 const movedKey = "$gap/from "
+
+/** The key for a copy that now has this sequence. */
+export const formerPositionKey = (former: Position, sequence: number): string =>
+  `${movedKey}${former.epoch} ${former.sequence - sequence}`
 
 /** The position that a copy for a gap had when it was published. */
 export const originalPosition = (keys: ReadonlyArray<string>, position: Position): Position => {
@@ -195,7 +201,7 @@ export class Entry extends Run implements Position {
 
   /** Changes the position of an entry that was copied to fill a gap. */
   moveTo({ epoch, sequence }: Position): void {
-    const key = `${movedKey}${this.epoch} ${this.sequence - sequence}`
+    const key = formerPositionKey(this, sequence)
     this.target = { ...this.target, groups: [...this.target.groups, key] }
     this.epoch = epoch
     this.sequence = sequence

@@ -12,7 +12,7 @@ import type { Journal, Waiter } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
 import type { PeerStores } from "../StoreStates.ts"
-import { type Entry, isAfter, isGapKey, nowhere, type PeerMessage, type Position, type Target } from "./Entry.ts"
+import { type Entry, isAfter, isForGroups, nowhere, type PeerMessage, type Position, type Target } from "./Entry.ts"
 import {
   messagesOf,
   readMessages,
@@ -64,7 +64,8 @@ export interface ForwarderOptions {
   readonly subscriptionsOn?: (peer: string, topicName: TopicName) => string
   readonly onLoss?: OutboxOwner["onLoss"]
   readonly onRoom?: OutboxOwner["onRoom"]
-  readonly onDropped?: (peer: string, messages: number) => void
+  /** Called before the messages for a peer that has left or is forgotten are dropped. */
+  readonly onDrop?: (stream: PeerStream) => void
   /** The numbers of the nodes, which `keep` uses. */
   readonly names?: NodeNames
   /**
@@ -169,8 +170,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
 
   private subscriptionsOf(peer: string, entry: Entry): string {
     const { subscriptionsOn, topics } = this.options
-    const groups = entry.target.groups.filter((key) => !isGapKey(key))
-    if (groups.length > 0 || subscriptionsOn === undefined) return groups.join(", ")
+    if (isForGroups(entry.target) || subscriptionsOn === undefined) return entry.target.groups.join(", ")
     if (entry.count === 1) return subscriptionsOn(peer, entry.message.topicName)
     const [name = "", ...others] = Array.from(messagesOf(entry, topics), (one) => subscriptionsOn(peer, one.topicName))
     return others.every((other) => other === name) ? name : severalSubscriptions
@@ -236,8 +236,10 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   }
 
   private drop(name: string): void {
-    const dropped = this.streams.get(name)?.drop() ?? 0
-    if (dropped > 0) this.options.onDropped?.(name, dropped)
+    const stream = this.streams.get(name)
+    if (stream === undefined) return
+    this.options.onDrop?.(stream)
+    stream.drop()
   }
 
   /** The messages that this node keeps for a peer. */

@@ -10,7 +10,7 @@ import type { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, FrameKind } from "../Bus.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { PeerStores } from "../StoreStates.ts"
-import { Entry, isAfter, isGapKey, nowhere, type PeerMessage, type Position, type Target, toRoutes } from "./Entry.ts"
+import { Entry, isAfter, isForGroups, nowhere, type PeerMessage, type Position, type Target, toRoutes } from "./Entry.ts"
 import { beginMessages, frameBytes, type Progress, writeRun } from "./forwardFrames.ts"
 import { LooseRuns } from "./LooseRuns.ts"
 import { mergeCopies } from "./mergeCopies.ts"
@@ -123,6 +123,15 @@ export class PeerStream {
 
   get byteSize(): number {
     return this.outbox.bytes
+  }
+
+  get isHalfFull(): boolean {
+    return this.outbox.isHalfFull
+  }
+
+  /** The first entry that the peer has not acknowledged. */
+  get oldest(): Entry | undefined {
+    return this.size === 0 ? undefined : this.entries[this.first]
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------
@@ -477,15 +486,14 @@ export class PeerStream {
     }
   }
 
-  /** The peer will never come back. Returns how many messages were dropped. */
-  drop(): number {
+  /** The peer will never come back. Messages of shared groups go to other members, and all others are dropped. */
+  drop(): void {
     const lost = this.takeAll()
     this.loose.forget()
     for (const entry of lost) {
       if (this.returns(entry)) this.giveBack(entry)
       else this.release(entry)
     }
-    return lost.reduce((sum, entry) => this.returns(entry) ? sum : sum + entry.count, 0)
   }
 
   /** Empties the queue. The outbox still counts the entries. */
@@ -499,10 +507,8 @@ export class PeerStream {
   }
 
   // [MQTT5-4.8.2-5] A QoS 2 message that was sent to one member must not go to another.
-  private returns(entry: Entry): boolean {
-    const [key] = entry.target.groups
-    return key !== undefined && !isGapKey(key) &&
-      (entry.message.qos === 1 || (isAfter(entry, this.sentTo) && !entry.isOffered))
+  returns(entry: Entry): boolean {
+    return isForGroups(entry.target) && (entry.message.qos === 1 || (isAfter(entry, this.sentTo) && !entry.isOffered))
   }
 
   private giveBack(entry: Entry): void {

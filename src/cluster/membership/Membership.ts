@@ -180,14 +180,19 @@ export class Membership implements BusPart, Members {
     for (const peer of this.bus.peers.keys()) this.bus.send(peer, FrameKind.Leaving, this.writer.written())
   }
 
+  /** Returns undefined if the member can be removed. */
+  whyNotRemovable(name: string): string | undefined {
+    const status = this.status(name)
+    if (status === "dead" || (this.table.get(name) === undefined && this.isRemembered(name))) return undefined
+    if (status === undefined) return "no such member"
+    return `this member is ${status}: only a dead member can be removed; a living one has to leave by itself`
+  }
+
   /** Removes a dead member on all nodes. Returns undefined on success, or the reason why not. */
   remove(name: string): string | undefined {
     const member = this.table.get(name)
     if (member === undefined && this.isRemembered(name)) return void this.removeRemembered(name)
-    if (member === undefined || member.status === "left") return "no such member"
-    if (member.status !== "dead") {
-      return `this member is ${member.status}: only a dead member can be removed; a living one has to leave by itself`
-    }
+    if (member?.status !== "dead") return this.whyNotRemovable(name)
     const { address, epoch, incarnation } = member
     this.learn({ name, epoch, incarnation: incarnation + 1, status: "left", address, ageSeconds: 0 })
     return undefined

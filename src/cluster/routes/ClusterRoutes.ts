@@ -24,9 +24,11 @@ import {
   type Target,
   toRoutes
 } from "../forward/Entry.ts"
+import { Backlogs } from "../forward/Backlogs.ts"
 import { GapFiller } from "../forward/GapFiller.ts"
 import type { PeerStream } from "../forward/PeerStream.ts"
 import { type ForwardCounts, Forwarder, type ForwarderOptions } from "../forward/Forwarder.ts"
+import { Redelivery, redeliveryKeys } from "../forward/Redelivery.ts"
 import { SessionGaps } from "../forward/SessionGaps.ts"
 import { AbsentSubscribers, type AbsentSubscribersOptions } from "./AbsentSubscribers.ts"
 import { HolderLists } from "./HolderLists.ts"
@@ -54,7 +56,10 @@ export interface LocalRouter {
 }
 
 /** The knowledge of the registry about sessions. */
-export type SessionKnowledge = Pick<AbsentSubscribersOptions, "hasEnded">
+export interface SessionKnowledge extends Pick<AbsentSubscribersOptions, "hasEnded"> {
+  /** False if the session is known to have had the message. `isAgain`: this node has had it. */
+  readonly mayLack: (clientId: string, place: Place, isAgain: boolean) => boolean
+}
 
 export interface ClusterRoutesOptions extends
   Omit<
@@ -121,10 +126,12 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   readonly stores: StoreStates
   readonly filler: GapFiller
   readonly gaps: SessionGaps
+  readonly backlogs: Backlogs
+  readonly redelivery: Redelivery
   readonly holders: HolderLists
   readonly absent: AbsentSubscribers
   /** Set before the first link is up. */
-  sessions: SessionKnowledge = { hasEnded: () => false }
+  sessions: SessionKnowledge = { hasEnded: () => false, mayLack: () => true }
   /** The result of `publish`, used again for each message. */
   private readonly result = { receivers: 0, forward: null as Forward | null }
   private readonly options: ClusterRoutesOptions
@@ -168,6 +175,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     const flush = () => {
       this.forwarder.flush()
       this.filler.work()
+      this.redelivery.work()
     }
     this.stores = new StoreStates(bus, options.journal)
     this.forwarder = new Forwarder({
@@ -206,6 +214,15 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       others: () => this.others(),
       fill: (gap) => this.filler.fill(bus.self.name, [gap]),
       counts
+    })
+    this.backlogs = new Backlogs({ ...options, forwarder })
+    this.redelivery = new Redelivery({
+      ...options,
+      forwarder,
+      names: routes,
+      nodesFor: (message) => this.nodesFor(message),
+      hasMember: (key) => this.hasMember(key),
+      deliver: (message, place, isAgain) => this.redeliver(message, place, isAgain)
     })
     this.holders = new HolderLists({
       bus,
@@ -356,6 +373,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   /** Shared groups do not report when a member connects or disconnects. So each tick compares the counts. */
   tick(now: number): void {
     this.filler.work()
+    this.redelivery.work()
     if (this.expected.size > 0) this.tickExpected(now)
     if (this.groups.size === 0) return
     let looked = 0
@@ -379,6 +397,11 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     const { bus, members } = this.options
     const name = this.routes.nameOf(number)
     return bus.peers.has(name) && members.status(name) !== "dead"
+  }
+
+  /** True if the shared group has a member here, or on a node with a link. */
+  private hasMember(key: string): boolean {
+    return this.groups.has(key) || this.routes.table.group(key)?.nodes.some(({ node }) => this.isUp(node)) === true
   }
 
   private remoteGroup(group: RemoteGroup, there: boolean): void {
@@ -493,6 +516,16 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     this.router.publishTo(message, clientIds)
     this.placed = undefined
     setPlace(message, place)
+  }
+
+  private nodesFor({ topicName }: Message): ReadonlyArray<string> {
+    const { nodes } = this.routes.table.matchName(topicName)
+    const isHere = this.router.match(topicName).forwardedRoutes.length > 0
+    return (isHere ? [here, ...nodes] : nodes).map((node) => this.nameOf(node))
+  }
+
+  private redeliver(message: Message, place: Place, isAgain: boolean): void {
+    this.fillGap(message, { has: (clientId) => this.sessions.mayLack(clientId, place, isAgain) }, place)
   }
 
   get origin(): string | null | undefined {
@@ -610,13 +643,21 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     }
     if (groups.length === 0) return null
     if (isGapKey(groups[0] ?? "")) {
-      const place = this.placeOf(message)
-      this.fillGap(message, this.gaps.clientsOf(groups), place && { ...place, ...originalPosition(groups, place) })
+      this.deliverCopy(message, groups)
       return null
     }
     let forward: Forward | null = null
     for (const key of groups) forward = this.serve(key, message, hops) ?? forward
     return forward
+  }
+
+  /** Delivers the copy of a message that the peer had kept for another node. */
+  private deliverCopy(message: Message, keys: ReadonlyArray<string>): void {
+    const inStream = this.placeOf(message)
+    const place = inStream && { ...inStream, ...originalPosition(keys, inStream) }
+    const isAgain = keys[0] === redeliveryKeys.again
+    if (place !== undefined && (isAgain || keys[0] === redeliveryKeys.first)) this.redeliver(message, place, isAgain)
+    else this.fillGap(message, this.gaps.clientsOf(keys), place)
   }
 
   /**

@@ -10,6 +10,7 @@ import type { StoredDelivery } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import type { Bus } from "../Bus.ts"
+import type { Backlogs } from "../forward/Backlogs.ts"
 import type { Ownership } from "./Ownership.ts"
 import type { MoveSignals } from "./MoveSignals.ts"
 import { Moves, type MovesOptions } from "./Moves.ts"
@@ -46,6 +47,7 @@ export interface ArrivalsOptions extends MovesOptions {
   readonly bus: Bus
   readonly sessions: Pick<Sessions, "adopt" | "get" | "takeEarly" | "with">
   readonly ownership: () => Pick<Ownership, "arrivalDone" | "decideArrival" | "keeps">
+  readonly backlogs?: Pick<Backlogs, "comesFrom" | "goesTo"> | undefined
   readonly journal: Journal
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
@@ -204,6 +206,7 @@ export class Arrivals {
   tick(now: number): void {
     for (const move of this.moves.all) {
       this.checkComplete(move)
+      this.waitForBacklogs(move, now)
       if (now >= move.deadline) this.moves.fire(move, "failed")
     }
   }
@@ -256,6 +259,14 @@ export class Arrivals {
       move,
       head === null ? "no session" : hasEnded(clientId, head.row.token ?? Infinity) ? "ended" : event
     )
+  }
+
+  /** The time limit begins anew while older messages are on their way, through the former node or straight here. */
+  private waitForBacklogs(move: Arrival, now: number): void {
+    const { backlogs } = this.options
+    if (move.phase === "catching up" && backlogs?.goesTo(move.peer) === true) this.moves.progressed(move)
+    if (move.phase !== "confirming") return
+    for (const name of move.unfenced) if (backlogs?.comesFrom(name) === true) move.deadline = now + fenceMillis
   }
 
   private stopAwaiting(member: string, move: Arrival): void {

@@ -5,6 +5,7 @@ import { kindOf } from "../../config/sessionIds.ts"
 import { invariant } from "../../otp/invariant.ts"
 import type { Readout } from "../../session/move/RemoteSessions.ts"
 import { FrameKind, type Members, reconciles } from "../Bus.ts"
+import type { Backlogs } from "../forward/Backlogs.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
 import type { Sessions } from "../../session/Sessions.ts"
@@ -37,6 +38,7 @@ export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   readonly sessions: Pick<Sessions, "services" | "yieldTo">
   readonly ownership: () => Pick<Ownership, "decideOrder" | "keeps" | "orderDone">
   readonly gaps?: Pick<SessionGaps, "hasLeft" | "leaves" | "stayed"> | undefined
+  readonly backlogs?: Pick<Backlogs, "comesFrom"> | undefined
   /** The members without a link to this node. They may keep messages for its sessions. */
   readonly absent: () => ReadonlySet<string>
   /** True while the session cannot leave, for example because parts of it are still arriving. */
@@ -249,12 +251,19 @@ export class Departures {
 
   private checkFences(move: Departure): void {
     if (move.phase !== "fencing" && move.phase !== "lingering") return
-    const { absent, bus } = this.options
+    const { absent, bus, now } = this.options
+    if (move.phase === "fencing" && this.awaitsBacklog(move)) return void (move.deadline = now() + fenceMillis)
     for (const name of move.unfenced) {
       if (!bus.peers.has(name) && !(this.mayAwaitAbsent(move) && absent().has(name))) move.unfenced.delete(name)
     }
     if (move.unfenced.size === 0) this.moves.fire(move, "fenced")
     else if (move.phase === "fencing" && this.awaitsOnlyAbsent(move)) this.moves.fire(move, "fence missing")
+  }
+
+  /** A fence follows the messages that its member has kept for this node. Newer messages must wait for them. */
+  private awaitsBacklog({ unfenced }: Departure): boolean {
+    for (const name of unfenced) if (this.options.backlogs?.comesFrom(name) === true) return true
+    return false
   }
 
   /** An absent member also fills the gap by itself. So the session must be able to recognise what it gets twice. */

@@ -5,6 +5,7 @@
 import type { Sessions } from "../../session/Sessions.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { type BusPart, FrameKind, type Members, type Peer } from "../Bus.ts"
+import type { Backlogs } from "../forward/Backlogs.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
 import { Arrivals } from "./Arrivals.ts"
@@ -41,6 +42,7 @@ export interface TakeoverOptions extends MoveSignalsOptions {
   readonly knowsRoutes: (peer: string, routes: SetVersion) => boolean
   /** Gets a call for each session that arrives or leaves. */
   readonly gaps?: Pick<SessionGaps, "cameIn" | "hasLeft" | "leaves" | "stayed">
+  readonly backlogs?: Pick<Backlogs, "comesFrom" | "goesTo">
   /** True if this node takes no sessions without their clients. */
   readonly isFull?: () => boolean
   readonly reconciler?: Pick<ClusterReconciler, "absences" | "consultation" | "facts">

@@ -1,9 +1,9 @@
 // The endpoints for the members of a cluster.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { type All, alone, everyone, merged, notWithWorkers, sum } from "../combining.ts"
+import { type All, alone, everyone, merged, Missing, notWithWorkers, sum } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Refused } from "../faults.ts"
+import { NotFound, Refused } from "../faults.ts"
 
 export const ClusterMember = Schema.Struct({
   name: Schema.String,
@@ -72,6 +72,36 @@ export const ClusterStatus = Schema.Struct({
 
 export const ClusterJoined = Schema.Struct({ node: Schema.String })
 
+const keptFields = {
+  /** The messages that are kept for the dead members, and their size. One for two workers counts twice. */
+  messages: Schema.Int,
+  bytes: Schema.Int,
+  /** How many of them have gone to subscriptions that match now. */
+  delivered: Schema.Int
+}
+
+/** `is_done` says that the delivery has ended. */
+export const KeptMessages = Schema.Struct({ ...keptFields, is_done: Schema.Boolean })
+
+const Removal = Schema.Struct({
+  /** True: the sessions that match now get the messages first. */
+  deliver: Schema.optionalKey(Schema.Boolean),
+  /** True: the answer only counts the messages, and nothing changes. */
+  dry_run: Schema.optionalKey(Schema.Boolean)
+})
+
+const MembersRemoved = Schema.Struct({
+  members: Schema.Array(Schema.String),
+  ...keptFields,
+  /** The share of each living member. */
+  nodes: Schema.Array(Schema.Struct({ node: Schema.String, ...keptFields })),
+  /** Living members that have not answered. Their messages are not counted. */
+  missing: Schema.Array(Missing)
+})
+
+export type KeptMessages = typeof KeptMessages.Type
+export type Removal = typeof Removal.Type
+export type MembersRemoved = typeof MembersRemoved.Type
 export type ClusterMember = typeof ClusterMember.Type
 export type ClusterStatus = typeof ClusterStatus.Type
 export type ClusterJoined = typeof ClusterJoined.Type
@@ -158,7 +188,34 @@ export const ClusterApi = group("cluster", {
     }),
     {
       summary: "Forget a dead member",
-      description: "The member must not be alive.",
+      description: "The member must not be alive. All nodes drop the messages that they keep for it.",
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.post("removeAndReport", "/members/:name/remove", {
+      params: { name: Schema.String },
+      payload: Removal,
+      success: MembersRemoved,
+      // A node of an earlier release answers NotFound.
+      error: [Refused, NotFound]
+    }),
+    {
+      summary: "Forget a dead member, and count or deliver its messages",
+      description:
+        "The answer counts the messages that all living members keep for it. With deliver, the sessions that match now get them first. The name of a node stands for all its workers.",
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.post("kept", "/kept", {
+      payload: Schema.Struct({ members: Schema.Array(Schema.String), deliver: Schema.Boolean }),
+      success: KeptMessages,
+      error: Refused
+    }),
+    {
+      summary: "Count or deliver the messages that one member keeps for dead ones",
+      description: "Members ask each other this during a removal. Repeat the request until is_done is true.",
       combining: alone
     }
   )

@@ -1,13 +1,13 @@
 // `emqttd ctl cluster`. Each worker of a node is a member of its own.
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
-import { namedArgument } from "../../cli/flags.ts"
+import { namedArgument, switchFlag } from "../../cli/flags.ts"
 import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { nodeOfWorker } from "../../config/workerSettings.ts"
+import { membersCalled } from "../../config/workerSettings.ts"
 import { backupVerb } from "../backups/ctl.ts"
-import type { ClusterStatus } from "./api.ts"
+import type { ClusterStatus, MembersRemoved } from "./api.ts"
 
 const states: { readonly [State in ClusterStatus["state"]]: string } = {
   member: "a member",
@@ -118,20 +118,58 @@ const leave = Command.make("leave", {}, () =>
     Command.withShortDescription("Leave the cluster")
   )
 
-/** Removes one member, or all workers of a node: `n@host` stands for `n-1@host`, `n-2@host` and so on. */
+const removalLines = (answer: MembersRemoved, deliver: boolean, dryRun: boolean): ReadonlyArray<string> => {
+  const { bytes, delivered, members, messages, missing, nodes } = answer
+  const outcome = dryRun ? [] : deliver
+    ? [
+      `delivered: ${delivered}; dropped, because no subscription matches now: ${Math.max(0, messages - delivered)}`,
+      "Sessions skip the messages that they are known to have had. Clean sessions, subscriptions with QoS 0, and",
+      "clients that have subscribed again without a new connection can get some of them twice."
+    ]
+    : ["These messages are dropped. Only those for a shared group go to its other members."]
+  return [
+    ...members.map((one) => `${dryRun ? "would remove" : "removed"}: ${plain(one)}`),
+    `messages kept for it: ${messages}${messages === 0 ? "" : ` (${bytes} bytes)`}`,
+    ...aligned(nodes.flatMap((one) => one.messages === 0 ? [] : [[`  on ${plain(one.node)}`, String(one.messages)]])),
+    ...missing.map(({ node, reason }) => `  not counted: ${plain(node)} (${plain(reason)})`),
+    ...(messages === 0 ? [] : outcome)
+  ]
+}
+
+/** A node of an earlier release removes one member at a time, and does not count the messages. */
+const removeUncounted = Effect.fnUntraced(function* (name: string) {
+  const all = (yield* ask((api) => api.cluster.status())).members.map(({ name }) => name)
+  const members = membersCalled(all, name)
+  for (const one of members) yield* ask((api) => api.cluster.remove({ params: { name: one } }))
+  yield* print({ removed: name, members }, () => members.map((one) => `removed: ${plain(one)}`))
+})
+
+/** Removes one member, or all workers of a node. */
 const remove = Command.make("remove", {
-  name: namedArgument("node", "The name of a dead member that will not come back")
-}, ({ name }) =>
+  name: namedArgument("node", "The name of a dead member that will not come back"),
+  deliver: switchFlag("deliver", "Deliver the messages that are kept for it to the sessions that match now"),
+  dryRun: switchFlag("dry-run", "Count the messages, and remove nothing")
+}, ({ deliver, dryRun, name }) =>
   Effect.gen(function* () {
-    const all = (yield* ask((api) => api.cluster.status())).members.map(({ name }) => name)
-    const workers = all.filter((one) => one !== name && nodeOfWorker(one) === name)
-    const members = all.includes(name) || workers.length === 0 ? [name] : workers
-    for (const one of members) yield* ask((api) => api.cluster.remove({ params: { name: one } }))
-    yield* print({ removed: name, members }, () => members.map((one) => `removed: ${plain(one)}`))
+    const payload = { deliver, dry_run: dryRun }
+    const answer = yield* ask((api) =>
+      api.cluster.removeAndReport({ params: { name }, payload }).pipe(
+        Effect.catchTag("NotFound", () => Effect.undefined)
+      )
+    )
+    if (answer === undefined) {
+      if (!deliver && !dryRun) return yield* removeUncounted(name)
+      return yield* exitWith(ExitCode.Refused, ["emqttd: the release of this node has neither --deliver nor --dry-run"])
+    }
+    yield* print({ removed: dryRun ? null : name, ...answer }, () => removalLines(answer, deliver, dryRun))
   })).pipe(
-    Command.withDescription("Remove a dead member on all nodes, with all messages that they keep for it"),
+    Command.withDescription(
+      "Remove a dead member on all nodes, and count the messages that they keep for it. They are dropped without --deliver."
+    ),
     Command.withShortDescription("Remove a dead member"),
-    Command.withExamples([{ command: "emqttd ctl cluster remove emqttd@10.0.0.3" }])
+    Command.withExamples([{ command: "emqttd ctl cluster remove emqttd@10.0.0.3 --dry-run" }, {
+      command: "emqttd ctl cluster remove emqttd@10.0.0.3 --deliver"
+    }])
   )
 
 export const clusterCommand = Command.make("cluster").pipe(

@@ -15,10 +15,8 @@ import { Refused } from "../faults.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { ClusterApi, ClusterMember, ClusterStatus } from "./api.ts"
-
-const patienceMillis = 50
-/** `emqttd ctl` waits at most ten seconds for an answer. */
-const longestMillis = 8_000
+import { inClusterTurn, longestMillis, patienceMillis } from "./inClusterTurn.ts"
+import { keptMessages, removeMember, removeMembers } from "./removeMembers.ts"
 
 export const handlers: Handlers<typeof ClusterApi> = (node) => {
   const clustered = node.clusteredNode === undefined ? Effect.fail(noCluster) : Effect.succeed(node.clusteredNode)
@@ -43,21 +41,21 @@ export const handlers: Handlers<typeof ClusterApi> = (node) => {
       const clusteredNode = yield* clustered
       yield* logChange(node, "cluster: asked to remove a member", { node: name })
       yield* removeMember(clusteredNode, name)
-    })
+    }),
+    removeAndReport: Effect.fnUntraced(function* ({ params: { name }, payload }) {
+      const clusteredNode = yield* clustered
+      const { deliver = false, dry_run = false } = payload
+      if (!dry_run) yield* logChange(node, "cluster: asked to remove a member", { node: name, deliver })
+      return yield* removeMembers(clusteredNode, name, payload)
+    }),
+    kept: ({ payload: { deliver, members } }) =>
+      Effect.flatMap(clustered, (clusteredNode) => keptMessages(clusteredNode, members, deliver))
   }
 }
 
 const noCluster = new Refused({
   message: "this node is in no cluster. Start it with --cluster or --cluster-listen, or with a table [cluster]."
 })
-
-/** Runs `act` in the turn of the cluster's actor and returns its result. */
-const inClusterTurn = <A>({ cluster }: ClusteredNode, act: () => A): Effect.Effect<A, Refused> =>
-  Effect.callback((resume) => {
-    if (!cluster.post(() => resume(Effect.succeed(act())))) {
-      resume(Effect.fail(new Refused({ message: "the cluster is not running at present" })))
-    }
-  })
 
 /** Completes when the link is up. Fails with the reason if no link can be made. */
 const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, settings: Settings["cluster"], text: string) {
@@ -79,11 +77,6 @@ const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, settings
     yield* Effect.sleep(patienceMillis)
   }
   return yield* new Refused({ message: `${text}: no answer in time, the node keeps trying` })
-})
-
-export const removeMember = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, name: string) {
-  const fault = yield* inClusterTurn(clusteredNode, () => clusteredNode.membership.remove(name))
-  if (fault !== undefined) return yield* new Refused({ message: `${name}: ${fault}` })
 })
 
 export const clusterStatus = ({ services }: ManagedNode, clusteredNode: ClusteredNode): ClusterStatus => {

@@ -108,6 +108,7 @@ const dropReasons: Partial<Record<DropCounter, string>> = {
   forward_dropped_qos0_total: "another node was slow or away",
   forward_dropped_full_total: "the outbox for another node was full",
   forward_dropped_dead_total: "another node was dead",
+  forward_dropped_removed_total: "another node was removed",
   forward_dropped_too_long_total: "the link to another node takes only smaller ones"
 }
 

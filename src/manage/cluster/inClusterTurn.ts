@@ -1,0 +1,17 @@
+// Lets the handlers of this folder change the cluster, and says how long they wait for it.
+import { Effect } from "effect"
+import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
+import { Refused } from "../faults.ts"
+
+/** The pause between two looks at a change that takes time. */
+export const patienceMillis = 50
+/** `emqttd ctl` waits at most ten seconds for an answer. */
+export const longestMillis = 8_000
+
+/** Runs `act` in the turn of the cluster's actor and returns its result. */
+export const inClusterTurn = <A>({ cluster }: ClusteredNode, act: () => A): Effect.Effect<A, Refused> =>
+  Effect.callback((resume) => {
+    if (!cluster.post(() => resume(Effect.succeed(act())))) {
+      resume(Effect.fail(new Refused({ message: "the cluster is not running at present" })))
+    }
+  })

@@ -1,0 +1,140 @@
+// Removes a dead member, or all workers of a dead node. It first asks all living members what they keep for it, and can
+// make them deliver these messages. Invariant: with `deliver`, nothing is removed before every living member has done so.
+import { Effect, Schema } from "effect"
+import { Buffer } from "node:buffer"
+import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
+import { membersCalled } from "../../config/workerSettings.ts"
+import { type Missing, sum } from "../combining.ts"
+import { Refused } from "../faults.ts"
+import { jsonOf, whyRefused } from "../server/OtherNodes.ts"
+import { ClusterStatus, KeptMessages, type MembersRemoved, type Removal } from "./api.ts"
+import { inClusterTurn, longestMillis, patienceMillis } from "./inClusterTurn.ts"
+
+interface Keeper extends KeptMessages {
+  readonly node: string
+  /** False for a node of an earlier release. */
+  readonly canDeliver: boolean
+}
+
+interface Answers {
+  readonly keepers: ReadonlyArray<Keeper>
+  readonly missing: ReadonlyArray<Missing>
+}
+
+export const removeMembers = Effect.fnUntraced(function* (
+  clusteredNode: ClusteredNode,
+  name: string,
+  { deliver = false, dry_run = false }: Removal
+): Effect.fn.Return<MembersRemoved, Refused> {
+  const members = membersCalled(clusteredNode.otherNodes.members(), name)
+  yield* requireDead(clusteredNode, members)
+  const giveUpAt = performance.now() + longestMillis
+  // The first request to a node can take long, because the node loads the code of its API then.
+  const counted = yield* Effect.repeat(askKeepers(clusteredNode, members, false), {
+    until: ({ missing }) => missing.length === 0,
+    times: 2
+  })
+  if (deliver) yield* requireAble(counted)
+  const { keepers, missing } = deliver && !dry_run ? yield* deliverAll(clusteredNode, members, giveUpAt) : counted
+  if (!dry_run) yield* Effect.forEach(members, (member) => removeMember(clusteredNode, member), { discard: true })
+  return {
+    members,
+    messages: sum(keepers.map(({ messages }) => messages)),
+    bytes: sum(keepers.map(({ bytes }) => bytes)),
+    delivered: sum(keepers.map(({ delivered }) => delivered)),
+    nodes: keepers.map(({ bytes, delivered, messages, node }) => ({ node, messages, bytes, delivered })),
+    missing
+  }
+})
+
+export const removeMember = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, name: string) {
+  const fault = yield* inClusterTurn(clusteredNode, () => clusteredNode.membership.remove(name))
+  if (fault !== undefined) return yield* new Refused({ message: `${name}: ${fault}` })
+})
+
+/** Counts the messages that this node keeps for dead members. With `deliver` it begins to deliver them, or goes on. */
+export const keptMessages = Effect.fnUntraced(function* (
+  clusteredNode: ClusteredNode,
+  members: ReadonlyArray<string>,
+  deliver: boolean
+): Effect.fn.Return<KeptMessages, Refused> {
+  const { forwarder, redelivery } = clusteredNode.routes
+  if (deliver) yield* requireDead(clusteredNode, members)
+  return yield* inClusterTurn(clusteredNode, () => ({
+    is_done: deliver && redelivery.request(members),
+    messages: sum(members.map((member) => forwarder.owedTo(member).messages)),
+    bytes: sum(members.map((member) => forwarder.owedTo(member).bytes)),
+    delivered: sum(members.map((member) => redelivery.deliveredOf(member)))
+  }))
+})
+
+const requireDead = Effect.fnUntraced(function* ({ membership }: ClusteredNode, members: ReadonlyArray<string>) {
+  for (const member of members) {
+    const fault = membership.whyNotRemovable(member)
+    if (fault !== undefined) return yield* new Refused({ message: `${member}: ${fault}` })
+  }
+})
+
+const deliverAll = Effect.fnUntraced(
+  function* (clusteredNode: ClusteredNode, members: ReadonlyArray<string>, giveUpAt: number) {
+    while (performance.now() < giveUpAt) {
+      const answers = yield* askKeepers(clusteredNode, members, true)
+      if (answers.missing.length === 0 && answers.keepers.every(({ is_done }) => is_done)) return answers
+      yield* Effect.sleep(patienceMillis)
+    }
+    return yield* new Refused({
+      message: "nothing is removed yet, because the messages are still being delivered. Run the command again."
+    })
+  }
+)
+
+const askKeepers = Effect.fnUntraced(function* (
+  clusteredNode: ClusteredNode,
+  members: ReadonlyArray<string>,
+  deliver: boolean
+): Effect.fn.Return<Answers, Refused> {
+  const { otherNodes } = clusteredNode
+  const own = { node: otherNodes.self, canDeliver: true, ...yield* keptMessages(clusteredNode, members, deliver) }
+  const others = otherNodes.members().filter((node) => !members.includes(node))
+  const answers = yield* Effect.promise(() =>
+    Promise.all(others.map((node) => askKeeper(clusteredNode, node, { members, deliver })))
+  )
+  const missing = answers.filter((answer) => "reason" in answer)
+  return {
+    keepers: [own, ...answers.filter((answer): answer is Keeper => !("reason" in answer))],
+    missing: missing.filter(({ node }) => !otherNodes.isDead(node))
+  }
+})
+
+const askKeeper = async (
+  { otherNodes }: ClusteredNode,
+  node: string,
+  question: { readonly members: ReadonlyArray<string>; readonly deliver: boolean }
+): Promise<Keeper | Missing> => {
+  const from = { accept: "", caller: otherNodes.self, role: "administrator", contentType: "application/json" }
+  const body = Buffer.from(JSON.stringify(question))
+  const kept = await otherNodes.ask(node, { ...from, method: "POST", path: "/api/v1/cluster/kept", body })
+  if ("reason" in kept) return kept
+  if (kept.status === 200) return { node, canDeliver: true, ...Schema.decodeUnknownSync(KeptMessages)(jsonOf(kept)) }
+  if (kept.status !== 404) return { node, reason: whyRefused(kept) }
+  // An earlier release has the numbers only in its status.
+  const status = await otherNodes.ask(node, { ...from, method: "GET", path: "/api/v1/cluster", body: Buffer.of() })
+  if ("reason" in status) return status
+  if (status.status !== 200) return { node, reason: whyRefused(status) }
+  const { members } = Schema.decodeUnknownSync(ClusterStatus)(jsonOf(status))
+  const owed = members.filter(({ name }) => question.members.includes(name))
+  const messages = sum(owed.map(({ owed_messages }) => owed_messages))
+  const bytes = sum(owed.map(({ owed_bytes }) => owed_bytes))
+  return { node, canDeliver: false, is_done: false, messages, bytes, delivered: 0 }
+}
+
+const requireAble = ({ keepers, missing }: Answers): Effect.Effect<void, Refused> => {
+  const old = keepers.filter(({ canDeliver }) => !canDeliver).map(({ node }) => ({
+    node,
+    reason: "its release is too old"
+  }))
+  const unable = [...missing, ...old].map(({ node, reason }) => `${node} (${reason})`)
+  if (unable.length === 0) return Effect.void
+  const message = `nothing was removed, because these members cannot deliver their messages: ${unable.join(", ")}`
+  return Effect.fail(new Refused({ message }))
+}
