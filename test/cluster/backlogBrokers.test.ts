@@ -1,35 +1,39 @@
-// Whole brokers with SQLite: node c returns, and a client takes its session to node b at once. Node a has kept
-// messages for it. BACKLOG=100000 runs the first test with so many messages on a link of full speed.
-import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
+// Whole brokers whose sessions are owned through PostgreSQL: node c returns, and a waiting client takes its session to
+// node b at once. Node a has kept messages for it. BACKLOG=100000 runs the first test with so many, at full speed.
+import { afterAll, afterEach, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { Refusal } from "../../src/cluster/links/handshake.ts"
-import { rendezvous } from "../../src/cluster/sessions/rendezvous.ts"
+import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 import { killAndWait, subscribe } from "./deadMembers.ts"
 import { numbered, publishAll, takeUntil } from "./streamsOfMessages.ts"
 
 const backlog = Number(process.env["BACKLOG"] ?? 0)
-/** Node b can order the move without node a. */
-const clientId = numbered("device", 20).find((id) => rendezvous(["a", "b", "c"], id) === "b")
 
+let server: PostgresServer
 let cluster: BrokerCluster
-beforeEach(() => {
-  cluster = new BrokerCluster((settings) => ({
+let serial = 0
+
+const makeCluster = (name: string) =>
+  new BrokerCluster((settings) => ({
     ...settings,
+    store: { ...settings.store, engine: "postgres", url: server.url(`${name}_${settings.node.name}`) },
     queue: { ...settings.queue, capacity: 1_000_000 },
-    cluster: { ...settings.cluster, outboxMessages: 1_000_000, takeoverTimeoutMillis: backlog > 0 ? 10_000 : 2_000 }
+    cluster: { ...settings.cluster, name, ownership: "database", claimTimeoutMillis: 60_000, outboxMessages: 1_000_000 }
   }))
-})
-afterEach(() => cluster.stop())
 
 const keepForC = async (payloads: ReadonlyArray<string>) => {
-  const [a, b, c] = await cluster.start("a", "b", "c")
-  await subscribe(c, clientId, "t")
+  const nodes = await cluster.start("a", "b", "c")
+  const [a, b, c] = nodes
+  await until("the table is in use", () => nodes.every((node) => takeoverOf(node).ownership.hasBegun))
+  await subscribe(c, "device", "t")
   await killAndWait(cluster, "c")
   const publisher = await a.connect(5)
   await publishAll(publisher, () => "t", payloads)
   return { a, b, publisher }
 }
+
+const takeoverOf = ({ broker }: ClusteredBroker) => broker.clusteredNode.later.takeover
 
 /** The node sends one frame of messages to c in 200 ms. */
 const slowDown = ({ broker: { clusteredNode: { links } } }: ClusteredBroker): void => {
@@ -49,29 +53,29 @@ const shutOut = ({ broker: { clusteredNode: { links } } }: ClusteredBroker) => {
   return () => void (links.admits = admits)
 }
 
-const resumeOn = async (node: ClusteredBroker) => {
-  const { remote, broker } = node
-  await until(
-    "c is back",
-    () => remote.routes.isCurrent("c") && broker.clusteredNode.membership.status("c") === "alive"
-  )
-  const client = await node.durable(clientId)
-  assert.isTrue(client.connack.sessionPresent)
-  return client
+/** Returns when the client has its session on b, and a sends new messages there. */
+const resume = async (a: ClusteredBroker, b: ClusteredBroker) => {
+  const [device, c] = await Promise.all([b.durable("device"), cluster.startOne("c")])
+  assert.isTrue(device.connack.sessionPresent)
+  await until("a sends to b", () => a.remote.routes.table.match("t").nodes.includes(a.remote.routes.numberOf("b")))
+  return { c, device }
 }
 
 const numbersOf = (payloads: ReadonlyArray<string>) => payloads.map((payload) => payload.replace(/^x+/, ""))
 
-describe("a session that leaves a node which has just returned", { timeout: 600_000 }, () => {
+describe.skipIf(missingPostgres)("a session that leaves a node which has just returned", { timeout: 600_000 }, () => {
+  beforeAll(() => void (server = PostgresServer.start()), 60_000)
+  beforeEach(() => void (cluster = makeCluster(`test_${++serial}`)))
+  afterEach(() => cluster.stop())
+  afterAll(() => server.stop())
+
   it("gets a long backlog before newer messages", async () => {
-    const kept = backlog > 0 ? numbered("x", backlog) : numbered("x".repeat(16_000), 100)
+    const kept = backlog > 0 ? numbered("x", backlog) : numbered("x".repeat(32_000), 40)
     const { a, b, publisher } = await keepForC(kept)
     if (backlog === 0) slowDown(a)
-    await cluster.startOne("c")
-    const device = await resumeOn(b)
-    await until("a sends to b", () => a.remote.routes.table.match("t").nodes.includes(a.remote.routes.numberOf("b")))
-    assert.isAbove(a.remote.forwarder.owedTo("c").messages, 0)
+    const { device } = await resume(a, b)
     await publishAll(publisher, () => "t", ["newer"])
+    await until("the move is over", () => takeoverOf(b).moving === 0)
     assert.deepStrictEqual(numbersOf(await takeUntil(device, "newer")), numbersOf([...kept, "newer"]))
     await device.expectNothing()
   })
@@ -80,14 +84,15 @@ describe("a session that leaves a node which has just returned", { timeout: 600_
     const kept = numbered("m", 200)
     const { a, b, publisher } = await keepForC(kept)
     const letIn = shutOut(a)
-    const c = await cluster.startOne("c")
-    const device = await resumeOn(b)
-    assert.isFalse(c.broker.clusteredNode.links.peers.has("a"))
-    assert.deepStrictEqual(await takeUntil(device, "m199"), kept)
+    const { c, device } = await resume(a, b)
+    await publishAll(publisher, () => "t", ["newer"])
+    await until("the move is over", () => takeoverOf(b).moving === 0)
     letIn()
     await until("c has all", () => a.remote.forwarder.owedTo("c").messages === 0)
-    await until("the copy has ended", () => c.broker.clusteredNode.later.takeover.departures.relaying === 0)
-    await publishAll(publisher, () => "t", ["newer"])
-    assert.deepStrictEqual(await takeUntil(device, "newer"), ["newer"])
+    await until("the copy has ended", () => c.broker.sessions.departingCount + takeoverOf(c).departures.relaying === 0)
+    await publishAll(publisher, () => "t", ["end"])
+    const got = await takeUntil(device, "end")
+    assert.sameMembers([...got], [...kept, "newer", "end"])
+    assert.deepStrictEqual(got.filter((payload) => payload.startsWith("m")), kept)
   })
 })

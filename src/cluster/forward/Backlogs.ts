@@ -4,13 +4,12 @@
 // Invariant: a backlog counts only while it makes progress, so a silent member holds no session up.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
-import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "../Bus.ts"
+import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { type Entry, isAfter, type Position } from "./Entry.ts"
 import type { Forwarder } from "./Forwarder.ts"
 
 export interface BacklogsOptions {
   readonly bus: Bus
-  readonly members: Pick<Members, "status">
   readonly forwarder: Pick<Forwarder, "isClosed" | "known" | "reached">
   readonly now: () => number
 }
@@ -23,8 +22,6 @@ const stalledMillis = 5_000
 const longestMillis = 300_000
 /** The backlog of a member counts for this long after its last announcement or message, in ms. */
 const heardMillis = 1_000
-/** After its first link, a node gets the links to all living members within this time, in ms. */
-const linkingMillis = 3_000
 
 interface Sending {
   readonly since: number
@@ -46,25 +43,25 @@ export class Backlogs implements BusPart {
   private readonly sending = new Map<string, Sending>()
   /** The backlogs of other members, by their receiver and their sender. */
   private readonly heard = new Map<string, Map<string, Heard>>()
-  /** The last time at which this node had no link. */
-  private aloneAt: number
   private readonly body = new BodyWriter(256)
 
   constructor(options: BacklogsOptions) {
     this.options = options
-    this.aloneAt = options.now()
   }
 
-  /** True if the member is sending its backlog to this node, or may begin as soon as their link is up. */
+  /** True if the member is sending its backlog to this node. */
   comesFrom(member: string): boolean {
-    const { bus, members, now } = this.options
-    if (bus.peers.has(member)) return this.isFresh(this.heard.get(bus.self.name)?.get(member))
-    return members.status(member) !== "dead" && now() - this.aloneAt < linkingMillis
+    return this.isFresh(this.heard.get(this.options.bus.self.name)?.get(member))
   }
 
   /** True if some member, or this node, is sending a backlog to the peer. */
   goesTo(peer: string): boolean {
     return this.sending.has(peer) || [...this.heard.get(peer)?.values() ?? []].some((heard) => this.isFresh(heard))
+  }
+
+  /** True if some member is sending a backlog to this node. */
+  get isArriving(): boolean {
+    return this.goesTo(this.options.bus.self.name)
   }
 
   private isFresh(heard: Heard | undefined): boolean {
@@ -73,7 +70,6 @@ export class Backlogs implements BusPart {
 
   tick(now: number): void {
     const { bus, forwarder } = this.options
-    if (bus.peers.size === 0) this.aloneAt = now
     for (const [peer, sending] of this.sending) this.look(peer, sending, now)
     // The announcements for this node stand behind the backlog on the link. So its messages count as progress.
     for (const [member, heard] of this.heard.get(bus.self.name) ?? []) {

@@ -42,7 +42,7 @@ export interface TakeoverOptions extends MoveSignalsOptions {
   readonly knowsRoutes: (peer: string, routes: SetVersion) => boolean
   /** Gets a call for each session that arrives or leaves. */
   readonly gaps?: Pick<SessionGaps, "cameIn" | "hasLeft" | "leaves" | "stayed">
-  readonly backlogs?: Pick<Backlogs, "comesFrom" | "goesTo">
+  readonly backlogs?: Pick<Backlogs, "comesFrom" | "goesTo" | "isArriving">
   /** True if this node takes no sessions without their clients. */
   readonly isFull?: () => boolean
   readonly reconciler?: Pick<ClusterReconciler, "absences" | "consultation" | "facts">
@@ -309,7 +309,8 @@ export class Takeover implements BusPart {
     this.takeWaiting()
     this.departures.tick(now)
     this.arrivals.tick(now)
-    this.leaving?.tick(now)
+    // A node that left before its backlog has arrived would lose it.
+    if (this.options.backlogs?.isArriving !== true) this.leaving?.tick(now)
   }
 
   // --- a node leaves, or stops -------------------------------------------------------------------------------------

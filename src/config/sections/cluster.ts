@@ -137,8 +137,8 @@ export const cluster = section({
     outboxBytes: setting("outbox_size", size("1MiB", "64GiB"), "128MiB")`
       Bytes of these messages, {range}.`,
     outboxWhenFull: setting("outbox_when_full", choice(["drop_oldest", "drop_newest"]), "drop_oldest")`
-      The message to drop when one of these limits is reached: "drop_oldest" or "drop_newest". Drops are counted and
-      logged.`
+      The message to drop when one of these limits is reached: "drop_oldest" or "drop_newest". It is taken from the
+      subscription that has the most. Drops are counted and logged.`
   }
 })
 
