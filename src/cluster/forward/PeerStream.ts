@@ -10,7 +10,16 @@ import type { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, FrameKind } from "../Bus.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { PeerStores } from "../StoreStates.ts"
-import { Entry, isAfter, isForGroups, nowhere, type PeerMessage, type Position, type Target, toRoutes } from "./Entry.ts"
+import {
+  Entry,
+  isAfter,
+  isForGroups,
+  nowhere,
+  type PeerMessage,
+  type Position,
+  type Target,
+  toRoutes
+} from "./Entry.ts"
 import { beginMessages, frameBytes, type Progress, writeRun } from "./forwardFrames.ts"
 import { LooseRuns } from "./LooseRuns.ts"
 import { mergeCopies } from "./mergeCopies.ts"
