@@ -4,11 +4,12 @@ import { Effect } from "effect"
 import type { Settings } from "../../src/config/Settings.ts"
 import type { Removal } from "../../src/manage/cluster/api.ts"
 import { removeMembers } from "../../src/manage/cluster/removeMembers.ts"
-// The brokers would load this at their first request, and answer it late.
-import "../../src/manage/server/webHandler.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 import { killAndWait, subscribe } from "./deadMembers.ts"
 import { numbered, publishAll, takeUntil } from "./streamsOfMessages.ts"
+
+// The brokers would load this at their first request, and answer it late.
+await import("../../src/manage/server/webHandler.ts")
 
 let cluster: BrokerCluster
 afterEach(() => cluster.stop())

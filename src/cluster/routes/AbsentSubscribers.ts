@@ -2,6 +2,7 @@
 // ended, or have the same filter on a living node now. It also names the subscriptions that share an outbox.
 // A part of the cluster. Invariant: a filter is left out only while its node is dead, and only if all its holders are
 // known. In any doubt the messages are kept.
+import { isOfClient } from "../../config/sessionIds.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Route } from "../../router/Route.ts"
@@ -137,8 +138,11 @@ export class AbsentSubscribers implements BusPart, MembersListener {
   receive(): void {}
 }
 
-/** The two sessions of a client are merged when they meet. So the later one takes the messages for both. */
+/**
+ * The two sessions of a client are merged when they meet. So the later one takes the messages for both. This does not
+ * hold for a bridge: no fact outdates its old session, which would then count the skipped messages as received.
+ */
 const hasMoved = ({ clientId, token }: Holder, others: ReadonlyArray<Holder>): boolean =>
-  others.some((other) => other.clientId === clientId && other.token > token)
+  isOfClient(clientId) && others.some((other) => other.clientId === clientId && other.token > token)
 
 const nameOf = (filters: ReadonlyArray<string>): string => [...new Set(filters)].sort().slice(0, mostFilters).join(", ")
