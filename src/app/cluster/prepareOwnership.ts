@@ -72,6 +72,7 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
   new DatabaseOwnership(takeover, {
     ...sharedOptions(needs),
     table,
+    databaseMillis: needs.core.services.settings.store.refuseAfterMillis,
     isAmongOthers: () => needs.clusteredNode.membership.seesMajority && needs.clusteredNode.standIns === 0,
     onFailure: (failure) => {
       const { log } = needs.core.services

@@ -1,5 +1,5 @@
 // The table that says which node owns a session, if `cluster.ownership` is "database". All nodes share it.
-// cluster/sessions/database/ uses it, and `changedRow` defines what each change does.
+// cluster/sessions/database/ uses it. test/support/changedRow.ts has each change as plain code.
 // Invariants: only a node that has the lease of its store changes a row. No token is given twice, and later ones are
 // greater, also after a row was deleted.
 import type { Effect } from "effect"
@@ -56,29 +56,4 @@ export interface OwnerTable {
   ): Effect.Effect<ReadonlyArray<{ readonly clientId: string; readonly token: number }>, StoreFailure>
   /** Raises the stage of this node to `stage` at least. Returns the stages of all members by their names. */
   reach(stage: Stage): Effect.Effect<ReadonlyMap<string, Stage>, StoreFailure>
-}
-
-/** Returns the row after a change by the node `self`. `fresh` is the new token of the transaction. */
-export const changedRow = (
-  row: OwnerRow | undefined,
-  change: OwnerChange,
-  self: string,
-  fresh: number
-): OwnerRow | undefined => {
-  switch (change._tag) {
-    case "Read":
-      return row
-    case "Claim":
-      return row === undefined ? { node: self, token: fresh, began: fresh } : { ...row, token: fresh }
-    case "Take":
-      if (row?.token !== change.token || row.node !== change.from) return row
-      return { ...row, node: self, began: change.begins ? row.token : row.began }
-    case "Enter":
-      if (row !== undefined && row.token >= change.token) return row
-      return { node: self, token: change.token, began: change.begins ? change.token : row?.began ?? 0 }
-    case "Release":
-      return row?.node === self && row.token === change.token ? undefined : row
-    default:
-      return change satisfies never
-  }
 }

@@ -1,14 +1,9 @@
 // The tables of the shared database: the members with their leases and stores, and the owners of the sessions.
 // It keeps the contracts of SharedDatabase and OwnerTable, and promises no more than they do.
+import { changedRow } from "../../support/changedRow.ts"
 import { Effect } from "effect"
 import { type Changes, type Engine, storeFailure } from "../../../src/store/Engine.ts"
-import {
-  changedRow,
-  type OwnerChange,
-  type OwnerRow,
-  type OwnerTable,
-  Stage
-} from "../../../src/store/shared/OwnerTable.ts"
+import { type OwnerChange, type OwnerRow, type OwnerTable, Stage } from "../../../src/store/shared/OwnerTable.ts"
 import type {
   LeaseRequest,
   MemberRow,

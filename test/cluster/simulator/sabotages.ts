@@ -36,7 +36,7 @@ export const sabotages: Record<string, Sabotage> = {
 
   // The others need MODE=database. A node takes a row although a later claim has followed.
   "any-token": {
-    file: "src/store/shared/OwnerTable.ts",
+    file: "test/support/changedRow.ts",
     text: "row?.token !== change.token || row.node !== change.from",
     replacement: "row === undefined"
   },
@@ -48,7 +48,7 @@ export const sabotages: Record<string, Sabotage> = {
   },
   // A clean start leaves the stored session on a node that is out of reach.
   "no-end": {
-    file: "src/store/shared/OwnerTable.ts",
+    file: "test/support/changedRow.ts",
     text: "began: change.begins ? row.token : row.began",
     replacement: "began: row.began"
   },

@@ -16,15 +16,14 @@ import { OwnerChecks } from "./OwnerChecks.ts"
 import { type ClaimCause, type ClaimParts, OwnerClaim } from "./OwnerClaim.ts"
 import { type OwnerOrder, readOwnerOrder, writeOwnerOrder } from "./ownerFrames.ts"
 
-export interface DatabaseOwnershipOptions extends Omit<OwnerBatchesOptions, "post"> {
+export interface DatabaseOwnershipOptions
+  extends Omit<OwnerBatchesOptions, "post">, Pick<ClaimParts, "claimMillis" | "databaseMillis"> {
   readonly bus: Bus
   readonly members: Pick<Members, "present">
   /** True if this node sees most members, and none of them runs in this process. So another one can keep a will. */
   readonly isAmongOthers: () => boolean
   readonly sessions: Sessions
   readonly reconciler: ClusterReconciler
-  /** After this time a CONNECT gets "server unavailable". */
-  readonly claimMillis: number
 }
 
 /** A client with a clean session waits this long for the database, in ms. */

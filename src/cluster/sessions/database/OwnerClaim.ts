@@ -19,7 +19,9 @@ import { writeOwnerOrder } from "./ownerFrames.ts"
 export interface ClaimParts {
   readonly bus: Bus
   readonly now: () => number
+  /** How long a CONNECT waits for the owner, and for the database. */
   readonly claimMillis: number
+  readonly databaseMillis: number
   readonly takeover: Pick<Takeover, "arrivals" | "departures">
   readonly reconciler: Reconciler
   readonly batches: OwnerBatches
@@ -65,7 +67,7 @@ export class OwnerClaim {
 
   private readonly parts: ClaimParts
   private readonly cause: ClaimCause
-  private readonly deadline: number
+  private waitsSince: number
   private token = 0
   /** The node that the row has named last. */
   private owner = ""
@@ -76,7 +78,7 @@ export class OwnerClaim {
     this.clientId = clientId
     this.cause = cause
     this.connect = cause._tag === "Connect" ? cause : undefined
-    this.deadline = parts.now() + parts.claimMillis
+    this.waitsSince = parts.now()
   }
 
   /** True if the row may name this node, although the registry has not opened the session yet. */
@@ -103,6 +105,8 @@ export class OwnerClaim {
   /** Decides the next step from the latest row. */
   private follow(row: OwnerRow | undefined): void {
     const { cause, clientId, parts: { bus, checks, reconciler, takeover } } = this
+    // The time for the owner begins when the database has named it.
+    if (this.owner === "") this.waitsSince = this.parts.now()
     this.token ||= row?.token ?? 0
     if (cause._tag === "Offer") {
       if (row?.node !== cause.from || row.token !== this.token) return this.refuseOffer(cause.from)
@@ -248,14 +252,23 @@ export class OwnerClaim {
     }
     if (phase === "storing" && !takeover.arrivals.has(clientId)) return this.finish(this.unavailable)
     // A move has its own time limit for each step.
-    const isLate = now >= this.deadline && phase !== "fetching" && phase !== "storing"
+    const isLate = now - this.waitsSince >= this.patienceMillis && phase !== "fetching" && phase !== "storing"
     if (connect?.request.isAbandoned() === true) this.answer({ _tag: "Superseded" })
     else if (isLate) this.answer(this.unavailable)
     else if (phase === "waiting" && now >= this.nextStepAt) this.ask("Read")
   }
 
+  private get awaitsDatabase(): boolean {
+    return this.parts.batches.silentMillis >= rereadMillis || this.owner === ""
+  }
+
+  private get patienceMillis(): number {
+    const { claimMillis, databaseMillis } = this.parts
+    return this.awaitsDatabase ? Math.max(claimMillis, databaseMillis) : claimMillis
+  }
+
   private get unavailable(): Claimed {
-    const reason = this.parts.batches.silentMillis >= rereadMillis || this.owner === ""
+    const reason = this.awaitsDatabase
       ? "the database does not answer"
       : `its session is on ${this.owner}, which is out of reach`
     return { _tag: "Unavailable", reason }

@@ -29,7 +29,7 @@ export const clusterSchemaOf = (cluster: string): string => schemaName("cluster"
 export const derivedSchemaOf = (cluster: string, node: string): string => schemaName("node", node, [cluster, node])
 
 /**
- * Does the same as `changedRow` (shared/OwnerTable.ts), for many rows. It commits before the server sends the answer. So
+ * Applies the changes of shared/OwnerTable.ts to many rows. It commits before the server sends the answer. So
  * a frozen node holds no lock. The answer is null if the caller has lost its lease.
  */
 const changeOwners = (schema: string): string =>
