@@ -215,12 +215,20 @@ describe("Incoming", () => {
     assert.throws(() => send("a", 4, 2), "connection.receive_maximum")
   })
 
+  it("while the store fails, the PUBREC of a durable session waits, because a refused message could arrive twice", () => {
+    const { awaitingPubrel, incoming, journal, send, taken } = setUp({ durable: true })
+    send("a", 1, 2)
+    journal.failing = {}
+    journal.wakeAll()
+    assert.deepStrictEqual([incoming.release(), taken(), awaitingPubrel.has(1)], [true, [], true])
+  })
+
   it("while the store fails, MQTT 5 clients are told, and clients of older versions have to go", () => {
     for (const version of [4, 5] as const) {
-      const { awaitingPubrel, incoming, journal, send, taken } = setUp({ version, durable: true })
-      send("a", 1, 2)
+      const { awaitingPubrel, incoming, journal, send, taken } = setUp({ version })
+      send("a", 1, 2, true)
       // The duplicate gets the same answer as the first PUBLISH.
-      send("a", 1, 2)
+      send("a", 1, 2, true)
       journal.failing = {}
       journal.wakeAll()
       assert.strictEqual(incoming.release(), version === 5)

@@ -34,6 +34,8 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   yield* startTakeover(clusteredNode, core, leaseOf(engine)?.tenure.owners)
   routes.sessions = sessionKnowledge(core)
   yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, engine)
+  // A new node has to keep messages for a member that is down, although it has never seen its subscriptions.
+  for (const { name } of leaseOf(engine)?.watch.members ?? []) if (name !== membership.self) routes.expect(name)
   if (engine !== undefined) yield* restoreClusterRoutes(engine, routes, log)
   warnOfProtocol1(settings.cluster, log)
   const { host, port } = clusterListensOn(settings.cluster)

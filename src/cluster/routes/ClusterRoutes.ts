@@ -263,7 +263,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return true
   }
 
-  /** The store has a record of this peer. Called before the first message. */
+  /** The store or the table of members names this peer. Called before the first message. */
   expect(name: string): void {
     this.expected.add(name)
     this.routes.expect(name, this.holders.ofPeers.get(name)?.keys())

@@ -72,7 +72,7 @@ export class WaitingConnects {
     if (needsOwnClaim(cluster.reconciler, first, last, claimed)) return this.claim(last)
     switch (claimed._tag) {
       case "Granted":
-        return this.granted(last, claimed)
+        return this.granted(first, last, claimed)
       case "Superseded":
         return last.connection.post(superseded)
       case "Refused":
@@ -108,12 +108,12 @@ export class WaitingConnects {
     }, (claimed) => registry.claimed(clientId, claimed))
   }
 
-  private granted(waiting: Waiting, grant: Grant): void {
+  private granted(first: Waiting, waiting: Waiting, grant: Grant): void {
     const { registry } = this
     const { connection } = waiting
     const { installed = () => {}, state } = grant
     if (state !== null) registry.transfers.install(state, connection.services, installed)
-    const verdict = judgeGrant(registry.services.cluster.reconciler, waiting, grant)
+    const verdict = judgeGrant(registry.services.cluster.reconciler, first, waiting, grant)
     if (verdict === "outdated") connection.post(superseded)
     else registry.open(waiting, verdict)
   }

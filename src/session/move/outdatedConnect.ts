@@ -44,12 +44,19 @@ export const needsOwnClaim = (
   return first.connect.cleanStart !== last.connect.cleanStart || first.expiryMillis !== last.expiryMillis
 }
 
-/** Decides about a CONNECT whose claim is granted. */
-export const judgeGrant = (facts: Facts | null, waiting: WaitingConnect, grant: Grant): GrantedToken | "outdated" => {
+/** Decides about a CONNECT whose claim is granted. `first` has caused that claim. */
+export const judgeGrant = (
+  facts: Facts | null,
+  first: WaitingConnect,
+  waiting: WaitingConnect,
+  grant: Grant
+): GrantedToken | "outdated" => {
   if (facts === null || grant.isFinal === true) return grant
   const { askedAt, clientId, connect, connection } = waiting
   const isLate = grant.state === null && facts.hasWaitedLong(askedAt)
-  const seemsAbandoned = connection.hasClosed === true || (isLate && !connect.cleanStart)
+  // The claim of a clean start may have closed the later connection. Then the client would lose both.
+  const isClean = connect.cleanStart || first.connect.cleanStart
+  const seemsAbandoned = connection.hasClosed === true || (isLate && !isClean)
   if (seemsAbandoned && isSuperseded(facts, waiting)) return "outdated"
   // The new session of a late CONNECT must not outrank one that the client has used since.
   const token = isLate ? askedAt : grant.token

@@ -3,7 +3,7 @@
 const limitsOfOrder = ["interrupted move", "silent node", "moving publisher"] as const
 
 /** The first column of that table. */
-export const limits = ["new session", "older session", ...limitsOfOrder, "lost disk", "clock set"] as const
+export const limits = [...limitsOfOrder, "new session", "older session", "lost disk", "clock set"] as const
 export type Limit = (typeof limits)[number]
 
 const failures = [

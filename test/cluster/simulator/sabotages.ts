@@ -10,8 +10,8 @@ export const sabotages: Record<string, Sabotage> = {
   // A node that returns does not hear what became of its clients.
   "no-facts": {
     file: "src/cluster/sessions/reconcile/ClusterReconciler.ts",
-    text: "this.facts.record(clientId, { node",
-    replacement: "this.facts.record = () => {}; void (clientId, { node"
+    text: "const fact = { node: this.node",
+    replacement: "this.facts.record = () => {}; const fact = { node: this.node"
   },
   // No node publishes the wills of a lost node.
   "no-executor": {
