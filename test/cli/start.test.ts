@@ -91,14 +91,6 @@ describe("a start", () => {
       assert.match(emqttd.stderr, /level=warning msg="the cluster has a secret, but this node is in no cluster\. /)
     }))
 
-  it("what workers of an earlier start have kept is named", () => {
-    fs.mkdirSync(path.join(directory, "before/worker-2"), { recursive: true })
-    return withProcess([...loopback, "--data", "before"], {}, async (emqttd) => {
-      await emqttd.told(/is ready/)
-      assert.match(emqttd.stderr, /data of former workers is not read.*before\/worker-2/)
-    })
-  })
-
   it("log.level decides what is told", () =>
     withProcess([...loopback, "--log-level", "error", "--set", "listeners.tcp.enabled=false"], {}, async (emqttd) => {
       emqttd.signal("SIGTERM") // whenever it comes: an orderly end

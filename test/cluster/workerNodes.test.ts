@@ -73,7 +73,7 @@ describe("a node of two workers in a cluster", { timeout: 300_000 }, () => {
     started.process.signal("SIGTERM")
     for (const name of ["n-1@test", "n-2@test"]) await other.logged("cluster: member is dead", `node=${name}`)
     const removed = await other.ctl("cluster", "remove", "n@test")
-    assert.deepInclude(removed, { code: 0, stdout: "removed: n-1@test\nremoved: n-2@test\n" })
+    assert.deepInclude(removed, { code: 0, stdout: "removed: n-1@test\nremoved: n-2@test\nmessages kept for it: 0\n" })
     assert.notMatch((await other.ctl("cluster", "status")).stdout, /n-\d@test/)
   })
 })

@@ -14,7 +14,7 @@ export interface BacklogsOptions {
   readonly now: () => number
 }
 
-/** A peer has caught up when its oldest unacknowledged message is younger than this, in ms. */
+/** A peer has caught up when its oldest unacknowledged message is younger than its link, and than this, in ms. */
 const caughtUpMillis = 500
 /** A backlog is not announced while the peer acknowledges nothing for this long, in ms. */
 const stalledMillis = 5_000
@@ -82,7 +82,8 @@ export class Backlogs implements BusPart {
     const oldest = forwarder.known(peer)?.oldest
     if (oldest !== sending.oldest) sending.progressAt = now
     sending.oldest = oldest
-    const isBehind = oldest !== undefined && (forwarder.isClosed || now - oldest.at >= caughtUpMillis)
+    const isBehind = oldest !== undefined &&
+      (forwarder.isClosed || oldest.at <= Math.max(sending.since, now - caughtUpMillis))
     if (!isBehind || now - sending.since >= longestMillis) {
       this.sending.delete(peer)
       if (sending.isAnnounced) this.announce(peer, false)
