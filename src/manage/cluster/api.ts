@@ -52,7 +52,7 @@ export const ClusterStatus = Schema.Struct({
   /** Says how the node behaves without a majority. "refuse" means that it accepts no new clients. */
   minority: Schema.Literals(["serve", "refuse"]),
   members: Schema.Array(ClusterMember),
-  /** Who decides about sessions now. It is "gossip" until all members have `cluster.ownership = "database"`. */
+  /** Names the ownership in force. It is "gossip" until all members have `cluster.ownership = "database"`. */
   ownership: Schema.optionalKey(Schema.Literals(["gossip", "database"])),
   /**
    * Numbers of client ids: `held` have their session on this node, `known` are in its part of the directory, `moving`

@@ -4,7 +4,7 @@ import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 import type { SessionList } from "./SessionList.ts"
 
-/** Of two reports about one life of a member, the one with the later cause in this list is more exact. */
+/** A later cause in this list is more exact, so it wins between two reports about one life of a member. */
 export const causes = ["unseen", "lost", "stopped", "gone"] as const
 
 export interface Absence {
