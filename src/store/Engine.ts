@@ -163,6 +163,13 @@ export interface StoredDelivery extends DeliveryRow {
  */
 export type DeliveryPage = ReadonlyArray<StoredDelivery> & { readonly more?: boolean }
 
+/** At most `limit` deliveries of one session, with a sequence above `after`. */
+export interface PageWanted {
+  readonly session: number
+  readonly after: number
+  readonly limit: number
+}
+
 /** Pages of large messages are kept small, because a page is in memory as a whole and decoded in one go. */
 export const deliveryPageBytes = 1024 * 1024
 
@@ -255,6 +262,11 @@ export interface Engine {
     after: number,
     limit: number
   ): Effect.Effect<DeliveryPage, StoreFailure>
+  /**
+   * The same for several sessions, for the cost of one round trip. The answer ends after `deliveryPageBytes`, so it may
+   * have pages only for the first ones. It has at least one.
+   */
+  readPages?(wanted: ReadonlyArray<PageWanted>): Effect.Effect<ReadonlyArray<DeliveryPage>, StoreFailure>
   /**
    * The sequence of the next delivery after `after`, or 0. It also finds a delivery that is unreadable, so the caller can
    * skip it.

@@ -3,13 +3,10 @@
 // Invariant: every request gets an answer. A failed page is read again and does not block others. An unreadable
 // delivery is skipped and logged, so no session waits for ever.
 import { Effect } from "effect"
-import { type DeliveryPage, type Engine, mayPass, type StoreFailure, storeFailure } from "./Engine.ts"
+import { type DeliveryPage, type Engine, mayPass, type PageWanted, type StoreFailure, storeFailure } from "./Engine.ts"
 import { readAround } from "./readAround.ts"
 
-export interface DeliveriesWanted {
-  readonly session: number
-  readonly after: number
-  readonly limit: number
+export interface DeliveriesWanted extends PageWanted {
   /** Plain code that only passes the rows to an actor and wakes it. */
   readonly reply: (page: DeliveryPage) => void
 }
@@ -53,6 +50,17 @@ export class StoreReads {
     // First lets other actors of this turn add their requests.
   }).pipe(Effect.tap(Effect.yieldNow))
 
+  /** Takes up to `most` further requests that have not failed. */
+  takeMore(most: number): ReadonlyArray<Asked> {
+    const more: Array<Asked> = []
+    for (const asked of this.ready) {
+      if (more.length === most || asked.failures > 0) break
+      this.ready.delete(asked)
+      more.push(asked)
+    }
+    return more
+  }
+
   offer(asked: Asked): void {
     if (!this.open.has(asked)) return
     this.ready.add(asked)
@@ -73,6 +81,8 @@ export interface ReadingOptions {
 }
 
 const readsAtATime = 4
+/** If many sessions wait, one read serves up to this number of them. */
+const sessionsInARead = 128
 const longestPauseMillis = 30_000
 /** After this number of lasting failures a page is read row by row. */
 const failuresOfARow = 3
@@ -92,12 +102,35 @@ export const reading = (reads: StoreReads, engine: Engine, options: ReadingOptio
     const pause = Math.min(retryMillis * 2 ** (asked.failures - 1), longestPauseMillis)
     return Effect.forkChild(Effect.andThen(Effect.sleep(pause), Effect.sync(() => reads.offer(asked))))
   }
+  const readAlone = (asked: Asked) =>
+    Effect.matchEffect(page(asked), {
+      onSuccess: (rows) => Effect.sync(() => reads.answer(asked, rows)),
+      onFailure: (failure) => Effect.asVoid(again(asked, failure))
+    })
+  const readPages = engine.readPages?.bind(engine)
+  const readTogether = (group: ReadonlyArray<Asked>): Effect.Effect<void> => {
+    const eachAlone = Effect.forEach(group, readAlone, { discard: true })
+    if (readPages === undefined || group.length <= 1) return eachAlone
+    const wanted = group.map(({ wanted: { after, limit, session } }) => ({ session, after, limit }))
+    return Effect.matchEffect(caught(() => readPages(wanted)), {
+      onSuccess: (pages) => {
+        for (const [index, asked] of group.entries()) {
+          const page = pages[index]
+          if (page === undefined) return readTogether(group.slice(index))
+          reads.answer(asked, page)
+        }
+        return Effect.void
+      },
+      // A lasting failure may belong to one of the sessions, and must not count against the others.
+      onFailure: (failure) =>
+        mayPass(failure) ? Effect.forEach(group, (asked) => again(asked, failure), { discard: true }) : eachAlone
+    })
+  }
   const worker = Effect.forever(
     Effect.flatMap(reads.take, (asked) =>
-      Effect.matchEffect(page(asked), {
-        onSuccess: (rows) => Effect.sync(() => reads.answer(asked, rows)),
-        onFailure: (failure) => Effect.asVoid(again(asked, failure))
-      }))
+      asked.failures > 0 || readPages === undefined
+        ? readAlone(asked)
+        : readTogether([asked, ...reads.takeMore(sessionsInARead - 1)]))
   )
   return Effect.andThen(
     Effect.sync(() => reads.begin()),

@@ -4,7 +4,7 @@
 // step of a fold.
 // Invariant: the log never has much more than twice `tailBytes`. So memory and the replay at a start are bounded.
 import { invariant } from "../../otp/invariant.ts"
-import type { StoredHighest, StoreStats } from "../Engine.ts"
+import type { PageWanted, StoredHighest, StoreStats } from "../Engine.ts"
 import { Fold } from "./Fold.ts"
 import { defaultLimits, type LogLimits } from "./limits.ts"
 import { recordsIn, seal } from "./checksums.ts"
@@ -24,7 +24,7 @@ const countedAtOnce = 1_000
 /** A request to read. Its answer is a page for PageReader.ts, or a plain value. */
 export type Read =
   | { readonly _tag: "ReadSessions"; readonly after: number; readonly limit: number }
-  | { readonly _tag: "ReadDeliveries"; readonly session: number; readonly after: number; readonly limit: number }
+  | { readonly _tag: "ReadDeliveries"; readonly wanted: ReadonlyArray<PageWanted> }
   | { readonly _tag: "NextDelivery"; readonly session: number; readonly after: number }
   | { readonly _tag: "ReadRetained"; readonly after: string; readonly limit: number }
   | { readonly _tag: "ReadRecords"; readonly kind: string; readonly after: string; readonly limit: number }
@@ -154,7 +154,7 @@ export class LogStore<Wait> {
       case "ReadSessions":
         return sessionPage(yield* this.readSessions(request.after, request.limit))
       case "ReadDeliveries":
-        return yield* this.queues.readPage(request.session, request.after, request.limit)
+        return yield* this.queues.readPages(request.wanted)
       case "NextDelivery":
         return yield* this.queues.next(request.session, request.after)
       case "ReadRetained":

@@ -4,6 +4,7 @@ import { invariant } from "../../otp/invariant.ts"
 import {
   type DeliveryPage,
   pageOf,
+  type PageWanted,
   type RecordRow,
   type StoredDelivery,
   type StoredSession,
@@ -29,7 +30,14 @@ export class PageReader {
   }
 
   readDeliveries(session: number, after: number, limit: number) {
-    return this.page({ _tag: "ReadDeliveries", session, after, limit }, decodeDeliveries)
+    return Effect.map(this.readPages([{ session, after, limit }]), ([page]) => {
+      invariant(page !== undefined, "the store answers with at least one page")
+      return page
+    })
+  }
+
+  readPages(wanted: ReadonlyArray<PageWanted>) {
+    return this.page({ _tag: "ReadDeliveries", wanted }, decodePages)
   }
 
   nextDelivery(session: number, after: number) {
@@ -92,11 +100,17 @@ const repeat = <A>(count: number, read: () => A): ReadonlyArray<A> => {
   return all
 }
 
-const decodeDeliveries = (page: Uint8Array): DeliveryPage => {
-  const from = new RecordReader(page)
+const decodePages = (bytes: Uint8Array): ReadonlyArray<DeliveryPage> => {
+  const from = new RecordReader(bytes)
+  const pages: Array<DeliveryPage> = []
+  while (!from.atEnd) pages.push(decodeDeliveries(from))
+  return pages
+}
+
+const decodeDeliveries = (from: RecordReader): DeliveryPage => {
   const more = from.uint8() === 1
   const deliveries: Array<StoredDelivery> = []
-  while (!from.atEnd) {
+  for (let left = from.uint32(); left > 0; left--) {
     const exchange = from.varint() - 1
     let record = nextRecord(from)
     const shared = record.operation === Operation.PutMessage ? messageIn(record, smallPacket) : undefined

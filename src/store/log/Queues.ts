@@ -1,7 +1,8 @@
 // Reads the queues of sessions: the chunks of the tables with the changes of the tail. Part of the LogStore.
 // Invariant: a damaged delivery is never returned. It is reported once and counts as finished, so the next fold removes
 // it.
-import { deliveryPageBytes } from "../Engine.ts"
+import { invariant } from "../../otp/invariant.ts"
+import { deliveryPageBytes, type PageWanted } from "../Engine.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { isShared, messageNumberOf, owedBytesOf } from "./deliveryRecords.ts"
 import { recordsIn } from "./checksums.ts"
@@ -15,6 +16,26 @@ export const headsAtOnce = 256
 const deliveriesAtOnce = 4_096
 
 const unchanged = new PendingQueue()
+
+/** All deliveries of a queue from some sequence up to `to`. */
+interface Part {
+  readonly deliveries: ReadonlyArray<Delivery>
+  readonly to: number
+}
+
+/** The chunks that a part needs. They cover the queue up to `to`. */
+interface Choice {
+  readonly wanted: PageWanted
+  readonly heads: ReadonlyArray<ChunkHead>
+  readonly bytes: number
+  readonly to: number
+}
+
+interface Page {
+  readonly deliveries: ReadonlyArray<Delivery>
+  readonly more: boolean
+  readonly bytes: number
+}
 
 export class Queues<Wait> {
   readonly tables: QueueTables<Wait>
@@ -30,34 +51,22 @@ export class Queues<Wait> {
   }
 
   /**
-   * Returns a page for PageReader.ts: a flag that more may follow, and for each delivery its new exchange, the record
-   * of its shared message and its own record. A page is empty only at the end.
+   * Returns pages for PageReader.ts. Each has a flag that more may follow and a count. Each delivery has its new
+   * exchange, the record of its shared message and its own record. A page is empty only at the end of its queue.
    */
-  *readPage(session: number, after: number, limit: number): Step<Wait, Uint8Array<ArrayBuffer>> {
-    const chosen: Array<Delivery> = []
+  *readPages(wanted: ReadonlyArray<PageWanted>): Step<Wait, Uint8Array<ArrayBuffer>> {
+    const parts = yield* this.readParts(wanted)
+    const messages = new Map<number, LogRecord>()
+    const pages: Array<Page> = []
     let bytes = 0
-    let from = after + 1
-    while (from <= lastSequence && chosen.length < limit && bytes < deliveryPageBytes) {
-      const { deliveries, to } = yield* this.readPart(session, from, limit - chosen.length)
-      const part: Array<Delivery> = []
-      for (const delivery of deliveries) {
-        if (chosen.length + part.length === limit || bytes >= deliveryPageBytes) break
-        bytes += owedBytesOf(delivery.record)
-        part.push(delivery)
-      }
-      from = (part.length < deliveries.length ? part.at(-1)?.record.b ?? to : to) + 1
-      const whole = yield* this.withMessages(part)
-      for (const delivery of whole) chosen.push(delivery)
-      if (chosen.length === 0) bytes = 0
+    for (const [index, one] of wanted.entries()) {
+      const first = parts[index]
+      if (first === undefined || bytes >= deliveryPageBytes) break
+      const page = yield* this.fillPage(one, first, messages)
+      pages.push(page)
+      bytes += page.bytes
     }
-    const page = new RecordWriter(chosen.reduce((sum, one) => sum + 3 + one.record.size + (one.message?.size ?? 0), 16))
-    page.uint8(from <= lastSequence ? 1 : 0)
-    for (const { exchange, message, record } of chosen) {
-      page.varint(exchange + 1)
-      if (message !== undefined) page.raw(message.bytes)
-      page.raw(record.bytes)
-    }
-    return page.written()
+    return encodePages(pages)
   }
 
   /** The sequence of the next delivery after `after`, or 0. */
@@ -139,42 +148,81 @@ export class Queues<Wait> {
     return messages
   }
 
-  /** Returns all deliveries from `from` to `to`. It chooses `to` so that there are about `wanted` of them. */
-  private *readPart(
-    session: number,
-    from: number,
-    wanted: number
-  ): Step<Wait, { readonly deliveries: ReadonlyArray<Delivery>; readonly to: number }> {
-    const limit = Math.min(headsAtOnce, wanted + 1)
-    const [found = []] = yield* this.tables.readHeads([{ session, from, to: lastSequence }], limit)
-    let to = found.length < limit ? lastSequence : found.at(-1)?.last ?? lastSequence
+  /** `messages` has the shared messages that other pages of the same request have needed. */
+  private *fillPage({ limit, session }: PageWanted, first: Part, messages: Map<number, LogRecord>): Step<Wait, Page> {
+    const chosen: Array<Delivery> = []
+    let bytes = 0
+    for (let { deliveries, to } = first;;) {
+      const taken: Array<Delivery> = []
+      for (const delivery of deliveries) {
+        if (chosen.length + taken.length === limit || bytes >= deliveryPageBytes) break
+        bytes += owedBytesOf(delivery.record)
+        taken.push(delivery)
+      }
+      const from = (taken.length < deliveries.length ? taken.at(-1)?.record.b ?? to : to) + 1
+      for (const delivery of yield* this.withMessages(taken, messages)) chosen.push(delivery)
+      if (chosen.length === 0) bytes = 0
+      const more = from <= lastSequence
+      if (!more || chosen.length >= limit || bytes >= deliveryPageBytes) return { deliveries: chosen, more, bytes }
+      ;({ deliveries, to } = yield* this.readPart(session, from, limit - chosen.length))
+    }
+  }
+
+  private *readPart(session: number, from: number, limit: number): Step<Wait, Part> {
+    const [part] = yield* this.readParts([{ session, after: from - 1, limit }])
+    invariant(part !== undefined, "the first part is always read")
+    return part
+  }
+
+  /** Reads about `limit` deliveries of each queue with two queries. It leaves the last queues out if they are large. */
+  private *readParts(wanted: ReadonlyArray<PageWanted>): Step<Wait, ReadonlyArray<Part>> {
+    const mostHeads = Math.min(headsAtOnce, Math.max(...wanted.map(({ limit }) => limit)) + 1)
+    const ranges = wanted.map(({ after, session }) => ({ session, from: after + 1, to: lastSequence }))
+    const found = yield* this.tables.readHeads(ranges, mostHeads)
+    const choices: Array<Choice> = []
+    let bytes = 0
+    for (const [index, one] of wanted.entries()) {
+      if (bytes >= deliveryPageBytes) break
+      const choice = this.chooseChunks(one, found[index] ?? [], mostHeads)
+      choices.push(choice)
+      bytes += choice.bytes
+    }
+    const heads = choices.flatMap(({ heads }) => heads)
+    const bodies = (heads.length === 0 ? [] : yield* this.tables.readChunks(heads)).values()
+    return choices.map(({ heads, to: end, wanted: { after, limit, session } }) => {
+      const stored = heads.flatMap((head) => this.recordsOf(head, bodies.next().value ?? new Uint8Array(0)))
+      // Batches may have come in the meantime, so the tail is asked only now.
+      const pending = this.pending(session)
+      let added = 0
+      const to = Math.min(end, pending.eachAdded(after + 1, () => ++added < limit) ?? end)
+      return { deliveries: pending.applyTo(stored.filter(({ b }) => after < b && b <= to), after + 1, to), to }
+    })
+  }
+
+  private chooseChunks(wanted: PageWanted, found: ReadonlyArray<ChunkHead>, mostHeads: number): Choice {
+    const { after, limit, session } = wanted
     const heads: Array<ChunkHead> = []
     let [count, bytes] = [0, 0]
     for (const head of found) {
-      if (head.last < from || this.pending(session).hasFinished(head.first, head.last)) continue
-      if (count >= wanted || bytes >= deliveryPageBytes) {
-        to = head.first - 1
-        break
-      }
+      if (head.last <= after || this.pending(session).hasFinished(head.first, head.last)) continue
+      if (count >= limit || bytes >= deliveryPageBytes) return { wanted, heads, bytes, to: head.first - 1 }
       heads.push(head)
-      count += head.first < from ? 1 : head.deliveries
+      count += head.first <= after ? 1 : head.deliveries
       bytes += head.size
     }
-    const bodies = heads.length === 0 ? [] : yield* this.tables.readChunks(heads)
-    const stored = heads.flatMap((head, index) => this.recordsOf(head, bodies[index] ?? new Uint8Array(0)))
-    // Batches may have come in the meantime, so the tail is asked only now.
-    const pending = this.pending(session)
-    let added = 0
-    to = Math.min(to, pending.eachAdded(from, () => ++added < wanted) ?? to)
-    return { deliveries: pending.applyTo(stored.filter(({ b }) => from <= b && b <= to), from, to), to }
+    return { wanted, heads, bytes, to: found.length < mostHeads ? lastSequence : found.at(-1)?.last ?? lastSequence }
   }
 
   /** Gives each shared delivery its message. A delivery whose message is damaged is lost. */
-  private *withMessages(deliveries: ReadonlyArray<Delivery>): Step<Wait, ReadonlyArray<Delivery>> {
+  private *withMessages(
+    deliveries: ReadonlyArray<Delivery>,
+    messages: Map<number, LogRecord>
+  ): Step<Wait, ReadonlyArray<Delivery>> {
     const lacks = ({ message, record }: Delivery) => message === undefined && isShared(record)
     const numbers = deliveries.filter(lacks).map(({ record }) => messageNumberOf(record))
     if (numbers.length === 0) return deliveries
-    const messages = yield* this.readMessages(numbers)
+    const unread = numbers.filter((number) => !messages.has(number))
+    for (const [number, message] of yield* this.readMessages(unread)) messages.set(number, message)
     return deliveries.flatMap((delivery) => {
       if (!lacks(delivery)) return delivery
       const { exchange, record } = delivery
@@ -200,6 +248,22 @@ export class Queues<Wait> {
   private withoutTail(): Queues<Wait> {
     return new Queues(this.tables, new Tail(this.tail.highest), () => {})
   }
+}
+
+const encodePages = (pages: ReadonlyArray<Page>): Uint8Array<ArrayBuffer> => {
+  const sizeOf = ({ deliveries }: Page) =>
+    deliveries.reduce((sum, { message, record }) => sum + 3 + record.size + (message?.size ?? 0), 16)
+  const out = new RecordWriter(pages.reduce((sum, page) => sum + sizeOf(page), 0))
+  for (const { deliveries, more } of pages) {
+    out.uint8(more ? 1 : 0)
+    out.uint32(deliveries.length)
+    for (const { exchange, message, record } of deliveries) {
+      out.varint(exchange + 1)
+      if (message !== undefined) out.raw(message.bytes)
+      out.raw(record.bytes)
+    }
+  }
+  return out.written()
 }
 
 export const addTo = (sums: { -readonly [Field in keyof QueueSums]: number }, record: LogRecord): void => {
