@@ -565,9 +565,8 @@ export class Session extends Actor
     if (this.isFinished) return
     this.isCutOff = hadClient
     if (hadClient) this.expiresAt = Math.max(this.expiresAt, this.lastWill?.awaitReturn(this.scheduler.now) ?? 0)
-    if (this.expiresAt <= this.scheduler.now) {
-      return this.command({ _tag: "End", reasonCode: ReasonCode.Success, reason: "" })
-    }
+    // The session ends before a client can resume it, but not while its will is in doubt.
+    if (this.expiresAt <= this.scheduler.now) return this.command({ _tag: "Step", run: () => this.onDeadline() })
     if (hadClient) this.save()
     this.setTimer()
   }

@@ -60,6 +60,8 @@ export class Replica<A> implements BusPart {
   private readonly options: ReplicaOptions<A>
   private readonly fresh = new Map<string, Change<A>>()
   private readonly pending = new Map<string, Set<string>>()
+  /** The keys whose last change was made by this process, but has an earlier stamp. */
+  private readonly backdatedKeys = new Set<string>()
   private flushDue = false
   private digestDueAt = 0
   private sweepBucket = 0
@@ -85,6 +87,7 @@ export class Replica<A> implements BusPart {
     const at = asOf === undefined ? now : Math.max(asOf, oldest, (this.stamps.get(key)?.stamp ?? 0) + 1)
     const stamp = { stamp: at, node: bus.self.name }
     this.set(key, stamp, content === null)
+    if (at < now) this.backdatedKeys.add(key)
     if (this.fresh.size < maxFresh) this.fresh.set(key, { ...stamp, key, content })
     if (this.flushDue) return
     this.flushDue = true
@@ -229,14 +232,17 @@ export class Replica<A> implements BusPart {
   // --- in ----------------------------------------------------------------------------------------------------------
 
   private onChange({ content, key, node, stamp }: Change<A>): void {
-    const { clock, rememberMillis, take } = this.options
+    const { bus, clock, get, rememberMillis, take } = this.options
     const forgotten = content === null && stamp > 0 && millisOfStamp(stamp) + rememberMillis < clock.millis
     if (!clock.observe(stamp) || forgotten || !this.stamps.isNews(key, { stamp, node })) return
-    if (take(key, content)) this.set(key, { stamp, node }, content === null)
+    // A crash has taken this change from the node's own store. So it is older than every change of this process.
+    if (node === bus.self.name && this.backdatedKeys.has(key)) this.changed(key, get(key) ?? null, stamp + 1)
+    else if (take(key, content)) this.set(key, { stamp, node }, content === null)
   }
 
   private set(key: string, stamp: Stamp, deleted: boolean): void {
     this.stamps.set(key, stamp, deleted)
+    this.backdatedKeys.delete(key)
     const value = this.record.reset().uint64(stamp.stamp).uint8(deleted ? 1 : 0).raw(Buffer.from(stamp.node)).written()
     if (this.options.journal.enabled) this.options.keepStamp(key, value.slice())
   }
@@ -249,6 +255,7 @@ export class Replica<A> implements BusPart {
         looked++
         if (!deleted || millisOfStamp(stamp) >= before) continue
         this.stamps.remove(key)
+        this.backdatedKeys.delete(key)
         if (this.options.journal.enabled) this.options.journal.deleteRecord(this.options.stampKind, key)
       }
       this.sweepBucket = (this.sweepBucket + 1) % bucketCount

@@ -18,15 +18,19 @@ export const observe = ({ clusteredNode }: Broker, history: RunHistory, world: W
     linkUp: (peer) => history.linkUp(name, peer.name),
     linkDown: (peer) => history.linkDown(name, peer.name)
   })
+  const storedAt = new Map<string, number>()
   takeover.onTransition = (clientId, from, event) => {
     const transition = `${from}, ${event}`
     world.trace?.(`${name}: move of ${clientId}: ${transition}`)
     history.count("transition", transition)
     if (event === "failed") history.failedMoves.push({ clientId, at: world.now })
     if (event === "complete") history.arrivals.push({ clientId, node: name, at: world.now })
+    if (transition === "sending, stored") storedAt.set(clientId, world.now)
     if (event !== "fence missing") return
+    // The link of a silent node may break between the end of the second and the next tick.
+    const isLate = world.now - storedAt.get(clientId) >= 1_000
     for (const node of takeover.departures.moves.of(clientId).flatMap(({ unfenced }) => [...unfenced])) {
-      if (links.peers.has(node)) history.missedFences.push({ clientId, node, at: world.now })
+      if (isLate || links.peers.has(node)) history.missedFences.push({ clientId, node, at: world.now })
     }
   }
   const send = links.send.bind(links)

@@ -154,6 +154,47 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual(stage.statuses, ["offline", "offline", "offline"])
   },
 
+  "the will of a session that has expired during a stop survives a crash": async (stage) => {
+    const { a, b, c, network, world } = stage
+    const device = stage.device()
+    device.terms = { ...device.terms, cleanStart: true, isDurable: false }
+    // No executor gets a copy of the will.
+    for (const { broker } of [b, c]) broker.clusteredNode.later.reconciler.parts.at(-2).receive = () => {}
+    await stage.visit(device, a)
+    await stage.restart(a)
+    a.kill()
+    await world.advance(5_000)
+    // Without links, the node waits in vain for the facts.
+    const heal = network.cut([b, c].flatMap(({ name }) => [[a.name, name], [name, a.name]]))
+    await stage.restart(a)
+    heal()
+    await stage.restart(a)
+    await world.advance(15_000)
+    assert.deepEqual(stage.statuses, ["offline", "offline", "offline"])
+  },
+
+  "a will replaces a status that only an absent peer has kept": async (stage) => {
+    const { a, b, c, world } = stage
+    const device = stage.device()
+    const { onAccepted } = device
+    device.onAccepted = () => {}
+    await stage.visit(device, a)
+    a.disk.slowness = 60_000
+    const { retained } = c.broker.clusteredNode.later
+    retained.receive = () => {}
+    onAccepted()
+    await world.advance(200)
+    assert.deepEqual(stage.statuses, ["online", "online", "undefined"])
+    b.kill()
+    a.disk.slowness = 0
+    await stage.restart(a)
+    delete retained.receive
+    await world.advance(10_000)
+    b.start()
+    await world.advance(15_000)
+    assert.deepEqual(stage.statuses, ["offline", "offline", "offline"])
+  },
+
   "a crash keeps a leaving session whose client has got a new one on the same node": async (stage) => {
     const { a, b, world } = stage
     const { view } = b.broker.clusteredNode.later.takeover.ownership.directory
