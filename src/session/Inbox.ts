@@ -71,6 +71,11 @@ export class Inbox {
     return this.messages.slice(0, this.messageCount)
   }
 
+  /** The waiting messages without those of shared groups. */
+  get unsharedMessages(): ReadonlyArray<Message> {
+    return this.waitingMessages.flatMap((message, at) => this.routes[at]?.group === undefined ? message ?? [] : [])
+  }
+
   /** Also delivers the messages that are added meanwhile. Messages beyond `most` stay here. */
   deliverTo(outgoing: Pick<Outgoing, "deliver">, most = Infinity): void {
     const { messages, records, routes } = this

@@ -127,10 +127,13 @@ export const reading = (reads: StoreReads, engine: Engine, options: ReadingOptio
     })
   }
   const worker = Effect.forever(
-    Effect.flatMap(reads.take, (asked) =>
-      asked.failures > 0 || readPages === undefined
-        ? readAlone(asked)
-        : readTogether([asked, ...reads.takeMore(sessionsInARead - 1)]))
+    Effect.flatMap(
+      reads.take,
+      (asked) =>
+        asked.failures > 0 || readPages === undefined
+          ? readAlone(asked)
+          : readTogether([asked, ...reads.takeMore(sessionsInARead - 1)])
+    )
   )
   return Effect.andThen(
     Effect.sync(() => reads.begin()),

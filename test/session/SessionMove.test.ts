@@ -5,8 +5,10 @@ import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { noRemoteRoutes } from "../../src/router/RemoteRoutes.ts"
 import { Route } from "../../src/router/Route.ts"
 import { Inbox } from "../../src/session/Inbox.ts"
+import { ReceiptKeepers } from "../../src/session/move/ReceiptKeepers.ts"
 import { SessionMove } from "../../src/session/move/SessionMove.ts"
 import { DeliveryState } from "../../src/store/Engine.ts"
+import { withPlace } from "../../src/store/messagePlace.ts"
 import { contentOf } from "../../src/store/storedMessage.ts"
 import { Random } from "../mqtt/generators.ts"
 import { subscription } from "../router/recorder.ts"
@@ -101,6 +103,36 @@ describe("SessionMove", () => {
       const expected = [...installed, ...late, ...direct.filter((payload) => !late.includes(payload))]
       assert.deepStrictEqual(got, expected, `seed ${seed}`)
     }
+  })
+
+  it("[MQTT-4.6.0-6] a merge keeps the order of messages that have waited for CONNACK", () => {
+    const { move, session, turn } = setUp()
+    const journal = { barrier: () => 0, putRecordLazily: () => {}, putRecord: () => {} }
+    const placeOf = ({ payload }) => ({ node: "origin", epoch: 1, sequence: Number(payload) })
+    const reconciler = { placeOf, receipts: new ReceiptKeepers(() => 0, 100, {} as never) }
+    Object.assign(move["services"], { journal, cluster: { reconciler }, settings: { node: { name: "here" } } })
+    Object.assign(session, { durable: { number: 1, deliver: () => null }, isOfClient: true, awaitsConnack: true })
+    move.keepReceipts({ before: [], blocks: [] })
+    const deliver = (payload: string) => {
+      const message = messageOf(payload)
+      message.recorded = { place: placeOf(message) } as never
+      assert.isFalse(move.isElsewhere(message))
+      session.inbox.addMessage(message, Route.of(session, subscription("t"), undefined), undefined)
+    }
+    const row = (sequence: number) => {
+      const message = messageOf(String(sequence))
+      const stored = { ...contentOf(message), publisher: withPlace("p", placeOf(message)) }
+      return { ...delivery(1, sequence, sequence), state: DeliveryState.Queued, stored }
+    }
+    const copy = { from: { node: "other", session: 1 }, subscriptions: [], taken: [], deliveries: [] }
+    deliver("1")
+    move.merge(copy as never, () => {})
+    deliver("2")
+    session.awaitsConnack = false
+    const got = turn()
+    move.arrive(copy.from, [row(1), row(2)] as never, () => {})
+    move.release()
+    assert.deepStrictEqual([...got, ...turn()], ["1", "2"])
   })
 
   it("[MQTT-3.2.0-1] [MQTT5-3.2.0-1] nothing of the other node goes out before CONNACK", () => {

@@ -328,6 +328,27 @@ export const engineContract = (
         assert.deepStrictEqual(yield* counts(engine), empty)
       }))
 
+    test("one read serves many sessions, and ends early if their messages are large", (engine) =>
+      Effect.gen(function* () {
+        const numbers = Array.from({ length: 40 }, (_, index) => index + 1)
+        const packetOf = (number: number) => new Uint8Array(number > 30 ? 400_000 : number).fill(number)
+        const messages = [message(99), ...numbers.map((number) => message(number, { packet: packetOf(number) }))]
+        const deliveries = numbers.flatMap((number) => [delivery(number, 1, 99), delivery(number, 2, number)])
+        yield* engine.commit(changes({ sessions: numbers.map((number) => session(number)), messages, deliveries }), 1)
+        const wanted = [77, ...numbers].map((session) => ({ session, after: session % 3, limit: 1 + session % 2 }))
+        // The first round reads the log, and the second one reads the tables.
+        for (let round = 0; round < 2 && engine.readPages !== undefined; round++) {
+          const pages = yield* engine.readPages(wanted)
+          assert.isAbove(pages.length, 31)
+          assert.isBelow(pages.length, wanted.length)
+          for (const [index, page] of pages.entries()) {
+            const { after, limit, session } = wanted[index]
+            assert.deepStrictEqual(page, yield* engine.readDeliveries(session, after, limit))
+          }
+          while (yield* engine.tidy) continue
+        }
+      }))
+
     test("a later batch can add a delivery of an earlier message", (engine) =>
       Effect.gen(function* () {
         yield* engine.commit(

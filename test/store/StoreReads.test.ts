@@ -17,7 +17,7 @@ const stored = (session: number, sequence: number): StoredDelivery => ({
 })
 
 /** A reader of deliveries `sequences` of every session, which fails where it is told to. */
-const setup = (sequences: ReadonlyArray<number>, fails: Fails) =>
+const setup = (sequences: ReadonlyArray<number>, fails: Fails, pagesInARead = 0) =>
   Effect.gen(function* () {
     const memory = yield* openMemory
     const engine = engineWith(memory, {
@@ -40,6 +40,14 @@ const setup = (sequences: ReadonlyArray<number>, fails: Fails) =>
           return Effect.succeed(rows.map((sequence) => stored(session, sequence)))
         })
     })
+    const groups: Array<number> = []
+    if (pagesInARead > 0) {
+      engine.readPages = (wanted) => {
+        groups.push(wanted.length)
+        const read = ({ after, limit, session }) => engine.readDeliveries(session, after, limit)
+        return Effect.forEach(wanted.slice(0, pagesInARead), read)
+      }
+    }
     const reads = new StoreReads()
     const setAside: Array<string> = []
     const failures: Array<string> = []
@@ -56,7 +64,7 @@ const setup = (sequences: ReadonlyArray<number>, fails: Fails) =>
         limit,
         reply: (rows) => pages.set(session, rows.map(({ sequence }) => sequence))
       })
-    return { failures, pages, setAside, want }
+    return { failures, groups, pages, setAside, want }
   })
 
 const all = Array.from({ length: 10 }, (_, at) => at + 1)
@@ -82,6 +90,32 @@ describe("the store's reader", () => {
       assert.deepStrictEqual([...reader.pages.keys()].toSorted(), [1, 2, 3, 4, 5, 6, 7, 8])
       assert.deepStrictEqual(reader.pages.get(1), [1, 2, 3, 4, 5, 6, 7, 8])
       assert.deepStrictEqual(reader.setAside, [])
+    }))
+
+  it.effect("waiting sessions share a read, and the next read serves those that it has left out", () =>
+    Effect.gen(function* () {
+      const reader = yield* setup(all, () => undefined, 50)
+      for (let session = 1; session <= 100; session++) reader.want(session, session % 10, 1)
+      yield* settled
+      assert.deepStrictEqual(reader.groups, [97, 47])
+      for (let session = 1; session <= 100; session++) {
+        assert.deepStrictEqual(reader.pages.get(session), [session % 10 + 1])
+      }
+    }))
+
+  it.effect("an unreadable delivery costs the other sessions of its read nothing", () =>
+    Effect.gen(function* () {
+      const isBad = (session: number, sequence: number) => session === 10 && sequence === 2
+      const reader = yield* setup(
+        all,
+        (session, _, sequence) => isBad(session, sequence) ? storeFailure("damaged", "bad row") : undefined,
+        50
+      )
+      for (let session = 1; session <= 20; session++) reader.want(session)
+      yield* settled
+      assert.deepStrictEqual([reader.groups.length, reader.pages.size, reader.failures], [1, 19, ["bad row"]])
+      yield* pass(60)
+      assert.deepStrictEqual(reader.setAside, ["10:2"])
     }))
 
   it.effect("a page is requested again after a defect", () =>

@@ -99,6 +99,11 @@ const history = (makePlace) =>
         plain(yield* deliveriesOf(engine, session, random.one([2, 100]), after)),
         plain(yield* deliveriesOf(model, session, 100, after))
       )
+      const wanted = expected.sessions.map(({ row }, at) => ({ session: row.session, after: at, limit: 1 + at % 4 }))
+      for (const [at, page] of (wanted.length > 0 ? yield* engine.readPages(wanted) : []).entries()) {
+        const { after, limit, session } = wanted[at]
+        assert.deepStrictEqual(plain([...page]), plain(yield* model.readDeliveries(session, after, limit)))
+      }
     })
 
     const tidyUp = Effect.gen(function* () {

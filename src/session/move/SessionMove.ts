@@ -217,7 +217,7 @@ export class SessionMove {
     const { deliveries, from, isPartial, received, restored, subscriptions, taken } = state
     const { session } = this
     if (!session.isFinished && !this.isLeaving) {
-      this.isHolding = true
+      if (!this.isHolding) this.beginHolding()
       if (from.node !== this.services.settings.node.name) this.awaitsNode = true
     }
     if (this.defers(() => this.merge(state, done))) return
@@ -239,6 +239,15 @@ export class SessionMove {
     }
     done(this.services.journal.barrier())
     session.wake()
+  }
+
+  /** Messages may wait in the inbox already, for example for CONNACK. Later ones must not overtake them. */
+  private beginHolding(): void {
+    this.isHolding = true
+    for (const { recorded } of this.session.inbox.unsharedMessages) {
+      const place = recordedPlace(recorded)
+      if (place !== undefined) (this.held ??= new Set()).add(keyOf(place))
+    }
   }
 
   /**

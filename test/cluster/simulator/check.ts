@@ -75,6 +75,13 @@ const breaksOf = (run: Run, client: Client) => {
   return breaks.filter(({ limit }) => run.mode.limits.includes(limit))
 }
 
+/**
+ * A node that has just thawed cannot tell how old a CONNECT is. So the session that it resumes still counts as the older
+ * one, and the client gets the other session later.
+ */
+const followsFreeze = ({ history }: Run, { askedAt, node }: Visit): boolean =>
+  history.wereApartBy("freeze", [node, "*"], askedAt - catchUpMillis, askedAt)
+
 /** True if the client took the message for a repetition, because another session had used its packet identifier. */
 const wasMistaken = (run: Run, client: Client, payload: string): boolean =>
   client.ignored.some((receipt) =>
@@ -170,7 +177,10 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
       }
       for (let index = 1; sent.qos === 2 && index < all.length; index++) {
         const excuse = breakWithin(breaks, all[index - 1].at + 0.001, all[index].at) ??
-          breakWithin(publisherBreaks, sent.at + 0.001, sent.visits.at(-1).acceptedAt)
+          breakWithin(publisherBreaks, sent.at + 0.001, sent.visits.at(-1).acceptedAt) ??
+          breaks.find(({ limit, visit }) =>
+            limit === "older session" && visit === all[index - 1].visit && followsFreeze(run, visit)
+          )?.limit
         findings.push({ kind: "duplicate", text: `${client.id} got ${sent.payload} twice`, excuse })
       }
       const before = latest.get(sent.qos)
