@@ -196,7 +196,7 @@ export class Broker {
       offerShutdown?.(shutdown.run)
       yield* beginSessions
       health.joined(clusteredNode)
-      health.watchStores(store.journal, clusteredNode, settings.node)
+      health.watchStores(store, clusteredNode, settings)
       // This may record a change, which then has to reach the other nodes.
       access.builtIn.change(settings)
 

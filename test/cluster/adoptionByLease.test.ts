@@ -142,6 +142,44 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       assert.isTrue(await retained.seen(["on"], 30_000))
     })
 
+    it("the sessions of a node that fails at each start reach a healthy one", async () => {
+      const site = new Site()
+      const [a, b] = await site.pair()
+      await b.kill()
+      while (a.count("cluster: member adopted", "") === 0) {
+        // The port is taken, so the start fails after the node has got its lease.
+        const failing = site.start("b", "--cluster-listen", a.address)
+        assert.isTrue(await failing.then(() => false, () => true))
+        await new Promise((resolve) => setTimeout(resolve, 2_000))
+      }
+      await site.resumesAt(a)
+    })
+
+    it("a new node whose start has failed does not hold up a node that restarts", async () => {
+      const site = new Site()
+      const never = set("cluster.adopt_after=never")
+      const a = await site.start("a", ...never)
+      await site.subscriber.connect(a.door)
+      await site.start("c", ...set("cluster.secret_file=missing")).catch(() => {})
+      assert.strictEqual(site.members("stage"), "0\n2")
+      await a.kill()
+      await site.resumesAt(await site.start("a", ...never))
+    })
+
+    it("an adoption waits for a backup that reads the store", async () => {
+      const site = new Site()
+      const [a, b] = await site.pair()
+      const dump = site.server.hold(`LOCK ${derivedSchemaOf("emqttd", "b@test")}.log IN ACCESS SHARE MODE`)
+      await b.kill()
+      const waiting =
+        "SELECT query_start FROM pg_stat_activity WHERE wait_event = 'relation' AND query LIKE '%DROP SCHEMA%'"
+      const attempts = new Set([""])
+      await eventually("the removal is repeated", () => attempts.add(site.server.query(waiting)).size > 2)
+      dump.end()
+      await a.logged("cluster: member adopted", "node=b@test")
+      assert.strictEqual(a.count("cluster: adopting the sessions of a dead member", ""), 1)
+    })
+
     it("`ctl cluster remove` does not lose the store of a dead node", async () => {
       const site = new Site()
       const [a, b] = await site.pair(...set("cluster.adopt_after=never"))

@@ -178,6 +178,20 @@ describe.skipIf(missingPostgres)('cluster.ownership = "database"', { timeout: 60
     expect(await rows()).toBe(0)
   })
 
+  it("a CONNECT does not wait behind the checks of many sessions", async () => {
+    const nodes = await start()
+    const [a] = nodes
+    const { batches, checks } = ownershipOf(a)
+    a.broker.clusteredNode.cluster.post(() => {
+      for (let index = 0; index < 50_000; index++) checks.add(`gone ${index}`)
+    })
+    await until("the checks have begun", () => !checks.isIdle)
+    expect(batches.waiting.length).toBeLessThanOrEqual(1_000)
+    await a.durable("meter")
+    await settled(nodes)
+    expect(a.broker.counters.cluster_owner_changes_total).toBeGreaterThan(50_000)
+  })
+
   it("a cluster goes over from gossip when its last node has the setting, and keeps its sessions", async () => {
     const changed = new Set<string>()
     makeCluster((settings) =>

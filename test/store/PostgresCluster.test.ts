@@ -171,6 +171,16 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
     })
   }
 
+  test("a node whose clock is two days ahead gets no token", () =>
+    Effect.gen(function* () {
+      const { owners } = yield* start("clocks", "a")
+      const stampIn = (hours: number) => (Date.now() + hours * 3_600_000) * 1024
+      const { message } = yield* Effect.flip(owners.change([claim("meter")], stampIn(48)))
+      assert.include(message, "more than a day ahead")
+      const least = stampIn(20)
+      assert.deepStrictEqual(yield* owners.change([claim("meter")], least), [{ node: "a", token: least, began: least }])
+    }))
+
   test("a stage only rises, and survives a restart", () =>
     Effect.gen(function* () {
       yield* Effect.scoped(Effect.flatMap(start("stages", "a"), ({ owners }) => owners.reach(Stage.Paused)))

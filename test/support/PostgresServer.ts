@@ -1,6 +1,6 @@
 // Runs Debian's PostgreSQL for tests. It listens on a socket in a temporary folder, and with certificates also on a
 // loopback port. It leaves no files behind.
-import { spawnSync } from "node:child_process"
+import { spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
@@ -109,6 +109,16 @@ export class PostgresServer {
 
   query(sql: string): string {
     return this.run("psql", ["-h", this.directory, "-U", "emqttd", "-d", "postgres", "-Atc", sql]).trim()
+  }
+
+  /** Runs the SQL in a transaction that stays open until `end`. */
+  hold(sql: string): { readonly end: () => void } {
+    const psql = path.join(postgresBinaries ?? "", "psql")
+    const { stdin } = spawn(psql, ["-h", this.directory, "-U", "emqttd", "postgres"], {
+      stdio: ["pipe", "ignore", "inherit"]
+    })
+    stdin.write(`BEGIN; ${sql};\n`)
+    return { end: () => stdin.end() }
   }
 
   /** The SQL that makes this schema again, without comments and without commands that only some versions of psql have. */

@@ -10,6 +10,7 @@ import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { httpPort, startHttpBroker } from "../http/httpBroker.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { freePort } from "../support/freePort.ts"
+import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 
 const statuses = (ask: (path: string) => Promise<{ readonly status: number }>) =>
   Promise.all(["/livez", "/startupz", "/readyz"].map(async (path) => (await ask(path)).status))
@@ -105,6 +106,32 @@ describe("health checks", () => {
       await cluster.stop()
     }
   }, 120_000)
+
+  it.skipIf(missingPostgres !== undefined)(
+    "fail without the shared database, also with nothing to commit",
+    async () => {
+      const server = PostgresServer.start()
+      const cluster = new BrokerCluster((settings) => ({
+        ...settings,
+        http: { ...settings.http, enabled: true, port: 0 },
+        store: { ...settings.store, engine: "postgres", url: server.url("emqttd"), refuseAfterMillis: 2_000 },
+        cluster: { ...settings.cluster, ownership: "database", peers: [] }
+      }))
+      try {
+        const node = await cluster.startOne("a")
+        const answer = async () => (await fetch(`http://127.0.0.1:${httpPort(node)}/readyz`)).text()
+        await eventually(async () => await answer() === "ok\n")
+        server.pause()
+        await eventually(async () => (await answer()).includes("the database does not answer"))
+        server.resume()
+        await eventually(async () => await answer() === "ok\n")
+      } finally {
+        await cluster.stop()
+        server.stop()
+      }
+    },
+    120_000
+  )
 
   it.skipIf(process.platform !== "linux")("wait for all workers at the start, and not after a crash", async () => {
     const port = await freePort()

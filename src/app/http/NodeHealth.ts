@@ -3,9 +3,11 @@
 // nodes out of service.
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
-import type { Journal } from "../../store/Journal.ts"
+import { leaseOf } from "../../store/shared/HeldLease.ts"
+import { renewMillis } from "../../store/shared/LeaseWatch.ts"
 import type { HealthCheck, HealthChecks } from "../../web/health.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
+import type { DurableStore } from "../store/openStore.ts"
 
 const phases = {
   store: "the store is not open yet",
@@ -51,9 +53,14 @@ export class NodeHealth implements HealthChecks {
    * The store check fails while this process or another worker of its node refuses durable clients. The answer names no
    * details, because health checks need no credentials.
    */
-  watchStores(journal: Journal, node: ClusteredNode | undefined, { name, worker }: Settings["node"]): void {
+  watchStores({ engine, journal }: DurableStore, node: ClusteredNode | undefined, settings: Settings): void {
+    const { name, worker } = settings.node
+    const lease = leaseOf(engine)
     const isOwnWorker = (peer: string) => worker > 0 && nodeOfWorker(peer) === nodeOfWorker(name)
     this.storeFault = () => {
+      if (lease !== undefined && lease.age >= Math.max(settings.store.refuseAfterMillis, 4 * renewMillis)) {
+        return "the database does not answer"
+      }
       if (journal.failing !== null) return "the store takes no changes"
       const other = [...node?.routes.stores.down ?? []].find(isOwnWorker)
       return other === undefined ? undefined : `the store of the worker ${other} takes no changes`

@@ -20,6 +20,8 @@ export interface Adoption {
   readonly hostLease: HeldLease
   /** The row of the member when its lease was lost. */
   readonly seen: MemberRow
+  /** True if the last starts of the member have failed. */
+  readonly isLooping: boolean
 }
 
 /** For this time only waiting clients move their sessions. So a member that restarts finds the others in its store. */
@@ -50,7 +52,7 @@ export class Relief {
 
   readonly run = Effect.gen({ self: this }, function* () {
     yield* Effect.forkChild(Effect.delay(this.reportObstacles, patienceMillis))
-    yield* Effect.sleep(lingerMillis)
+    if (!this.adoption.isLooping) yield* Effect.sleep(lingerMillis)
     yield* this.passOnReplicas
     while (true) {
       yield* until(() => this.isInTouch())

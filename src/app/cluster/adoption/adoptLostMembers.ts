@@ -8,6 +8,7 @@ import type { MemberRow } from "../../../store/shared/SharedDatabase.ts"
 import type { Broker } from "../../Broker.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
 import { adoptMember } from "./adoptMember.ts"
+import { RestartLoops } from "./RestartLoops.ts"
 import { releaseClientsIfCutOff } from "./releaseClientsIfCutOff.ts"
 
 const checkMillis = 100
@@ -26,21 +27,24 @@ export const adoptLostMembers = Effect.fnUntraced(function* (
 
   const attempts = new Set<string>()
   const lastFault = new Map<string, string>()
+  const loops = new RestartLoops()
   const isDue = ({ name }: MemberRow) =>
-    !attempts.has(name) && !hostNode.membership.present.includes(name) && watch.isLost(name) && !watch.isCalledFor(name)
+    !attempts.has(name) && !hostNode.membership.present.includes(name) && watch.isLost(name) &&
+    (!watch.isCalledFor(name) || loops.has(name))
   const failed = (name: string, reason: string) => {
     if (lastFault.get(name) !== reason) log.warning("cluster: member not adopted", { node: name, reason })
     lastFault.set(name, reason)
     return Effect.sleep(retryMillis)
   }
   const attempt = (seen: MemberRow) =>
-    adoptMember({ host, hostNode, hostLease: lease, seen }).pipe(
+    adoptMember({ host, hostNode, hostLease: lease, seen, isLooping: loops.has(seen.name) }).pipe(
       Effect.catch(({ message }) => failed(seen.name, message)),
       Effect.catchDefect((defect) => failed(seen.name, `defect: ${String(defect)}`)),
       Effect.ensuring(Effect.sync(() => attempts.delete(seen.name)))
     )
 
   while (!host.isClosing) {
+    loops.see(watch.members, lease.access.now())
     const mayAdopt = hostNode.state === "member" && lease.safeMillis > 0
     for (const seen of mayAdopt ? watch.members.filter(isDue) : []) {
       attempts.add(seen.name)

@@ -6,9 +6,12 @@ import { type MemberEngine, openMemberStore } from "../../../store/shared/openMe
 import { type Adoption, Relief } from "./Relief.ts"
 import { StandIn, until } from "./StandIn.ts"
 
+/** A member whose last starts have failed waits for this time, so that its sessions can move meanwhile. In ms. */
+const loopMillis = 30_000
+
 /** Does nothing if another member was faster, or if the holder has renewed the lease. */
 export const adoptMember = Effect.fnUntraced(function* (adoption: Adoption) {
-  const { host, hostLease, hostNode, seen } = adoption
+  const { host, hostLease, hostNode, isLooping, seen } = adoption
   const { log } = host.services
   const { name } = seen
   const engine = yield* openMemberStore(hostLease.access, { name, host: hostLease.name, seen })
@@ -16,14 +19,18 @@ export const adoptMember = Effect.fnUntraced(function* (adoption: Adoption) {
   const { tenure, watch } = engine.lease
   log.warning("cluster: adopting the sessions of a dead member", { node: name, schema: tenure.schema })
 
-  const mustGiveBack = () => watch.isCalledFor(name) || host.isClosing || hostNode.state !== "member"
+  const { now } = hostLease.access
+  const keepsUntil = now() + (isLooping ? loopMillis : 0)
+  const mustGiveBack = () =>
+    (watch.isCalledFor(name) && now() >= keepsUntil) || host.isClosing || hostNode.state !== "member"
   const sessions = yield* Effect.raceAllFirst([
     emptyStore(adoption, engine),
     Effect.as(until(mustGiveBack), undefined),
     engine.whenLost
   ])
   if (sessions === undefined) return log.info("cluster: the stand-in gives the store back", { node: name })
-  yield* tenure.remove
+  // A backup with pg_dump locks the tables of the store until it ends.
+  yield* Effect.retry(tenure.remove, { while: ({ kind }) => kind === "locked" && !mustGiveBack() })
   log.info("cluster: member adopted", { node: name, sessions })
 }, Effect.scoped)
 

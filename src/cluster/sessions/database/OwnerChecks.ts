@@ -60,10 +60,7 @@ export class OwnerChecks {
   }
 
   tick(): void {
-    for (const clientId of this.due) {
-      if (this.open.size >= mostChanges) return
-      if (this.start(clientId)) this.due.delete(clientId)
-    }
+    this.startDue()
     for (let left = mostChanges - this.open.size; this.sweep !== null && left > 0; left--) {
       const { done, value } = this.sweep.next()
       if (done === true) this.sweep = null
@@ -91,18 +88,29 @@ export class OwnerChecks {
     return "outdated"
   }
 
+  private startDue(): void {
+    for (const clientId of this.due) {
+      if (this.open.size >= mostChanges) return
+      if (this.start(clientId)) this.due.delete(clientId)
+    }
+  }
+
   private isBusy(clientId: string): boolean {
     const { isClaiming, sessions, takeover } = this.options
     return isClaiming(clientId) || sessions.isClaiming(clientId) || takeover.isMoving(clientId)
   }
 
-  /** Returns false if the check has to wait. */
+  /** Returns false if the check has to wait. Only one batch of checks is open, so claims do not queue behind them. */
   private start(clientId: string): boolean {
     const { open, options: { batches } } = this
-    if (open.has(clientId) || this.isBusy(clientId)) return false
+    if (open.size >= mostChanges || open.has(clientId) || this.isBusy(clientId)) return false
     const change = this.changeFor(clientId)
     open.set(clientId, change)
-    batches.add(change, (row) => this.answered(change, row), () => open.get(clientId) !== change)
+    const done = (row: OwnerRow | undefined) => {
+      this.answered(change, row)
+      if (open.size === 0 && this.due.size >= mostChanges) this.startDue()
+    }
+    batches.add(change, done, () => open.get(clientId) !== change)
     return true
   }
 

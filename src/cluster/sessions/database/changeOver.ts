@@ -37,8 +37,6 @@ export const hasChangedOver = (stages: ReadonlyMap<string, Stage>): boolean =>
 
 export const changeOver = Effect.fnUntraced(function* (changeover: Changeover, stages: ReadonlyMap<string, Stage>) {
   const { database, endGossip, isGossipBusy, log, self, sessions, table, takeover } = changeover
-  const behind = (stage: Stage) => (now: ReadonlyMap<string, Stage>) =>
-    [...now].filter(([, reached]) => reached < stage).map(([name]) => name)
   if (stages.get(self) !== Stage.Entered) {
     yield* awaitMembers(changeover, Stage.Registered, (now) => unregistered(changeover, now))
     sessions.remote = database
@@ -52,6 +50,12 @@ export const changeOver = Effect.fnUntraced(function* (changeover: Changeover, s
   yield* inClusterTurn(takeover, () => database.begin())
   yield* checkOwnRows(changeover, table)
 })
+
+/** A member enters its sessions only after all have paused. So one that has not paused by then is new, and has none. */
+const behind = (stage: Stage) => (stages: ReadonlyMap<string, Stage>): ReadonlyArray<string> => {
+  const least = [...stages.values()].includes(Stage.Entered) ? Stage.Paused : Stage.Registered
+  return [...stages].filter(([, reached]) => least <= reached && reached < stage).map(([name]) => name)
+}
 
 /** Returns undefined while the node does not know all members. */
 const unregistered = ({ others }: Changeover, stages: ReadonlyMap<string, Stage>) =>

@@ -12,6 +12,9 @@ const OwnerRows = Schema.Array(
 )
 const decodeRows = Schema.decodeUnknownSync(Schema.fromJsonString(OwnerRows))
 
+const clockAhead = "the clock of this node is more than a day ahead of the clock of the database; " +
+  "set the wrong clock, and restart the node if it was its own"
+
 export const decodeStage = Schema.decodeUnknownSync(Schema.Literals(Object.values(Stage)))
 
 export class PgOwnerTable implements OwnerTable {
@@ -46,6 +49,7 @@ export class PgOwnerTable implements OwnerTable {
     )
     return Effect.flatMap(called, ([result]) => {
       const answer = result?.["answer"]
+      if (answer === "ahead") return Effect.fail(storeFailure("failing", clockAhead))
       return answer === null ? this.lost : Effect.succeed(decodeRows(answer).map((row) => row ?? undefined))
     })
   }

@@ -6,6 +6,12 @@ import { createHash } from "node:crypto"
 
 export const clusterVersion = 1
 
+/**
+ * A token grows by 1,024 in a millisecond, and never goes back. Nodes ignore one that is over a day ahead of their clocks,
+ * so the table must not get it.
+ */
+const highestToken = "extract(epoch FROM now() + interval '24 hours') * 1024000"
+
 /** An index entry can have at most 2,700 bytes, so the index has only the beginning of a client id. */
 export const idPrefix = (id: string): string => `substr(${id}, 1, 600)`
 
@@ -30,7 +36,7 @@ export const derivedSchemaOf = (cluster: string, node: string): string => schema
 
 /**
  * Applies the changes of shared/OwnerTable.ts to many rows. It commits before the server sends the answer. So
- * a frozen node holds no lock. The answer is null if the caller has lost its lease.
+ * a frozen node holds no lock. The answer is null if the caller has lost its lease, and "ahead" if its clock is wrong.
  */
 const changeOwners = (schema: string): string =>
   `CREATE OR REPLACE PROCEDURE ${schema}.change_owners(holder bigint, least_token bigint, kinds text[], ids bytea[],
@@ -38,6 +44,7 @@ const changeOwners = (schema: string): string =>
   DECLARE fresh bigint; self text;
   BEGIN
     PERFORM ${withSettings}, set_config('plan_cache_mode', 'force_custom_plan', true);
+    IF least_token > ${highestToken} THEN answer := 'ahead'; RETURN; END IF;
     UPDATE ${schema}.cluster SET token = greatest(token + 1, least_token) RETURNING token INTO fresh;
     SELECT name INTO self FROM ${schema}.member WHERE token = holder AND NOT released;
     IF NOT FOUND THEN RETURN; END IF;
