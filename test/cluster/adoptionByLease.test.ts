@@ -112,6 +112,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       const [a, b] = await site.pair(...set("session.max_sessions=1"))
       await b.kill()
       await a.logged("cluster: some sessions were not handed over and stay in the store of this node", "stayed=1")
+      assert.match((await a.ctl("cluster", "status")).stdout, /b@test +stand-in on a@test/)
       await site.publish()
       const back = await site.start("b", ...joining(a))
       await back.logged("store: waiting for the lease", "held_by=a@test")
@@ -203,6 +204,20 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
         return Number(site.members("min(beats)")) > beats + 22
       })
       assert.deepStrictEqual([site.members("token"), client.closed], [tokens, false])
+    })
+
+    it("a node with the address of another database is refused", async () => {
+      const site = new Site()
+      const a = await site.start("a")
+      site.server.query("CREATE DATABASE other")
+      const url = site.server.url("none").replace("/postgres?", "/other?")
+      const other = await site.start("other", ...joining(a), ...set(`store.url=${url}`))
+      await eventually(
+        "a log names the cause",
+        () => [a, other].every(({ process }) => process.stderr.includes("store.url names another database"))
+      )
+      assert.strictEqual(a.count("cluster: link up", ""), 0)
+      assert.include((await other.ctl("cluster", "status")).stdout, "gossip still decides")
     })
 
     it("a node without the setting is refused, and both logs say why", async () => {

@@ -30,7 +30,7 @@ const identity = (name: string, given: Partial<Identity> = {}): Identity => ({
   program: "0.1.0",
   isProtected: false,
   secretFile: "",
-  hasLease: false,
+  database: "",
   ...given
 })
 

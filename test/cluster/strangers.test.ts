@@ -30,7 +30,7 @@ const hello = (node: ClusterNode, lowest: number, highest: number): Promise<Buff
       program: "a later one",
       isProtected: false,
       secretFile: "",
-      hasLease: false
+      database: ""
     })
     const header = Buffer.alloc(5)
     header.writeUInt32BE(body.length + 1, 0)

@@ -43,7 +43,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     program: packageJson.version,
     name: settings.node.name,
     epoch: yield* nextEpoch(settings.node.dataDir, lease?.epoch ?? Date.now()),
-    hasLease: lease !== undefined,
+    database: lease?.access.database.id,
     scheduler,
     counters,
     log,

@@ -51,8 +51,8 @@ export interface LinksOptions {
   readonly name: string
   /** The start time of this node in ms since 1970. It must be greater than at any earlier start. */
   readonly epoch: number
-  /** True if `cluster.ownership` is "database". */
-  readonly hasLease?: boolean
+  /** The id of the shared database, if `cluster.ownership` is "database". */
+  readonly database?: string | undefined
   readonly scheduler: Scheduler
   readonly counters: Counters
   readonly log: EventLog
@@ -119,7 +119,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       instance: randomBytes(16),
       window: windowBytes,
       program: options.program ?? "",
-      hasLease: options.hasLease ?? false
+      database: options.database ?? ""
     }
     this.dialer = new Dialer({
       self: name,
@@ -334,7 +334,9 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   judge(link: Link, theirs: Identity): Refusal | undefined {
     if (this.isWithdrawn) return Refusal.Leaving
     if (this.secrets.length === 0 && !isOfThisMachine(link.socket.remoteAddress)) return Refusal.Secret
-    if (!theirs.hasLease && this.requiresLease()) return Refusal.Ownership
+    if (theirs.database === "" && this.requiresLease()) return Refusal.Ownership
+    const { database } = this.identity
+    if (database !== "" && theirs.database !== "" && theirs.database !== database) return Refusal.Database
     const refusal = this.admits(theirs.name, theirs.epoch)
     if (refusal !== undefined) return refusal
     const known = this.byName.get(theirs.name)

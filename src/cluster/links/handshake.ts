@@ -48,8 +48,8 @@ export interface Identity {
    * The file with the secret that this node has created, for other nodes on the machine. "" if a secret is configured.
    */
   readonly secretFile: string
-  /** True if the node has a lease in the shared database. */
-  readonly hasLease: boolean
+  /** The id of the shared database in which the node has its lease. "" without one. */
+  readonly database: string
 }
 
 /** Why a node is rejected. The number is sent to the node, and the log shows a text. */
@@ -65,7 +65,8 @@ export const Refusal = {
   Malformed: 8,
   Leaving: 9,
   Adopted: 10,
-  Ownership: 11
+  Ownership: 11,
+  Database: 12
 } as const
 export type Refusal = (typeof Refusal)[keyof typeof Refusal]
 
@@ -80,7 +81,8 @@ const reasons: { readonly [code: number]: string } = {
   [Refusal.Malformed]: "it does not speak the protocol between nodes",
   [Refusal.Leaving]: "the node is leaving the cluster",
   [Refusal.Adopted]: "another member has adopted the sessions of the node, so it has to be restarted",
-  [Refusal.Ownership]: "different cluster.ownership"
+  [Refusal.Ownership]: "different cluster.ownership",
+  [Refusal.Database]: "store.url names another database"
 }
 
 export const reasonOf = (code: number): string => reasons[code] ?? `reason ${code}`
@@ -97,7 +99,7 @@ export const identityBody = (identity: Identity): Buffer => {
   const writer = new BodyWriter(256).raw(Buffer.from(magic)).uint16(versions.lowest).uint16(versions.highest)
   writer.text(cluster).text(name).uint64(epoch).raw(instance).raw(nonce).uint32(window).text(program)
   // Nodes that only support version 1 ignore the following fields.
-  writer.uint8(isProtected ? 1 : 0).text(secretFile).uint8(identity.hasLease ? 1 : 0)
+  writer.uint8(isProtected ? 1 : 0).text(secretFile).text(identity.database)
   return Buffer.from(writer.written())
 }
 
@@ -121,7 +123,7 @@ const readIdentity = (reader: BodyReader): Identity => {
     program: reader.atEnd ? "" : reader.text().slice(0, 64),
     isProtected: reader.atEnd ? false : reader.uint8() === 1,
     secretFile: reader.atEnd ? "" : reader.text(),
-    hasLease: reader.atEnd ? false : reader.uint8() === 1
+    database: reader.atEnd ? "" : reader.text()
   }
 }
 

@@ -33,7 +33,9 @@ export const ClusterMember = Schema.Struct({
    * digest. Empty if unknown.
    */
   routes: Schema.Int,
-  routes_digest: Schema.String
+  routes_digest: Schema.String,
+  /** The node that serves the store of this member after its failure. The other fields then describe that stand-in. */
+  stand_in_on: Schema.optionalKey(Schema.String)
 })
 
 export const ClusterStatus = Schema.Struct({
@@ -54,6 +56,8 @@ export const ClusterStatus = Schema.Struct({
   members: Schema.Array(ClusterMember),
   /** Names the ownership in force. It is "gossip" until all members have `cluster.ownership = "database"`. */
   ownership: Schema.optionalKey(Schema.Literals(["gossip", "database"])),
+  /** The value of `cluster.ownership` on this node. */
+  configured_ownership: Schema.optionalKey(Schema.Literals(["gossip", "database"])),
   /**
    * Numbers of client ids: `held` have their session on this node, `known` are in its part of the directory, `moving`
    * are being moved.

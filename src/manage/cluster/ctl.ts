@@ -43,6 +43,9 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
         ? `${status.sessions.held} on this node, ${status.sessions.moving} moving; the database knows their owners`
         : `${status.sessions.held} on this node, ${status.sessions.known} in its part of the directory, ${status.sessions.moving} moving`
     ],
+    ...status.configured_ownership === "database" && status.ownership === "gossip"
+      ? [["ownership", "gossip still decides, until all members are linked and have cluster.ownership = database"]]
+      : [],
     ...status.members.filter(({ link }) => link === "down").map(({ link_fault, name }) => [
       "no link",
       `${plain(name)}: ${link_fault === "" ? "not tried yet" : plain(link_fault)}`
@@ -54,7 +57,7 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
     ["MEMBER", "STATUS", "SINCE", "LINK", "SINCE", "ADDRESS", "PROGRAM", "UNACKNOWLEDGED", "QUEUED"],
     ...status.members.map((member) => [
       plain(member.name),
-      member.status,
+      member.stand_in_on === undefined ? member.status : `stand-in on ${plain(member.stand_in_on)}`,
       timeText(member.since),
       member.link,
       member.link_since === null ? "-" : timeText(member.link_since),

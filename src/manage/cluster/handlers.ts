@@ -1,5 +1,6 @@
 // Shows the members of the cluster, and makes this node join or leave. A node without a cluster refuses the requests.
 // Invariant: a change runs in the turn of the cluster's actor.
+import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { Effect, Fiber } from "effect"
 import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
 import { keyOf } from "../../cluster/links/Dialer.ts"
@@ -79,10 +80,15 @@ const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, settings
   return yield* new Refused({ message: `${text}: no answer in time, the node keeps trying` })
 })
 
-export const clusterStatus = ({ services }: ManagedNode, clusteredNode: ClusteredNode): ClusterStatus => {
+export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: ClusteredNode): ClusterStatus => {
   const { scheduler: { clock: { toSystemTime } }, settings: { cluster: settings } } = services
   const { introductions, later, links, membership, routes } = clusteredNode
   const { self, table } = membership
+  const standInOf = (name: string) => {
+    const host = leaseOf(engine)?.watch.row(name)?.host ?? ""
+    return host === "" ? {} : { stand_in_on: host }
+  }
+  const linked = new Set([...links.peers.keys()].map((name) => table.get(name)?.address))
   return {
     cluster: settings.name,
     node: self,
@@ -96,8 +102,9 @@ export const clusterStatus = ({ services }: ManagedNode, clusteredNode: Clustere
     members: [...table.members.values()]
       .filter(({ name, status }) => status !== "left" || name === self)
       .sort((one, other) => one.name < other.name ? -1 : 1)
-      .map((member) => memberOf(member, links, self, routes, toSystemTime)),
+      .map((member) => ({ ...memberOf(member, links, self, routes, toSystemTime), ...standInOf(member.name) })),
     ownership: later.takeover?.ownership.name ?? "gossip",
+    configured_ownership: settings.ownership,
     sessions: {
       held: later.takeover?.ownership.counts.held ?? 0,
       known: later.takeover?.ownership.counts.known ?? 0,
@@ -108,7 +115,9 @@ export const clusterStatus = ({ services }: ManagedNode, clusteredNode: Clustere
       new Map(membership.present.map((name) => [name, introductions.details.get(name)?.settings ?? new Map()]))
     ),
     unreachable: [...links.dialer.targets].flatMap(({ address, isMember, lastReason }) =>
-      lastReason === "" || isMember ? [] : [{ address: keyOf(address), reason: lastReason }]
+      lastReason === "" || isMember || linked.has(keyOf(address))
+        ? []
+        : [{ address: keyOf(address), reason: lastReason }]
     )
   }
 }

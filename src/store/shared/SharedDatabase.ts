@@ -51,6 +51,8 @@ export interface Tenure {
 
 /** A call that fails may have taken effect. No call hangs for more than some seconds. */
 export interface SharedDatabase {
+  /** A random text. Nodes compare it, because different addresses may lead to the same database. */
+  readonly id: string
   /** Raises `calls` of this member, if it has a row. Then it reads all rows. */
   call(name: string): Effect.Effect<Roster, StoreFailure>
   /**

@@ -46,6 +46,7 @@ export class Database {
   connect(): SharedDatabase {
     const connection = new DatabaseConnection(this.server, queryMillis)
     return {
+      id: "simulated",
       call: (name) =>
         connection.query(() => {
           const member = this.members.get(name)

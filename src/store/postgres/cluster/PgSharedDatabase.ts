@@ -29,8 +29,8 @@ export const openSharedDatabase = Effect.fnUntraced(function* (
   const address = yield* clusterAddress(options)
   // Only a node that starts uses this connection. It closes when the node has its lease.
   const caller = yield* ClusterConnection.open(address)
-  yield* prepareTables(caller, address)
   return {
+    id: yield* prepareTables(caller, address),
     call: (name) =>
       caller.query(
         `UPDATE ${address.schema}.member SET calls = calls + 1 WHERE ${withSettings} AND name = $1`,
@@ -40,6 +40,7 @@ export const openSharedDatabase = Effect.fnUntraced(function* (
   }
 })
 
+/** Returns the id of the database. */
 const prepareTables = Effect.fnUntraced(function* (caller: ClusterConnection, { name, schema }: PgAddress) {
   yield* caller.connector.use((connection) =>
     Effect.flatMap(
@@ -50,9 +51,9 @@ const prepareTables = Effect.fnUntraced(function* (caller: ClusterConnection, { 
           : createTables(connection, { name, schema, purpose: "the cluster", statements: clusterStatements(schema) })
     )
   )
-  const [row] = yield* caller.query(`SELECT version FROM ${schema}.cluster`)
+  const [row] = yield* caller.query(`SELECT * FROM ${schema}.cluster`)
   const version = Number(row?.["version"])
-  if (version <= clusterVersion) return
+  if (version <= clusterVersion) return String(row?.["database_id"])
   return yield* Effect.fail(storeFailure(
     "newer_version",
     `store ${name}: written by a newer emqttd (version ${version}, this version supports ${clusterVersion})`
