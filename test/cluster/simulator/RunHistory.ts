@@ -35,6 +35,8 @@ export class RunHistory {
   readonly lost = new Map<string, number>()
   /** Moves that have failed, or whose node has crashed. */
   readonly failedMoves: Array<{ readonly clientId: string; readonly at: number }> = []
+  /** Moves that have failed while the database was out of their node's reach. */
+  readonly stalledMoves: Array<MoveNote> = []
   /** Sessions that have arrived on a node. */
   readonly arrivals: Array<MoveNote> = []
   /** Moves that went on without the fence of a node, although its link seemed to be up. */

@@ -145,21 +145,17 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
     const moves = client.visits
       .map(({ askedAt, node }, index, all) => ({ askedAt, node, former: all[index - 1]?.node ?? node }))
       .filter(({ askedAt, former, node }) => former !== node && askedAt >= since && askedAt <= at)
-    const hasFailed = history.failedMoves.some((move) =>
-      move.clientId === client.id && move.at >= since && move.at <= at
-    )
-    if (hasFailed && moves.some(({ askedAt, former, node }) => history.wereApart(former, node, askedAt, at))) {
-      return "interrupted move"
-    }
+    const isMeanwhile = (move) => move.clientId === client.id && move.at >= since && move.at <= at
+    const isInterrupted = history.failedMoves.some(isMeanwhile) &&
+      moves.some(({ askedAt, former, node }) => history.wereApart(former, node, askedAt, at))
+    if (isInterrupted || history.stalledMoves.some(isMeanwhile)) return "interrupted move"
     const origin = earlier.visits[0].node
     const isSilent = moves.some(({ askedAt, former }) =>
       (["cut", "freeze"] as const).some((cause) =>
         history.wereApartBy(cause, [former, origin], askedAt - catchUpMillis, at)
       )
     )
-    const isSlow = history.missedFences.some((one) =>
-      one.clientId === client.id && one.node === origin && one.at >= since && one.at <= at
-    )
+    const isSlow = history.missedFences.some((one) => one.node === origin && isMeanwhile(one))
     return isSilent || isSlow ? "silent node" : undefined
   }
 

@@ -9,7 +9,7 @@ const mostFramesAtOnce = 100_000
 const frameNames = new Map<number, string>(Object.entries(FrameKind).map(([name, kind]) => [kind, name]))
 
 /** Returns the function to call when the broker has ended. */
-export const observe = ({ clusteredNode }: Broker, history: RunHistory, world: World): () => void => {
+export const observe = ({ clusteredNode, services }: Broker, history: RunHistory, world: World): () => void => {
   const { cluster, later: { takeover }, links } = clusteredNode
   const { name } = links.self
   cluster.add({
@@ -24,6 +24,9 @@ export const observe = ({ clusteredNode }: Broker, history: RunHistory, world: W
     world.trace?.(`${name}: move of ${clientId}: ${transition}`)
     history.count("transition", transition)
     if (event === "failed") history.failedMoves.push({ clientId, at: world.now })
+    if (event === "failed" && services.journal.lacksLease) {
+      history.stalledMoves.push({ clientId, node: name, at: world.now })
+    }
     if (event === "complete") history.arrivals.push({ clientId, node: name, at: world.now })
     if (transition === "sending, stored") storedAt.set(clientId, world.now)
     if (event !== "fence missing") return
