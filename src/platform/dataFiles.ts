@@ -141,6 +141,19 @@ export const replaceDataFile = (file: string, content: string | Uint8Array): voi
   fs.renameSync(`${file}.new`, file)
 }
 
+/** Makes the names in a directory survive a power failure. Windows and some file systems cannot do that. */
+export const syncFolder = (folder: string): void => {
+  if (process.platform === "win32") return
+  const handle = fs.openSync(folder, "r")
+  try {
+    fs.fsyncSync(handle)
+  } catch (error) {
+    if (!["EINVAL", "ENOTSUP"].includes(errorCode(error) ?? "")) throw error
+  } finally {
+    fs.closeSync(handle)
+  }
+}
+
 /** Returns undefined if there is no such file. */
 export const readDataFile = (file: string): string | undefined => {
   const named = fs.lstatSync(file, { throwIfNoEntry: false })

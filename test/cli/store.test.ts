@@ -3,6 +3,8 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { defaultSettings } from "../../src/config/Settings.ts"
+import { restoreBackup } from "../../src/store/backup/restoreBackup.ts"
 import { bytes, changes, delivery, message, session, subscription } from "../store/rows.ts"
 import { type SqliteFolder, sqliteFolder } from "../store/sqliteFolder.ts"
 import { run } from "./EmqttdProcess.ts"
@@ -83,6 +85,36 @@ describe("emqttd store", () => {
       const engine = yield* folder.open()
       assert.strictEqual((yield* engine.stats).deliveries, 2)
       assert.lengthOf(folder.names().filter((name) => name.startsWith("store.sqlite.replaced-")), 1)
+    }).pipe(Effect.scoped))
+
+  it.live("restore sets aside a write-ahead log whose database is gone", () =>
+    Effect.gen(function* () {
+      const folder = yield* filled
+      const [copy, file] = ["copy.sqlite", "store.sqlite"].map((name) => path.join(folder.directory, name))
+      assert.strictEqual((yield* store(folder, "backup", copy)).code, 0)
+      const log = yield* Effect.scoped(Effect.gen(function* () {
+        yield* (yield* folder.open()).commit(changes({ sessionsEnded: [1, 2] }), 2)
+        return fs.readFileSync(`${file}-wal`)
+      }))
+      fs.rmSync(file)
+      fs.writeFileSync(`${file}-wal`, log)
+      assert.strictEqual((yield* store(folder, "restore", copy)).code, 0)
+      assert.isFalse(fs.existsSync(`${file}-wal`))
+      assert.strictEqual((yield* (yield* folder.open()).stats).deliveries, 2)
+    }).pipe(Effect.scoped))
+
+  it.live("a broker refuses the store of an interrupted restore, until the restore is repeated", () =>
+    Effect.gen(function* () {
+      const folder = yield* filled
+      const copy = path.join(folder.directory, "copy.sqlite")
+      assert.strictEqual((yield* store(folder, "backup", copy)).code, 0)
+      // The former store cannot get its new name.
+      fs.mkdirSync(path.join(folder.directory, "store.sqlite.replaced-now"))
+      const settings = { ...defaultSettings, node: { ...defaultSettings.node, dataDir: folder.directory } }
+      yield* Effect.flip(restoreBackup(settings, copy, "now", () => {}))
+      assert.include((yield* Effect.flip(Effect.scoped(folder.open()))).message, "a restore was interrupted")
+      assert.strictEqual((yield* store(folder, "restore", copy)).code, 0)
+      assert.strictEqual((yield* (yield* folder.open()).stats).deliveries, 2)
     }).pipe(Effect.scoped))
 
   it.live("restore and import as root leave files that the service can read", (context) =>

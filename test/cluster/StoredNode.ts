@@ -31,13 +31,14 @@ export class StoredNode implements Disposable {
   }
 
   /** Does not wait for the start. */
-  launch(workers: number, executable?: string): EmqttdProcess {
+  launch(workers: number, executable?: string, within?: ReadonlyArray<string>): EmqttdProcess {
     const listen = ["--host", "127.0.0.1", "--port", `${this.port}`, "--set", "listeners.ws.enabled=false"]
     const own = ["--data", this.data, "--workers", `${workers}`, "--set", "cluster.drain_timeout=0s", ...listen]
     const environment = { EMQTTD_HTTP__ENABLED: "false" }
     return this.running = new EmqttdProcess([...own, "--log-format", "logfmt", ...this.args], {
       environment,
-      executable
+      executable,
+      within
     })
   }
 

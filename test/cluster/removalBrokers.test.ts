@@ -95,6 +95,22 @@ describe("the removal of a dead member", { timeout: 120_000 }, () => {
     assert.deepStrictEqual(await takeUntil(worker, "job"), ["job"])
   })
 
+  it("delivers the messages that have come since an earlier attempt", async () => {
+    const [a, c] = await start({}, "a", "c")
+    await subscribe(c, "sleeps", "t/#")
+    await killAndWait(cluster, "c")
+    const { cluster: actor, routes: { redelivery } } = a.broker.clusteredNode
+    let isDone = false
+    await until("the first attempt has delivered all", () => {
+      actor.post(() => isDone = redelivery.request(["c"]))
+      return isDone
+    })
+    await publish(a, "t/1", "between")
+    const late = await subscribe(a, "late", "t/#")
+    assert.deepInclude(await remove(a, "c", { deliver: true }), { messages: 1, delivered: 1 })
+    assert.deepStrictEqual(await takeUntil(late, "between"), ["between"])
+  })
+
   it("delivers the full outboxes of two workers once and in order", async () => {
     const [a, b, one, two] = await start({ outboxMessages: 600 }, "a", "b", "n-1@host", "n-2@host")
     await subscribe(one, "first", "t/0")

@@ -147,6 +147,21 @@ describe("the stores of workers", () => {
     await a.succeeds("ctl", "cluster", "backup", join(a.directory, "backup"))
   })
 
+  it("stay if the disk gets full during the take-over, and the start ends with exit code 74", async () => {
+    using node = await StoredNode.make()
+    await fill(node, 2)
+    const large = "x".repeat(200_000)
+    await sendToAll(node.port, large)
+    await node.stop()
+    // No file may grow beyond 1 MiB.
+    const within = ["sh", "-c", `trap "" XFSZ; ulimit -f 2048; exec "$@"`, "sh"]
+    const { code, stderr } = await node.launch(1, undefined, within).ended
+    assert.strictEqual(code, 74)
+    assert.include(stderr, "the stores of former workers cannot be taken over")
+    await node.start(1)
+    await wakeAll(node.port, ["first", large])
+  })
+
   it("stay if the other workers have no room for their sessions", async () => {
     using node = await StoredNode.make()
     await fill(node, 2)

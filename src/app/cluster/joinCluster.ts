@@ -31,7 +31,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   const { cluster, links, membership, routes, transport } = clusteredNode
   const { root, services, sessions } = core
   const { log, scheduler, settings, wheel } = services
-  yield* startTakeover(clusteredNode, core, leaseOf(engine)?.tenure.owners)
+  yield* startTakeover(clusteredNode, core, leaseOf(engine))
   routes.sessions = sessionKnowledge(core)
   yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, engine)
   // A new node has to keep messages for a member that is down, although it has never seen its subscriptions.

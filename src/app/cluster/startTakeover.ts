@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
 import { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
-import type { OwnerTable } from "../../store/shared/OwnerTable.ts"
+import type { HeldLease } from "../../store/shared/HeldLease.ts"
 import type { Core } from "../startCore.ts"
 import { prepareOwnership } from "./prepareOwnership.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
@@ -15,7 +15,7 @@ import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterRecon
 export const startTakeover = Effect.fnUntraced(function* (
   clusteredNode: ClusteredNode,
   core: Core,
-  owners: OwnerTable | undefined
+  lease: HeldLease | undefined
 ): Effect.fn.Return<void, StoreFailure> {
   const { services, sessions } = core
   const { cluster, later, links, membership, routes, tokens } = clusteredNode
@@ -31,6 +31,7 @@ export const startTakeover = Effect.fnUntraced(function* (
     sessions,
     now,
     expectsPeers,
+    hasLease: (name) => lease?.seesRunning(name) === true,
     others: () =>
       [...routes.others(), ...membership.table.members.keys()].filter((name) =>
         name !== membership.self && membership.table.get(name)?.status !== "left"
@@ -43,6 +44,7 @@ export const startTakeover = Effect.fnUntraced(function* (
   membership.listen(reconciler.absences)
   membership.listen(reconciler.awaited)
   membership.isRemembered = (name) => routes.others().has(name) || reconciler.awaited.has(name)
+  const owners = lease?.tenure.owners
   const ownership = yield* prepareOwnership({ clusteredNode, core, reconciler, owners, expectsPeers })
   const takeover: Takeover = new Takeover(
     {

@@ -37,6 +37,28 @@ export const handOverStores = Effect.fnUntraced(function* (settings: Settings, r
   const [staying, leaving] = yield* Effect.all([start(regrouping.staying), start(regrouping.leaving)], {
     concurrency: "unbounded"
   })
+  const unsure = yield* Effect.raceFirst(exchange(settings, staying, leaving), whenStoreFails([...staying, ...leaving]))
+  return regrouping.leaving.filter(({ worker }) => unsure.includes(worker))
+}, Effect.scoped)
+
+/** Otherwise each session would wait for its own time-out, and the node would stay down for hours. */
+const whenStoreFails = Effect.fnUntraced(function* (all: ReadonlyArray<Member>) {
+  while (true) {
+    for (const { broker: { services: { journal: { failing } } } } of all) {
+      if (failing === null) continue
+      const message = `the stores of former workers cannot be taken over: ${failing.message}`
+      return yield* new BrokerStartFailed({ message, exitCode: 74 })
+    }
+    yield* Effect.sleep(lookMillis)
+  }
+})
+
+/** Returns the workers whose retained messages or records may not have reached the others. */
+const exchange = Effect.fnUntraced(function* (
+  settings: Settings,
+  staying: ReadonlyArray<Member>,
+  leaving: ReadonlyArray<Member>
+) {
   const all = [...staying, ...leaving]
   if (!(yield* untilNone(() => unfinishedPairs(all)))) {
     return yield* new BrokerStartFailed({
@@ -57,8 +79,8 @@ export const handOverStores = Effect.fnUntraced(function* (settings: Settings, r
   const renamed = isOnNetwork(settings.cluster) ? [] : staying.filter(({ name, nextName }) => name !== nextName)
   yield* forgetNames(staying, renamed, leaving)
   yield* Effect.forEach(all, ({ stop }) => stop, { concurrency: "unbounded", discard: true })
-  return regrouping.leaving.filter(({ worker }) => unsure.includes(worker))
-}, Effect.scoped)
+  return unsure
+})
 
 const startMember = Effect.fnUntraced(function* (settings: Settings, owner: StoreOwner) {
   yield* Effect.try({

@@ -5,6 +5,7 @@ import { Array, Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import type { BackupStore } from "../../manage/backups/api.ts"
+import { syncFolder } from "../../platform/dataFiles.ts"
 import { beginBundle } from "../../store/backup/backupFile.ts"
 import { ask } from "../ctl/verb.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../Exit.ts"
@@ -38,6 +39,7 @@ export const fetchBackup = Effect.fnUntraced(
       { concurrency: "unbounded" }
     )
     yield* attempt(() => fs.renameSync(unfinished, directory))
+    yield* attempt(() => syncFolder(path.dirname(directory)))
     return nodes
   },
   Effect.scoped,

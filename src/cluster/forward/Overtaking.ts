@@ -8,6 +8,10 @@ import type { BodyWriter } from "../BodyWriter.ts"
 import type { Entry, Position } from "./Entry.ts"
 import { beginMessages, frameBytes, writeRun } from "./forwardFrames.ts"
 
+/** A choice may read all unsent entries. So a long outbox gets a pause, which leaves most of the time to the clients. */
+const entriesForAPause = 1_000
+const pauseMillis = 5
+
 export class Overtaking {
   /** True while the peer's answer is awaited on this link. */
   isAsking = false
@@ -16,6 +20,8 @@ export class Overtaking {
   private offered: ReadonlyArray<Entry> = []
   private readonly declined = new WeakSet<Entry>()
   private readonly journal: Journal
+  /** The earliest time for the next choice. */
+  choosesAt = 0
 
   constructor(epoch: number, journal: Journal) {
     this.ticket = { epoch, sequence: 1 }
@@ -27,7 +33,7 @@ export class Overtaking {
   }
 
   /** Makes the next offer from the entries that the stream has not sent. */
-  choose(unsent: ReadonlyArray<Entry>): void {
+  choose(unsent: ReadonlyArray<Entry>, now: number): void {
     const { committed, failing } = this.journal
     const heldPublishers = new Set<string>()
     const offered: Array<Entry> = []
@@ -41,6 +47,7 @@ export class Overtaking {
       } else if (failing === null || entry.storedIn <= committed) heldPublishers.add(entry.publisher)
     }
     this.offered = offered
+    this.choosesAt = bytes >= frameBytes ? 0 : now + pauseMillis * Math.floor(unsent.length / entriesForAPause)
   }
 
   /** Only the peer knows whether the members of a shared group are durable. */

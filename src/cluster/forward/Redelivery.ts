@@ -47,6 +47,8 @@ interface Job {
   read: Position
   copied: Position
   isRead: boolean
+  /** True if another command has begun since. The outboxes may have grown meanwhile. */
+  isStale: boolean
   /** The other nodes that do not have their copies yet, and the batch that has those for this node. */
   readonly forward: Forward
   batch: number
@@ -64,13 +66,27 @@ export class Redelivery implements BusPart {
     this.options = options
   }
 
+  /** Each command counts the messages first. Its first request then reads what an earlier command has not seen. */
+  counted(): void {
+    for (const job of this.jobs.values()) job.isStale = true
+  }
+
   /** Begins to deliver, or goes on. Returns true when all copies are safe. */
   request(members: ReadonlyArray<string>): boolean {
     const { forwarder, journal } = this.options
     const fresh = members.filter((member) => !this.jobs.has(member))
     const delivered = new Map(fresh.map((member) => [member, 0]))
-    const job = { delivered, read: nowhere, copied: nowhere, isRead: false, forward: new Forward(), batch: 0 }
+    const job = {
+      delivered,
+      read: nowhere,
+      copied: nowhere,
+      isRead: false,
+      isStale: false,
+      forward: new Forward(),
+      batch: 0
+    }
     for (const member of fresh) this.jobs.set(member, job)
+    for (const [member, one] of this.jobs) if (one.isStale && members.includes(member)) one.isStale = one.isRead = false
     forwarder.wake()
     return [...this.jobs].every(([member, { batch, forward, isRead }]) =>
       !members.includes(member) || (isRead && forward.settled && Math.max(batch, forward.batch) <= journal.committed)

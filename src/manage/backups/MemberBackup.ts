@@ -4,6 +4,7 @@ import { Effect, Option } from "effect"
 import * as path from "node:path"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { LiveCopy } from "../../store/backup/LiveCopy.ts"
+import { possibleStores } from "../../store/workers/WorkerStore.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { storeFile } from "../../store/openEngine.ts"
 import { NotFound, Refused } from "../faults.ts"
@@ -52,14 +53,17 @@ export class MemberBackup {
   }
 
   private begin(id: string): Effect.Effect<void, Refused> {
-    const { node, store } = this.node.services.settings
+    const { settings } = this.node.services
+    const { node, store } = settings
     if (this.node.engine === undefined) return new Refused({ message: "it keeps its data only in memory" })
     if (store.engine === "postgres") return new Refused({ message: "its store is in PostgreSQL; use pg_dump" })
     if (this.id !== "" || this.copy?.hasThreadEnded === false) {
       return new Refused({ message: "another backup is under way" })
     }
     this.id = id
-    this.copy = new LiveCopy(path.resolve(storeFile(node.dataDir)))
+    const dataDir = path.resolve(node.dataDir, node.worker > 1 ? ".." : ".")
+    const files = possibleStores({ ...settings, node: { ...node, dataDir } }).map(({ file }) => file)
+    this.copy = new LiveCopy(path.resolve(storeFile(node.dataDir)), files)
     return Effect.void
   }
 

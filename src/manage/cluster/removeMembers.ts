@@ -60,6 +60,7 @@ export const keptMessages = Effect.fnUntraced(function* (
 ): Effect.fn.Return<KeptMessages, Refused> {
   const { forwarder, redelivery } = clusteredNode.routes
   if (deliver) yield* requireDead(clusteredNode, members)
+  else yield* inClusterTurn(clusteredNode, () => redelivery.counted())
   return yield* inClusterTurn(clusteredNode, () => ({
     is_done: deliver && redelivery.request(members),
     messages: sum(members.map((member) => forwarder.owedTo(member).messages)),

@@ -13,6 +13,8 @@ import { pieceBytes, removeDatabase } from "./backupFile.ts"
 export interface CopyJob {
   readonly file: string
   readonly to: string
+  /** The stores of all workers of the node. Their copies go to the same disk at the same time. */
+  readonly files: ReadonlyArray<string>
 }
 
 export type CopyOrder = "hold" | "release" | "end"
@@ -41,8 +43,8 @@ export class LiveCopy {
   private copy: { readonly handle: number; readonly size: number } | undefined
   private isEnded = false
 
-  constructor(file: string) {
-    this.job = { file, to: `${file}.backup` }
+  constructor(file: string, files: CopyJob["files"]) {
+    this.job = { file, to: `${file}.backup`, files }
     const url = threadUrl(import.meta.url, "./copierThread.ts", "./store/backup/copierThread.ts")
     this.thread = new Worker(url, { workerData: this.job })
     this.thread.on("message", (report: CopyReport) => this.hear(report))

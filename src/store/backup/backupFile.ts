@@ -8,8 +8,10 @@
 // Invariant: the file appears only when it is complete, and only its owner can read it.
 import { Effect } from "effect"
 import * as fs from "node:fs"
+import * as path from "node:path"
 import { DatabaseSync } from "node:sqlite"
 import { mostWorkers } from "../../config/workerSettings.ts"
+import { syncFolder } from "../../platform/dataFiles.ts"
 import { storeFailure } from "../Engine.ts"
 import { StoreTrouble } from "../sqlite/failures.ts"
 import { attempt } from "../sqlite/openReader.ts"
@@ -57,6 +59,7 @@ const beginBackup = Effect.fnUntraced(function* (to: string) {
       }
       syncFile(unfinished)
       fs.renameSync(unfinished, to)
+      syncFolder(path.dirname(to))
     })
   return { unfinished, finish }
 })

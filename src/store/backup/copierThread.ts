@@ -13,7 +13,7 @@ import type { CopyJob, CopyOrder, CopyReport } from "./LiveCopy.ts"
 /** The member that leads the backup waits 2 s for the holds of the others. */
 const holdMillis = 3_000
 
-const { file, to }: CopyJob = workerData
+const { file, files, to }: CopyJob = workerData
 
 const report = (message: CopyReport): void => parentPort?.postMessage(message, [])
 
@@ -29,10 +29,11 @@ const awaitOrder = async (order: keyof typeof orders): Promise<void> => {
 /** The copy must not fill the disk of the store. */
 const requireRoom = (): void => {
   const sizeOf = (name: string) => fs.statSync(name, { throwIfNoEntry: false })?.size ?? 0
-  const needed = 1.25 * (sizeOf(file) + sizeOf(`${file}-wal`))
+  const needed = 1.25 * files.reduce((sum, one) => sum + sizeOf(one) + sizeOf(`${one}-wal`), 0)
   const { bavail, bsize } = fs.statfsSync(path.dirname(to))
   if (bavail * bsize >= needed) return
-  throw new StoreTrouble("full", `store ${file}: its copy needs ${Math.ceil(needed / 1e6)} MB of free space beside it`)
+  const megabytes = Math.ceil(needed / 1e6)
+  throw new StoreTrouble("full", `store ${file}: the backup of this node needs ${megabytes} MB of free space beside it`)
 }
 
 const takeSnapshot = async (database: DatabaseSync): Promise<void> => {

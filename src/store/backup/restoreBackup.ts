@@ -1,20 +1,22 @@
 // Puts the stores of a backup in place of those of a node. The next start takes over the stores for which the node has
 // no worker.
-// Invariants: no store is replaced before all new ones are complete. Each replaced store is kept.
+// Invariants: no store is replaced before all new ones are complete. Each replaced store is kept. No broker opens the
+// stores of an interrupted restore.
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { DatabaseSync } from "node:sqlite"
 import type { Settings } from "../../config/Settings.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
-import { createDataFolder, createFreshDataFile } from "../../platform/dataFiles.ts"
+import { createDataFolder, createFreshDataFile, syncFolder } from "../../platform/dataFiles.ts"
 import { eachSession } from "../eachSession.ts"
 import { growingChanges } from "../Engine.ts"
 import { attempt } from "../sqlite/openReader.ts"
+import { markRestore, unmarkRestore } from "../sqlite/restoreMark.ts"
 import { requireStore } from "../sqlite/schema.ts"
 import { openSqlite } from "../sqlite/SqliteEngine.ts"
 import { takeLock } from "../sqlite/takeLock.ts"
-import { workerStore } from "../workers/WorkerStore.ts"
+import { possibleStores, workerStore } from "../workers/WorkerStore.ts"
 import { findStores } from "../workers/workerStores.ts"
 import { type Backup, openBackup, removeDatabase, syncFile } from "./backupFile.ts"
 
@@ -38,18 +40,26 @@ export const restoreBackup = Effect.fnUntraced(
     }))
     for (const { file } of stores) yield* lock(file)
     for (const { file, isInBackup, worker } of stores) if (isInBackup) yield* prepare(backup, worker, file, log)
-    return yield* Effect.forEach(stores, ({ file, isInBackup }) =>
-      attempt(file, (): RestoredStore => {
-        const kept = fs.existsSync(file) ? `${file}.replaced-${stamp}` : undefined
-        for (const ending of ["", "-wal", "-shm"]) {
-          if (kept !== undefined && fs.existsSync(file + ending)) fs.renameSync(file + ending, kept + ending)
-        }
-        if (isInBackup) fs.renameSync(preparedFor(file), file)
-        return { file, isInBackup, kept }
-      }))
+    for (const { file } of stores) yield* attempt(file, () => markRestore(file))
+    const restored = yield* Effect.forEach(stores, (store) => attempt(store.file, () => replace(store, stamp)))
+    // An interrupted restore of another backup may have marked more stores.
+    for (const { file } of backup.isWholeNode ? possibleStores(settings) : stores) {
+      yield* attempt(file, () => unmarkRestore(file))
+    }
+    return restored
   },
   Effect.scoped
 )
+
+/** A write-ahead log may be left without its database. SQLite would apply it to the new one. */
+const replace = ({ file, isInBackup }: Omit<RestoredStore, "kept">, stamp: string): RestoredStore => {
+  const kept = `${file}.replaced-${stamp}`
+  const endings = ["", "-wal", "-shm"].filter((ending) => fs.existsSync(file + ending))
+  for (const ending of endings) fs.renameSync(file + ending, kept + ending)
+  if (isInBackup) fs.renameSync(preparedFor(file), file)
+  syncFolder(path.dirname(file))
+  return { file, isInBackup, kept: endings.includes("") ? kept : undefined }
+}
 
 const lock = (file: string) =>
   Effect.acquireRelease(

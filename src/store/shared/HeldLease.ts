@@ -59,6 +59,11 @@ export class HeldLease {
     return this.age >= leaseMillis
   }
 
+  /** True if the database shows that this member or its stand-in runs. */
+  seesRunning(name: string): boolean {
+    return !this.hasRunOut && this.watch.row(name) !== undefined && !this.watch.isLost(name)
+  }
+
   lose(): void {
     const failure = storeFailure("locked", `store of ${this.name}: another emqttd has taken over this store`)
     Deferred.doneUnsafe(this.loss, Effect.fail(failure))

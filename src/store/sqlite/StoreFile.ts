@@ -10,6 +10,7 @@ import { type Damaged, runNow } from "../log/Tables.ts"
 import { StoreTrouble, troubleOf } from "./failures.ts"
 import { migrate } from "./migrate.ts"
 import type { Notice, OpenOptions } from "./protocol.ts"
+import { requireNoRestore } from "./restoreMark.ts"
 import { salvage } from "./salvage.ts"
 import { ownerOnly } from "./ownerOnly.ts"
 import { prepareSchema, storeVersion } from "./schema.ts"
@@ -55,6 +56,7 @@ export class StoreFile {
     this.notice = notice
     this.lock = takeLock(options)
     try {
+      requireNoRestore(options)
       ownerOnly(options.file)
       this.database = new DatabaseSync(options.file)
       this.guarded(() => {})

@@ -90,6 +90,17 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 1])
   },
 
+  "nobody publishes the wills of a node that is cut off but renews its lease": async (stage) => {
+    const { a, b, c, network, world } = stage
+    await stage.visit(stage.device(), a)
+    network.cut([b, c].flatMap(({ name }) => [[a.name, name], [name, a.name]]))
+    await world.advance(40_000)
+    assert.deepEqual(stage.statuses, ["online", "online", "online"])
+    a.losePower()
+    await world.advance(40_000)
+    assert.deepEqual(stage.statuses, ["offline", "offline"])
+  },
+
   "an isolated node confirms no clean start, because it cannot end the former session": async (stage) => {
     const { a, b, c, network } = stage
     const client = stage.client()

@@ -16,10 +16,10 @@ import { AwaitedMembers } from "./AwaitedMembers.ts"
 import { ReplicatedFacts } from "./ReplicatedFacts.ts"
 import { Consultation } from "./Consultation.ts"
 import { WillCopies } from "./WillCopies.ts"
-import { WillExecutor } from "./WillExecutor.ts"
+import { WillExecutor, type WillExecutorOptions } from "./WillExecutor.ts"
 import { Receipts, type StoredReceipts } from "../../../session/move/Receipts.ts"
 
-export interface ClusterReconcilerOptions extends AbsencesOptions {
+export interface ClusterReconcilerOptions extends AbsencesOptions, Pick<WillExecutorOptions, "hasLease"> {
   readonly members: Members
   readonly clock: HybridClock
   readonly services: SessionServices

@@ -12,6 +12,8 @@ export interface WillExecutorOptions {
   readonly bus: Bus
   readonly members: Pick<Members, "status">
   readonly absences: Pick<Absences, "absent">
+  /** True if the member renews its lease in the shared database. Then it is only cut off, and still has its clients. */
+  readonly hasLease?: (name: string) => boolean
   readonly now: () => number
   /** The caller drops the will if the facts say that its client has connected again. */
   readonly publish: (node: string, clientId: string, will: WillCopy) => void
@@ -86,11 +88,11 @@ export class WillExecutor implements BusPart {
   }
 
   tick(now: number): void {
-    const { absences, bus, members } = this.options
+    const { absences, bus, hasLease, members } = this.options
     for (const estate of this.estates) {
       const { name } = estate.peer
       const status = members.status(name)
-      const mayRun = !bus.peers.has(name) && (status === "alive" || status === "suspect")
+      const mayRun = !bus.peers.has(name) && (status === "alive" || status === "suspect" || hasLease?.(name) === true)
       if (mayRun || absences.absent.size > bus.peers.size + 1) estate.doubtedAt = now
       if (now - estate.doubtedAt >= graceMillis) this.publishDue(estate, now)
       const isReplaced = mayRun && status === "alive" && now - estate.lostAt >= replacedMillis
