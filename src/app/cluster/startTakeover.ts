@@ -53,6 +53,7 @@ export const startTakeover = Effect.fnUntraced(function* (
         routes.routes.flush()
         return routes.routes.ownVersion
       },
+      listAgain: (topicFilters) => routes.holders.merged(topicFilters),
       knowsRoutes: (peer, version) => routes.absent.confirmsRoutes(peer, version),
       gaps: routes.gaps,
       backlogs: routes.backlogs,

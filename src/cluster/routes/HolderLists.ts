@@ -75,6 +75,15 @@ export class HolderLists implements BusPart, MembersListener {
     this.sendAll()
   }
 
+  /**
+   * A session has taken a copy from another node, and the copy now stops taking messages. The list may still have an
+   * earlier token than that copy. Peers would then count the copy as the later session, and keep nothing for this node.
+   */
+  merged(filters: Iterable<string>): void {
+    for (const filter of filters) if (this.own.has(filter)) this.announce(filter)
+    this.sendAll()
+  }
+
   /** Lists a filter even if another one has to make room. */
   prefer(filter: string): void {
     const { own } = this

@@ -19,6 +19,8 @@ export interface MoveSignalsOptions {
   readonly post: (task: () => void) => void
   /** Sends all changed subscriptions of this node to the peers. Returns the version of the routes that they have then. */
   readonly flushRoutes: () => SetVersion
+  /** Tells the peers which sessions have these topic filters now. */
+  readonly listAgain?: (topicFilters: ReadonlyArray<string>) => void
   /** Calls `run` in a turn of the cluster, when all current messages for this peer have been sent. */
   readonly afterMessages: (peer: string, run: () => void) => void
   readonly gaps?: Pick<SessionGaps, "cameIn">
@@ -44,10 +46,12 @@ export class MoveSignals {
 
   /** The session is on disk here. Asks all peers to confirm, and tells the former holder. */
   fence(move: MoveName, merges: boolean): void {
-    const { afterMessages, bus, flushRoutes, gaps, sessions } = this.options
+    const { afterMessages, bus, flushRoutes, gaps, listAgain, sessions } = this.options
     const { clientId, peer: from, token } = move
     const routes = flushRoutes()
-    gaps?.cameIn(clientId, merges, sessions.get(clientId)?.subscribedAt ?? null)
+    const session = sessions.get(clientId)
+    if (merges) listAgain?.(session?.subscriptions?.topicFilters() ?? [])
+    gaps?.cameIn(clientId, merges, session?.subscribedAt ?? null)
     for (const peer of bus.peers.keys()) this.send(FrameKind.Fence, { clientId, peer, token }, from)
     afterMessages(from, () => this.send(FrameKind.SessionTaken, move, "", routes))
   }

@@ -101,6 +101,32 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.deepEqual(stage.statuses, ["offline", "offline"])
   },
 
+  "the copy of a failed move does not keep messages from its dead owner": async (stage) => {
+    const { a, b, c, database, world } = stage
+    const [subscriber, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
+    subscriber.topicFilter = "data"
+    await stage.visit(subscriber, a)
+    subscriber.topicFilter = undefined
+    await stage.visit(subscriber, a)
+    await stage.visit(publisher, b)
+    // The copy on b waits for the fence of c, which nobody adopts for now.
+    const { watch } = b.broker.engine.lease
+    watch.isLost = a.broker.engine.lease.watch.isLost = () => false
+    c.kill()
+    database.server.slowness.set(b.name, 300)
+    await stage.visit(subscriber, b, 700)
+    await stage.visit(subscriber, a, 3_000)
+    database.server.slowness.clear()
+    a.kill()
+    await world.advance(10_000)
+    publisher.publish("data", "first", 1)
+    await world.advance(1_000)
+    delete watch.isLost
+    await world.advance(5_000)
+    await stage.visit(subscriber, b, 3_000)
+    assert.deepEqual(payloadsOf(subscriber), ["first"])
+  },
+
   "an isolated node confirms no clean start, because it cannot end the former session": async (stage) => {
     const { a, b, c, network } = stage
     const client = stage.client()
