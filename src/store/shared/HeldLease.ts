@@ -59,9 +59,9 @@ export class HeldLease {
     return this.age >= leaseMillis
   }
 
-  /** True if the database shows that this member or its stand-in runs. */
+  /** True if the database shows that this member runs. A stand-in does not count. */
   seesRunning(name: string): boolean {
-    return !this.hasRunOut && this.watch.row(name) !== undefined && !this.watch.isLost(name)
+    return !this.hasRunOut && this.watch.row(name)?.host === "" && !this.watch.isLost(name)
   }
 
   lose(): void {
