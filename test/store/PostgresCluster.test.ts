@@ -181,6 +181,15 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
       assert.deepStrictEqual(yield* owners.change([claim("meter")], least), [{ node: "a", token: least, began: least }])
     }))
 
+  test("a member that returns after its adoption gets a later epoch than its stand-in had", () =>
+    Effect.gen(function* () {
+      const { lease } = yield* start("epochs", "a")
+      const ahead = Date.now() + 3_600_000
+      server.query(`UPDATE ${clusterSchemaOf("epochs")}.member SET epoch = ${ahead}`)
+      yield* lease.tenure.remove
+      assert.isAbove((yield* start("epochs", "a")).lease.epoch, ahead)
+    }))
+
   test("a stage only rises, and survives a restart", () =>
     Effect.gen(function* () {
       yield* Effect.scoped(Effect.flatMap(start("stages", "a"), ({ owners }) => owners.reach(Stage.Paused)))

@@ -32,6 +32,11 @@ export interface Roster {
   readonly members: ReadonlyArray<MemberRow>
 }
 
+export interface CalledRoster extends Roster {
+  /** The highest epoch of all members that were removed. */
+  readonly removedEpoch: number
+}
+
 export interface LeaseRequest extends Pick<MemberRow, "name" | "host" | "epoch"> {
   /** The row as the caller has seen it. Undefined registers a new member, with an empty store. */
   readonly seen: Pick<MemberRow, "token" | "beats"> | undefined
@@ -54,7 +59,7 @@ export interface SharedDatabase {
   /** A random text. Nodes compare it, because different addresses may lead to the same database. */
   readonly id: string
   /** Raises `calls` of this member, if it has a row. Then it reads all rows. */
-  call(name: string): Effect.Effect<Roster, StoreFailure>
+  call(name: string): Effect.Effect<CalledRoster, StoreFailure>
   /**
    * Takes a lease, unless the row differs from `seen`. Then it returns undefined. The stage of the row stays. The end of
    * the scope releases the lease, if the database answers.

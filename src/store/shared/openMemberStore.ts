@@ -5,7 +5,7 @@ import { type Engine, type StoreFailure, storeFailure } from "../Engine.ts"
 import { type DatabaseAccess, HeldLease } from "./HeldLease.ts"
 import { LeaseWatch } from "./LeaseWatch.ts"
 import type { OwnerTable } from "./OwnerTable.ts"
-import type { MemberRow } from "./SharedDatabase.ts"
+import type { LeaseRequest, MemberRow } from "./SharedDatabase.ts"
 
 export type MemberEngine = Engine & {
   readonly lease: HeldLease
@@ -18,10 +18,13 @@ const callMillis = 200
 /** Returns undefined if the lease was renewed or taken since `seen` was read. `host` is "" for the own store. */
 export const openMemberStore = Effect.fnUntraced(function* (
   access: DatabaseAccess,
-  { host, name, seen }: { readonly name: string; readonly host: string; readonly seen: MemberRow | undefined }
+  { host, name, removedEpoch = 0, seen }: Pick<LeaseRequest, "host" | "name"> & {
+    readonly seen: MemberRow | undefined
+    readonly removedEpoch?: number
+  }
 ): Effect.fn.Return<MemberEngine | undefined, StoreFailure, Scope.Scope> {
-  // The clock of the former holder may have been ahead of this one.
-  const request = { name, host, seen, epoch: Math.max(Date.now(), (seen?.epoch ?? 0) + 1) }
+  // The clock of the former holder may have been ahead. With a lower epoch, new messages would count as old.
+  const request = { name, host, seen, epoch: Math.max(Date.now(), (seen?.epoch ?? removedEpoch) + 1) }
   const tenure = yield* access.database.take(request)
   if (tenure === undefined) return undefined
   const lease = new HeldLease(access, tenure, request)
@@ -41,10 +44,11 @@ export const openOwnStore = Effect.fnUntraced(function* (
   const watch = new LeaseWatch()
   let awaited: MemberRow | undefined
   while (true) {
-    watch.see(yield* database.call(name), now())
+    const roster = yield* database.call(name)
+    watch.see(roster, now())
     const seen = watch.row(name)
     if (seen === undefined || watch.isVacant(name)) {
-      const engine = yield* openMemberStore(access, { name, host: "", seen })
+      const engine = yield* openMemberStore(access, { name, host: "", seen, removedEpoch: roster.removedEpoch })
       if (engine !== undefined) return engine
     } else if (seen.token !== awaited?.token) {
       awaited = seen

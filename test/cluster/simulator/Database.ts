@@ -36,6 +36,7 @@ export class Database {
   private readonly onOwnerChange: (clientId: string) => void
   private lastLease = 0
   private lastToken = 0
+  private removedEpoch = 0
 
   constructor(network: Network, onOwnerChange: (clientId: string) => void = () => {}) {
     this.onOwnerChange = onOwnerChange
@@ -51,7 +52,7 @@ export class Database {
         connection.query(() => {
           const member = this.members.get(name)
           if (member !== undefined) member.row = { ...member.row, calls: member.row.calls + 1 }
-          return Effect.succeed(this.roster(connection))
+          return Effect.succeed({ ...this.roster(connection), removedEpoch: this.removedEpoch })
         }),
       take: (request) => Effect.suspend(() => this.take(request))
     }
@@ -149,6 +150,7 @@ export class Database {
 
   private remove(name: string): void {
     this.trace(`${name} is removed`)
+    this.removedEpoch = Math.max(this.removedEpoch, this.members.get(name).row.epoch)
     this.members.delete(name)
     for (const [clientId, { node }] of this.owners) if (node === name) this.owners.delete(clientId)
   }

@@ -31,11 +31,16 @@ export const openSharedDatabase = Effect.fnUntraced(function* (
   const caller = yield* ClusterConnection.open(address)
   return {
     id: yield* prepareTables(caller, address),
-    call: (name) =>
-      caller.query(
+    call: Effect.fnUntraced(function* (name) {
+      yield* caller.query(
         `UPDATE ${address.schema}.member SET calls = calls + 1 WHERE ${withSettings} AND name = $1`,
         PgTypes.text(name)
-      ).pipe(Effect.andThen(readRoster(caller))),
+      )
+      // In this order, a member that is removed meanwhile counts in one of the two.
+      const roster = yield* readRoster(caller)
+      const [row] = yield* caller.query(`SELECT removed_epoch FROM ${address.schema}.cluster`)
+      return { ...roster, removedEpoch: Number(row?.["removed_epoch"]) }
+    }),
     take: (request) => Effect.andThen(caller.connector.drop(), takeLease(options, address, request))
   }
 })
@@ -121,7 +126,7 @@ const removal = (schema: string, token: number, derived: string): string =>
     SELECT * INTO gone FROM ${schema}.member WHERE token = ${token};
     IF EXISTS (SELECT 1 FROM pg_namespace WHERE nspname = gone.store AND nspname = '${derived}' AND pg_has_role(nspowner, 'USAGE'))
     THEN DROP SCHEMA ${derived} CASCADE; END IF;
-    PERFORM FROM ${schema}.cluster FOR UPDATE;
+    UPDATE ${schema}.cluster SET removed_epoch = greatest(removed_epoch, gone.epoch);
     DELETE FROM ${schema}.member WHERE token = ${token};
     IF FOUND THEN DELETE FROM ${schema}.owner WHERE node = gone.name; ELSE ROLLBACK; END IF;
   END $$`

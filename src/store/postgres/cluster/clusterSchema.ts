@@ -77,7 +77,7 @@ const changeOwners = (schema: string): string =>
 /** In `member`, `pid` is the server process of the holder's connection. It is null behind a pooler. */
 export const clusterStatements = (schema: string): ReadonlyArray<string> => [
   `CREATE TABLE IF NOT EXISTS ${schema}.cluster(id int PRIMARY KEY CHECK (id = 1), version int NOT NULL, token bigint NOT NULL,
-    database_id text NOT NULL DEFAULT md5(random()::text || clock_timestamp()::text))`,
+    removed_epoch bigint NOT NULL DEFAULT 0, database_id text NOT NULL DEFAULT md5(random()::text || clock_timestamp()::text))`,
   `CREATE TABLE IF NOT EXISTS ${schema}.member(name text PRIMARY KEY, store text NOT NULL UNIQUE, token bigint NOT NULL,
     epoch bigint NOT NULL, host text NOT NULL, pid int, released boolean NOT NULL DEFAULT false,
     beats bigint NOT NULL DEFAULT 0, calls bigint NOT NULL DEFAULT 0, stage int NOT NULL DEFAULT 0)`,
