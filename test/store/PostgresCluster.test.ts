@@ -183,10 +183,12 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
 
   test("a member that returns after its adoption gets a later epoch than its stand-in had", () =>
     Effect.gen(function* () {
-      const { lease } = yield* start("epochs", "a")
       const ahead = Date.now() + 3_600_000
-      server.query(`UPDATE ${clusterSchemaOf("epochs")}.member SET epoch = ${ahead}`)
-      yield* lease.tenure.remove
+      yield* Effect.scoped(Effect.gen(function* () {
+        const { lease } = yield* start("epochs", "a")
+        server.query(`UPDATE ${clusterSchemaOf("epochs")}.member SET epoch = ${ahead}`)
+        yield* lease.tenure.remove
+      }))
       assert.isAbove((yield* start("epochs", "a")).lease.epoch, ahead)
     }))
 
