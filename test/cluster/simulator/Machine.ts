@@ -117,6 +117,8 @@ export class Machine {
 
   /** Like `emqttd ctl cluster leave`, and then SIGTERM. */
   leave(notTo: ReadonlyArray<string>, stopped: () => void): void {
+    // A node that was adopted during a cut may still be restarting.
+    if (this.broker === undefined) return void this.site.network.world.after(1_000, () => this.leave(notTo, stopped))
     this.exited = stopped
     this.run(this.broker.clusteredNode.leave(notTo), () => this.stop(stopped))
   }
