@@ -213,6 +213,11 @@ const checkEnd = (run: Run, client: Client): ReadonlyArray<Finding> => {
   const next = accepted(client).find(({ askedAt }) => askedAt > end.askedAt)
   const receipt = client.received.find(({ visit }) => visit.askedAt >= end.askedAt)
   if (receipt === undefined && (end.terms.isDurable || next?.sessionPresent !== true)) return []
+  // Two nodes may serve two CONNECTs in either order. The abandoned one then begins a new session, which is empty.
+  const abandoned = client.visits[client.visits.indexOf(end) - 1]
+  const hasRaced = abandoned?.acceptedAt === Infinity && abandoned.node !== end.node &&
+    abandoned.askedAt > end.askedAt - catchUpMillis
+  if (receipt === undefined && hasRaced) return []
   // A node that was cut off may serve an abandoned CONNECT after the end, and so begin an empty session.
   const isEmpty = receipt === undefined &&
     client.visits.some(({ acceptedAt, askedAt, node }) =>
