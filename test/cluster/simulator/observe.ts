@@ -19,6 +19,14 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
     linkDown: (peer) => history.linkDown(name, peer.name)
   })
   const storedAt = new Map<string, number>()
+  /** Sessions that have left, and whose end is not on disk yet. A crash brings them back. */
+  const ending = new Set<string>()
+  const { signals } = takeover
+  const signal = signals.send.bind(signals)
+  signals.send = (kind, move, ...more) => {
+    if (kind === FrameKind.SessionEnded) ending.delete(move.clientId)
+    return signal(kind, move, ...more)
+  }
   takeover.onTransition = (clientId, from, event) => {
     const transition = `${from}, ${event}`
     world.trace?.(`${name}: move of ${clientId}: ${transition}`)
@@ -29,6 +37,7 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
     }
     if (event === "complete") history.arrivals.push({ clientId, node: name, at: world.now })
     if (transition === "sending, stored") storedAt.set(clientId, world.now)
+    if (transition === "finishing, late stored") ending.add(clientId)
     if (event !== "fence missing") return
     // The link of a silent node may break between the end of the second and the next tick.
     const isLate = world.now - storedAt.get(clientId) >= 1_000
@@ -49,6 +58,7 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
     return send(peer, kind, body)
   }
   return () => {
+    for (const clientId of ending) history.failedMoves.push({ clientId, at: world.now })
     for (const peer of links.peers.keys()) history.linkDown(name, peer)
     for (const { clientId } of [...takeover.arrivals.moves.all, ...takeover.departures.moves.all]) {
       history.failedMoves.push({ clientId, at: world.now })
