@@ -47,6 +47,22 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     assert.equal(await answerTo(stage, own, b), "resumed")
   },
 
+  "restart: a node that gets a link in its last moment does not count as crashed": async (stage) => {
+    const { a, b, c, world } = stage
+    c.leave([], () => {})
+    await world.advance(4_000)
+    const client = await sleeper(stage, a)
+    await stop(stage, b)
+    const { awaited } = a.broker.clusteredNode.later.reconciler
+    awaited.announceStop([client.id])
+    // The node ends before it has read the first frames of its peer.
+    awaited.receive = () => {}
+    await start(stage, b)
+    a.kill()
+    await world.advance(4_000)
+    assert.equal(await answerTo(stage, client, b), "refused")
+  },
+
   "restart: the list of a stopped node outlasts the restarts of all others": async (stage) => {
     const { a, b, c } = stage
     const client = await sleeper(stage, a)
