@@ -141,9 +141,12 @@ export const replaceDataFile = (file: string, content: string | Uint8Array): voi
   fs.renameSync(`${file}.new`, file)
 }
 
-/** Makes the names in a directory survive a power failure. Windows and some file systems cannot do that. */
+/**
+ * Makes the names in a directory survive a power failure. That is not possible on Windows, on some file systems, and
+ * without the right to read the directory.
+ */
 export const syncFolder = (folder: string): void => {
-  if (process.platform === "win32") return
+  if (process.platform === "win32" || !canList(folder)) return
   const handle = fs.openSync(folder, "r")
   try {
     fs.fsyncSync(handle)
