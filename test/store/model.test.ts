@@ -4,7 +4,8 @@ import { assert, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import type { OpenEngine } from "../../src/store/Engine.ts"
+import { deliveryPageBytes, type OpenEngine } from "../../src/store/Engine.ts"
+import { deliveryBytes } from "../../src/store/records/rows.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
@@ -102,7 +103,11 @@ const history = (makePlace) =>
       const wanted = expected.sessions.map(({ row }, at) => ({ session: row.session, after: at, limit: 1 + at % 4 }))
       for (const [at, page] of (wanted.length > 0 ? yield* engine.readPages(wanted) : []).entries()) {
         const { after, limit, session } = wanted[at]
-        assert.deepStrictEqual(plain([...page]), plain(yield* model.readDeliveries(session, after, limit)))
+        const rows = yield* model.readDeliveries(session, after, limit)
+        const bytes = page.reduce((sum, row) => sum + deliveryBytes(row), 0)
+        // Only large messages end a page early.
+        const isCut = page.more === true && bytes >= deliveryPageBytes
+        assert.deepStrictEqual(plain([...page]), plain(isCut ? rows.slice(0, page.length) : rows))
       }
     })
 
