@@ -13,7 +13,7 @@ const OwnerRows = Schema.Array(
 const decodeRows = Schema.decodeUnknownSync(Schema.fromJsonString(OwnerRows))
 
 const clockAhead = "the clock of this node is more than a day ahead of the clock of the database; " +
-  "set the wrong clock, and restart the node if it was its own"
+  "correct the clock that is wrong, and then restart this node"
 
 export const decodeStage = Schema.decodeUnknownSync(Schema.Literals(Object.values(Stage)))
 
