@@ -1,0 +1,215 @@
+// The endpoints for streams: their state, a range of their messages, its export, and the reduction for a chart.
+// Invariant: the node that gets a request for messages reads them from all nodes itself, and names those that are absent.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { type All, alone, merged, Missing, missing, sum } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound, Refused } from "../faults.ts"
+import { MessageProperties } from "../messages/api.ts"
+
+const content = {
+  messages: Schema.Int,
+  bytes: Schema.Int,
+  /** The times of the first and the last message. Null if there is none. */
+  oldest_at: Schema.NullOr(Schema.Finite),
+  newest_at: Schema.NullOr(Schema.Finite),
+  /** The subscriptions and requests that read the stream now. */
+  readers: Schema.Int
+}
+
+/** The part of a stream that one node or worker keeps. */
+export const StreamPart = Schema.Struct({ node: Schema.String, ...content })
+
+export const ListedStream = Schema.Struct({
+  name: Schema.String,
+  filters: Schema.Array(Schema.String),
+  /** Null if the age of a message has no limit. */
+  max_age_seconds: Schema.NullOr(Schema.Finite),
+  /** The limit applies to each node. */
+  max_bytes: Schema.Int,
+  ...content,
+  nodes: Schema.Array(StreamPart)
+})
+
+export const StreamsList = Schema.Struct({ streams: Schema.Array(ListedStream), missing })
+
+export const KeptMessage = Schema.Struct({
+  /** The time at which the broker received the message. The fraction holds the microseconds. */
+  time: Schema.Finite,
+  topic: Schema.String,
+  /** The whole payload. It is text if it is valid UTF-8. */
+  payload: Schema.String,
+  payload_encoding: Schema.Literals(["text", "base64"]),
+  qos: Schema.Int,
+  retain: Schema.Boolean,
+  /** The client id. It is empty for a message of the broker. */
+  publisher: Schema.String,
+  properties: Schema.optional(MessageProperties)
+})
+
+export const MessagesPage = Schema.Struct({
+  messages: Schema.Array(KeptMessage),
+  /** The value of `cursor` for the next page. Null if the range has ended on all nodes that have answered. */
+  next: Schema.NullOr(Schema.String),
+  /** The position after this page. A later request with it gets the messages that have come since, or were missing. */
+  cursor: Schema.String,
+  /** True if messages at the position of the request have expired before they were read. */
+  expired: Schema.Boolean,
+  /** The nodes whose messages are not in this answer. */
+  missing: Schema.Array(Missing)
+})
+
+export const ChartPoint = Schema.Struct({
+  /** The start of the interval. */
+  time: Schema.Finite,
+  min: Schema.Finite,
+  mean: Schema.Finite,
+  max: Schema.Finite,
+  /** The number of values in the interval. */
+  count: Schema.Int
+})
+
+export const Chart = Schema.Struct({
+  since: Schema.Finite,
+  until: Schema.Finite,
+  interval_millis: Schema.Finite,
+  /** An interval without a value has no point. */
+  points: Schema.Array(ChartPoint),
+  /** The number of messages in the range in which the field is missing, or is neither a number nor a boolean. */
+  skipped: Schema.Int,
+  missing: Schema.Array(Missing)
+})
+
+const range = {
+  /** An age such as 1h, an ISO time, milliseconds since 1970, "last10" or "earliest". The default is "earliest". */
+  since: Schema.optional(Schema.String),
+  /** An age, an ISO time or milliseconds since 1970. The default is now. */
+  until: Schema.optional(Schema.String)
+}
+
+/** A topic filter. By default all messages of the stream match. */
+const filter = Schema.optional(Schema.String)
+
+export const MessagesQuery = Schema.Struct({
+  filter,
+  ...range,
+  limit: Schema.optional(Schema.FiniteFromString),
+  /** `next` or `cursor` of an earlier answer. It replaces `since`. */
+  cursor: Schema.optional(Schema.String)
+})
+
+export const ExportQuery = Schema.Struct({
+  filter,
+  ...range,
+  format: Schema.optional(Schema.Literals(["jsonl", "csv"]))
+})
+
+export const ChartQuery = Schema.Struct({
+  topic: Schema.String,
+  /**
+   * A path such as ENERGY.Power or values.0, or a JSON pointer such as /a.b/c. On a topic of Sparkplug B it is the name
+   * of a metric. Without it, the whole payload is the value.
+   */
+  field: Schema.optional(Schema.String),
+  /** The alias of a Sparkplug metric. It counts until the first birth message that the stream has. */
+  alias: Schema.optional(Schema.String),
+  ...range,
+  intervals: Schema.optional(Schema.FiniteFromString)
+})
+
+export type StreamPart = typeof StreamPart.Type
+export type ListedStream = typeof ListedStream.Type
+export type StreamsList = typeof StreamsList.Type
+export type KeptMessage = typeof KeptMessage.Type
+export type MessagesPage = typeof MessagesPage.Type
+export type ChartPoint = typeof ChartPoint.Type
+export type Chart = typeof Chart.Type
+export type MessagesQuery = typeof MessagesQuery.Type
+export type ExportQuery = typeof ExportQuery.Type
+export type ChartQuery = typeof ChartQuery.Type
+
+/** Adds up the parts of each stream. The first node that has a stream gives its filters and limits. */
+const combinedStreams = (all: All<StreamsList>): StreamsList => {
+  const byName = new Map<string, ListedStream>()
+  for (const stream of all.flatMap(({ streams }) => streams)) {
+    const before = byName.get(stream.name)
+    byName.set(stream.name, before === undefined ? stream : withParts(before, [...before.nodes, ...stream.nodes]))
+  }
+  return { streams: [...byName.values()] }
+}
+
+const withParts = (stream: ListedStream, nodes: ReadonlyArray<StreamPart>): ListedStream => {
+  const times = nodes.flatMap(({ newest_at, oldest_at }) => [oldest_at, newest_at]).filter((time) => time !== null)
+  return {
+    ...stream,
+    messages: sum(nodes.map(({ messages }) => messages)),
+    bytes: sum(nodes.map(({ bytes }) => bytes)),
+    oldest_at: times.length === 0 ? null : Math.min(...times),
+    newest_at: times.length === 0 ? null : Math.max(...times),
+    readers: sum(nodes.map(({ readers }) => readers)),
+    nodes
+  }
+}
+
+const params = { name: Schema.String }
+const error = [Invalid, NotFound, Refused] as const
+
+const aboutRange =
+  "since and until take an age such as 1h, an ISO time, or milliseconds since 1970. since also takes earliest, which is the default, and last10 for the last ten messages."
+
+export const StreamsApi = group("streams", {
+  prefix: "/api/v1/streams",
+  summary: "Streams",
+  description: "The history of topics. Each table [streams.NAME] of the settings keeps the messages of its filters."
+}, [
+  endpoint(
+    HttpApiEndpoint.get("list", "/", {
+      query: { covering: Schema.optional(Schema.String) },
+      success: StreamsList,
+      error: Invalid
+    }),
+    {
+      summary: "List the streams",
+      description:
+        "Answers with the filters, limits and size of each stream, and with the part that each node keeps. covering is a topic or a topic filter. It selects the streams that keep all of its messages.",
+      combining: merged("members", combinedStreams)
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.get("messages", "/:name/messages", {
+      params,
+      query: MessagesQuery.fields,
+      success: MessagesPage,
+      error
+    }),
+    {
+      summary: "Read a range of messages",
+      description:
+        `Answers with the messages of all nodes, the oldest first. filter is a topic filter. ${aboutRange} limit is 1,000 by default and at most 10,000. Large payloads end a page earlier. next in the answer is the value of cursor for the next page. missing names the nodes that have not answered.`,
+      showsPayloads: true,
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.get("export", "/:name/export", {
+      params,
+      query: ExportQuery.fields,
+      success: HttpApiSchema.StreamUint8Array({ contentType: "application/x-ndjson" }),
+      error
+    }),
+    {
+      summary: "Export a range of messages",
+      description:
+        `Answers with one line for each message. format is jsonl, which is the default, or csv. filter is a topic filter. ${aboutRange}`,
+      showsPayloads: true,
+      combining: alone
+    }
+  ),
+  endpoint(HttpApiEndpoint.get("chart", "/:name/chart", { params, query: ChartQuery.fields, success: Chart, error }), {
+    summary: "Reduce a field for a chart",
+    description:
+      `Divides the range into intervals, and answers with the minimum, mean and maximum of a field in each. intervals is 300 by default and at most 5,000. field is a path such as ENERGY.Power, a JSON pointer, or the name of a Sparkplug metric. Without it, the whole payload is the value. true counts as 1 and false as 0. ${aboutRange}`,
+    showsPayloads: true,
+    combining: alone
+  })
+])
