@@ -1,6 +1,13 @@
 // The errors of the management API. Their messages are written for people.
 import { Schema } from "effect"
 
+/** A fault of one setting. The key is "" if the fault belongs to no single setting. */
+export const KeyFault = Schema.Struct({ key: Schema.String, message: Schema.String })
+export type KeyFault = typeof KeyFault.Type
+
+/** Only the refusal of a change of settings has this field. */
+const faults = Schema.optional(Schema.Array(KeyFault))
+
 /** The client, user, rule, ban or listener of the request does not exist. */
 export class NotFound extends Schema.TaggedError<NotFound>()("NotFound", {
   message: Schema.String
@@ -8,12 +15,22 @@ export class NotFound extends Schema.TaggedError<NotFound>()("NotFound", {
 
 /** A value of the request is not valid, and nothing was changed. The message names the value and its field. */
 export class Invalid extends Schema.TaggedError<Invalid>()("Invalid", {
-  message: Schema.String
+  message: Schema.String,
+  faults
 }, { httpApiStatus: 400 }) {}
 
 /** The node cannot or may not carry out the request. */
 export class Refused extends Schema.TaggedError<Refused>()("Refused", {
   message: Schema.String,
-  /** The code tells programs that the name is in use, or that the change is in force but not on disk. */
-  code: Schema.optional(Schema.Literals(["already_exists", "not_on_disk"]))
+  /** The code tells programs the reason. docs/configuration.md explains those of a change of settings. */
+  code: Schema.optional(Schema.Literals([
+    "already_exists",
+    "not_on_disk",
+    "outdated",
+    "set_elsewhere",
+    "switched_off",
+    "lock_out",
+    "cannot_apply"
+  ])),
+  faults
 }, { httpApiStatus: 409 }) {}

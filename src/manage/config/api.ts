@@ -1,0 +1,227 @@
+// The endpoints for the stored settings, which the store keeps and all nodes share. Keys and values are those of the
+// settings file, such as "listeners.tls.port" and "30s". A list of tables, such as "bridges.cloud.topics", is one value.
+// Invariant: no answer contains a secret. It has ******** in its place.
+import { Schema } from "effect"
+import { HttpApiEndpoint } from "effect/http-api"
+import { alone, merged, missing } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound, Refused } from "../faults.ts"
+
+const Lines = Schema.Array(Schema.String)
+
+export const StoredSetting = Schema.Struct({
+  key: Schema.String,
+  value: Schema.Json,
+  /** The place that also sets this key and wins, such as "emqttd.toml:12". */
+  overridden_by: Schema.optional(Schema.String)
+})
+
+/** A setting from the file, the environment or a flag. The API cannot change it. */
+export const FixedSetting = Schema.Struct({ key: Schema.String, value: Schema.Json, origin: Schema.String })
+
+export const NodeRevision = Schema.Struct({
+  node: Schema.String,
+  /** The revision that is in force on this node. */
+  revision: Schema.Int,
+  /** Why the node has not applied the latest revision. */
+  faults: Lines,
+  /** Changed settings that wait for a restart of the node. */
+  need_restart: Lines
+})
+
+export const Config = Schema.Struct({
+  /** The latest revision. It is 0 until the first change. */
+  revision: Schema.Int,
+  /** False if changes are switched off. Then `read_only_because` says why. */
+  writable: Schema.Boolean,
+  read_only_because: Schema.optional(Schema.String),
+  stored: Schema.Array(StoredSetting),
+  fixed: Schema.Array(FixedSetting),
+  nodes: Schema.Array(NodeRevision),
+  missing
+})
+
+export interface SettingDeclaration {
+  /** The key within its table, such as "port". In a zone it has two levels, such as "queue.capacity". */
+  readonly key: string
+  readonly kind: "boolean" | "text" | "path" | "choice" | "list" | "number" | "tables" | "other"
+  readonly choices?: ReadonlyArray<string | number> | undefined
+  /** For a number. Durations and sizes are written as texts, such as "30s" and "4KiB". */
+  readonly unit?: "count" | "factor" | "milliseconds" | "bytes" | undefined
+  readonly minimum?: number | undefined
+  readonly maximum?: number | undefined
+  /** A value that is allowed although it is outside the range. */
+  readonly also?: string | undefined
+  /** One text for each paragraph. */
+  readonly explanation: ReadonlyArray<string>
+  /** As in the file. For a required setting it is only an example. */
+  readonly default: Schema.Json
+  readonly required: boolean
+  /** The value is a secret or can contain one. */
+  readonly secret: boolean
+  /** Only the file, the environment or a flag can set it. */
+  readonly file_only: boolean
+  /** False if a change needs a restart. */
+  readonly live: boolean
+  /** For the kind "tables": the settings of each table in the list. */
+  readonly fields?: ReadonlyArray<SettingDeclaration> | undefined
+}
+
+export const SettingDeclaration: Schema.Codec<SettingDeclaration> = Schema.Struct({
+  key: Schema.String,
+  kind: Schema.Literals(["boolean", "text", "path", "choice", "list", "number", "tables", "other"]),
+  choices: Schema.optional(Schema.Array(Schema.Union([Schema.String, Schema.Finite]))),
+  unit: Schema.optional(Schema.Literals(["count", "factor", "milliseconds", "bytes"])),
+  minimum: Schema.optional(Schema.Finite),
+  maximum: Schema.optional(Schema.Finite),
+  also: Schema.optional(Schema.String),
+  explanation: Lines,
+  default: Schema.Json,
+  required: Schema.Boolean,
+  secret: Schema.Boolean,
+  file_only: Schema.Boolean,
+  live: Schema.Boolean,
+  fields: Schema.optional(Schema.Array(Schema.suspend((): Schema.Codec<SettingDeclaration> => SettingDeclaration)))
+}).annotate({ identifier: "SettingDeclaration" })
+
+export const TableDeclaration = Schema.Struct({
+  name: Schema.String,
+  /** True for tables such as `[sinks.NAME]`. Their keys are "sinks.NAME.url". */
+  named: Schema.Boolean,
+  /** For named tables: a name to propose. */
+  example: Schema.optional(Schema.String),
+  explanation: Lines,
+  settings: Schema.Array(SettingDeclaration)
+})
+
+export const ConfigSchema = Schema.Struct({ tables: Schema.Array(TableDeclaration) })
+
+/** The number of a revision, or its id. A revision that has lost after a split can only be named by its id. */
+const RevisionName = Schema.Union([Schema.Int, Schema.String])
+
+export const ConfigChange = Schema.Struct({
+  /** The revision that the caller has seen. If there is a later one, the answer is 409. */
+  revision: Schema.optional(RevisionName),
+  /** Begins with the stored settings of this earlier revision. */
+  restore: Schema.optional(RevisionName),
+  /** Keys, or whole tables such as "bridges.cloud". They are removed before `set` applies. */
+  unset: Schema.optional(Lines),
+  /** A value may be a table, which sets each of its keys. A secret that is sent back as ******** stays as it is. */
+  set: Schema.optional(Schema.Record(Schema.String, Schema.Json)),
+  /** Only says what would happen. */
+  dry_run: Schema.optional(Schema.Boolean)
+})
+
+/** `before` is missing for a new key, and `after` for a removed one. */
+export const Difference = Schema.Struct({
+  key: Schema.String,
+  before: Schema.optional(Schema.Json),
+  after: Schema.optional(Schema.Json)
+})
+
+export const NodeOutcome = Schema.Struct({
+  node: Schema.String,
+  /** "pending": the node has not answered, and takes the revision when it can. "ignored": it uses no stored settings. */
+  state: Schema.Literals(["applied", "would_apply", "failed", "pending", "ignored"]),
+  /** Such as "closes listener ws, disconnects 12 clients". */
+  effects: Lines,
+  need_restart: Lines,
+  /** The reasons for the states "failed", "pending" and "ignored". */
+  faults: Lines
+})
+
+export const ConfigChanged = Schema.Struct({
+  /** The new revision. After a dry run, or if nothing differs, it is the present one. */
+  revision: Schema.Int,
+  dry_run: Schema.Boolean,
+  difference: Schema.Array(Difference),
+  nodes: Schema.Array(NodeOutcome),
+  warnings: Lines
+})
+
+export const RevisionEntry = Schema.Struct({
+  revision: Schema.Int,
+  id: Schema.String,
+  author: Schema.String,
+  node: Schema.String,
+  time: Schema.Finite,
+  /** "lost": the revision was made during a split, and another one has won. */
+  state: Schema.Literals(["current", "earlier", "lost"]),
+  difference: Schema.Array(Difference)
+})
+
+export const ConfigHistory = Schema.Struct({ revisions: Schema.Array(RevisionEntry) })
+export const ConfigDiff = Schema.Struct({ from: Schema.Int, to: Schema.Int, difference: Schema.Array(Difference) })
+export const ConfigExport = Schema.Struct({ revision: Schema.Int, toml: Schema.String })
+
+export type StoredSetting = typeof StoredSetting.Type
+export type FixedSetting = typeof FixedSetting.Type
+export type NodeRevision = typeof NodeRevision.Type
+export type Config = typeof Config.Type
+export type TableDeclaration = typeof TableDeclaration.Type
+export type ConfigSchema = typeof ConfigSchema.Type
+export type ConfigChange = typeof ConfigChange.Type
+export type Difference = typeof Difference.Type
+export type NodeOutcome = typeof NodeOutcome.Type
+export type ConfigChanged = typeof ConfigChanged.Type
+export type RevisionEntry = typeof RevisionEntry.Type
+export type ConfigHistory = typeof ConfigHistory.Type
+export type ConfigDiff = typeof ConfigDiff.Type
+export type ConfigExport = typeof ConfigExport.Type
+
+const optionalText = Schema.optional(Schema.String)
+
+export const ConfigApi = group("config", {
+  prefix: "/api/v1/config",
+  summary: "Stored settings",
+  description: "Settings that the store keeps and all nodes share. The file, the environment and flags take precedence."
+}, [
+  endpoint(HttpApiEndpoint.get("show", "/", { success: Config }), {
+    summary: "Show the stored settings",
+    description:
+      "Answers with the latest revision, its keys, the keys that file, environment and flags set, and the revision of each node.",
+    combining: merged<Config>("members", (all) => ({ ...all[0], nodes: all.flatMap(({ nodes }) => nodes) }))
+  }),
+  endpoint(
+    HttpApiEndpoint.patch("change", "/", {
+      payload: ConfigChange,
+      success: ConfigChanged,
+      error: [Invalid, NotFound, Refused]
+    }),
+    {
+      summary: "Change stored settings",
+      description:
+        "Makes one revision, and answers with its effect on each node. A refused change changes nothing, and the field faults names its keys. The status is 409 for an outdated revision, and for a key that the file, the environment or a flag sets.",
+      combining: alone
+    }
+  ),
+  endpoint(HttpApiEndpoint.get("schema", "/schema", { query: { table: optionalText }, success: ConfigSchema }), {
+    summary: "Describe all settings",
+    description:
+      "Answers with the type, range, default and explanation of each setting. table selects some tables, as in bridges,sinks.",
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.get("history", "/history", { success: ConfigHistory }), {
+    summary: "List the revisions",
+    description: "Answers with author, time and difference of the last 100 revisions. The latest comes first.",
+    combining: alone
+  }),
+  endpoint(
+    HttpApiEndpoint.get("diff", "/diff", {
+      query: { from: optionalText, to: optionalText },
+      success: ConfigDiff,
+      error: NotFound
+    }),
+    {
+      summary: "Compare two revisions",
+      description:
+        "from and to are numbers or ids. By default to is the latest revision, and from is the one before to. Revision 0 has no settings.",
+      combining: alone
+    }
+  ),
+  endpoint(HttpApiEndpoint.get("export", "/export", { success: ConfigExport }), {
+    summary: "Show the stored settings as TOML",
+    description: "The text can become a settings file. Lines with a secret are comments.",
+    combining: alone
+  })
+])
