@@ -8,6 +8,7 @@ import { afterAll, beforeAll } from "vitest"
 import { defaultListener } from "../../../src/config/Settings.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/config/sections/bridges.ts"
 import { messageRuleDefaults } from "../../../src/config/sections/messageRules.ts"
+import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { eventually } from "../../support/eventually.ts"
@@ -19,11 +20,14 @@ const folder = resolve(import.meta.dirname, "../../../etc/observability")
 const rulesFile = resolve(folder, "alerts.yml")
 
 interface Panel {
+  readonly title: string
+  readonly type: string
+  readonly fieldConfig?: { readonly defaults: { readonly noValue?: string } }
   readonly targets?: ReadonlyArray<{ readonly expr: string; readonly legendFormat: string }>
 }
 
-const targets = (JSON.parse(readFileSync(resolve(folder, "grafana.json"), "utf8")).panels as ReadonlyArray<Panel>)
-  .flatMap((panel) => panel.targets ?? [])
+const panels: ReadonlyArray<Panel> = JSON.parse(readFileSync(resolve(folder, "grafana.json"), "utf8")).panels
+const targets = panels.flatMap((panel) => panel.targets ?? [])
 const rules = readFileSync(rulesFile, "utf8").split("- alert: ").slice(1)
 const expressionOf = (rule: string): string => /expr: (.*)/.exec(rule)?.[1] ?? ""
 
@@ -38,6 +42,14 @@ const readBy = (expression: string, texts: string) => ({
     ...[...expression.matchAll(/\bby \(([^)]*)\)/g)].flatMap((match) => (match[1] ?? "").split(/,\s*/)),
     ...[...texts.matchAll(/\{\{\s*(?:\$labels\.)?(\w+)\s*\}\}/g)].map((match) => match[1] ?? "")
   ]
+})
+
+it("each panel of the board says why it is empty", () => {
+  const silent = panels.filter(({ fieldConfig, type }) => type !== "row" && !fieldConfig?.defaults.noValue)
+  assert.deepStrictEqual(silent.map(({ title }) => title), [])
+  // The quantile of no samples is NaN. Grafana would take that for a value, and draw nothing.
+  const quantiles = targets.map(({ expr }) => expr).filter((expr) => expr.startsWith("histogram_quantile"))
+  assert.deepStrictEqual(quantiles.filter((expr) => !expr.endsWith(" >= 0")), [])
 })
 
 describe.skipIf(opensslMissing !== undefined)("the board and the alert rules", () => {
@@ -71,7 +83,9 @@ describe.skipIf(opensslMissing !== undefined)("the board and the alert rules", (
         key: `${files}/server.key`
       }],
       plugins: { ...settings.plugins, directory: plugins },
-      message_rules: [{ ...messageRuleDefaults, name: "r", sql: `SELECT * FROM "r"`, publishTopic: "again" }],
+      // A result waits for its batch during the whole test.
+      sinks: [{ ...sinkDefaults, name: "slow", type: "file", path: resolve(plugins, "results"), batchMillis: 60_000 }],
+      message_rules: [{ ...messageRuleDefaults, name: "r", sql: `SELECT * FROM "later"`, sink: "slow" }],
       bridges: [{
         ...bridgeDefaults,
         name: "cloud",
