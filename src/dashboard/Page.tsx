@@ -31,6 +31,7 @@ const parts: Readonly<Record<PartName, FunctionComponent>> = {
   access: Access,
   bridges: Bridges,
   rules: MessageRules,
+  streams: Settings,
   plugins: Plugins,
   cluster: Cluster,
   settings: Settings,

@@ -1,9 +1,11 @@
-// All texts of the page. Reasons, events and log lines come from the broker.
-import { numberText } from "./format/numbers.ts"
-
-const counted = (count: number, thing: string): string => `${numberText(count)} ${thing}${count === 1 ? "" : "s"}`
+// The texts of the page. The larger parts have theirs in their folders. Reasons, events and log lines come from the broker.
+import { accessTexts } from "./access/texts.ts"
+import { counted, numberText } from "./format/numbers.ts"
+import { topicTexts } from "./topics/texts.ts"
 
 export const texts = {
+  ...accessTexts,
+  ...topicTexts,
   parts: {
     clients: "Clients",
     topics: "Topics",
@@ -11,6 +13,7 @@ export const texts = {
     access: "Access",
     bridges: "Bridges",
     rules: "Rules",
+    streams: "Streams",
     plugins: "Plugins",
     cluster: "Cluster",
     settings: "Settings",
@@ -24,6 +27,7 @@ export const texts = {
     cancel: "Cancel",
     done: "Done.",
     never: "never",
+    pause: "Pause",
     copy: "Copy",
     copyCommand: "Copy as command",
     copied: "Copied.",
@@ -173,45 +177,6 @@ export const texts = {
       effect: `The client loses its subscriptions and ${counted(messages, "waiting message")}.`
     })
   },
-  topics: {
-    tree: "Tree",
-    retained: "Retained",
-    isRetained: "retained",
-    emptyLevel: "(empty)",
-    search: "Search all topics",
-    filter: "Topic filter, such as sensors/#",
-    none: "No message has arrived yet.",
-    noMatch: "No topic contains this text.",
-    hint: "The broker counts messages while somebody looks. Retained topics are always listed.",
-    rate: (rate: string) => `${rate}/s`,
-    more: (count: number) => `At least ${numberText(count)} more. Use the search to find them.`,
-    leftOut: (count: number) =>
-      `The topics of ${
-        counted(count, "message")
-      } are missing. They are too long, or the tree is full (http.topic_tree_memory).`,
-    noPayloads: "Viewers see payloads only with the setting http.viewer_payloads = true."
-  },
-  retained: {
-    none: "No retained message matches this filter.",
-    matching: (count: number) => counted(count, "retained message"),
-    removeAll: "Delete all that match",
-    remove: (count: number) => ({
-      verb: "Delete",
-      title: `Delete ${counted(count, "retained message")}?`,
-      effect: "Subscribers get an empty message. You cannot undo this."
-    })
-  },
-  values: {
-    none: "The next message on this topic appears here.",
-    publisher: "Publisher",
-    history: "History",
-    hold: "Pause",
-    export: "Export",
-    changes: "Changes",
-    same: "The value is the same as before.",
-    shown: (shown: number, all: number) => `${shown} of ${numberText(all)} shown`,
-    range: (lowest: number, highest: number) => `${lowest} to ${highest}`
-  },
   payload: {
     kinds: { empty: "Empty", text: "Text", number: "Number", binary: "Binary", json: "JSON", image: "Image" },
     cut: (shown: string, all: string) => `the first ${shown} of ${all}`,
@@ -259,73 +224,6 @@ export const texts = {
       `Disconnected, because more than ${
         counted(most, "message")
       } came in a second. Use a narrower filter, or the topic tree.`
-  },
-  users: {
-    title: "Users",
-    none: "The broker has no users of its own.",
-    superuser: "superuser",
-    allowAll: "Superuser: access rules do not apply",
-    kick: "Disconnect the clients of this user",
-    notAsked: "The broker does not check these users yet.",
-    enable: {
-      verb: "Reload settings",
-      title: "Let these users log in",
-      effect: "Users can then connect from other machines too. Clients with an unknown user name are refused."
-    },
-    createFile: "First create the file emqttd.toml in the folder where the broker was started, with these lines:",
-    editFile: (file: string) => `First set this in ${file}:`,
-    stillNotAsked: `authentication.links has no "users" yet. A flag or an environment variable may override the file.`,
-    add: { verb: "Add user", title: "Add a user" },
-    password: { verb: "Set password", title: "Set the password of this user" },
-    remove: { verb: "Delete", title: "Delete this user?" }
-  },
-  accessRules: {
-    title: "Access rules",
-    none: "The store has no rules. Rules in files and databases are not listed here.",
-    notAsked: `The broker does not ask these rules yet. Add "built_in" to the start of this list and reload:`,
-    number: "No.",
-    rule: "Rule",
-    effect: "Effect",
-    before: "Before rule no.",
-    last: "at the end",
-    any: "any",
-    allTopics: "all topics",
-    actions: { pubsub: "publish and subscribe", publish: "publish", subscribe: "subscribe" },
-    add: {
-      verb: "Add rule",
-      title: "Add an access rule",
-      effect: "The first rule that matches decides. %u stands for the user name, %c for the client id."
-    },
-    remove: { verb: "Delete", title: "Delete this rule?" }
-  },
-  accessTest: {
-    title: "May this client do that?",
-    check: "Check",
-    allowed: "Allowed",
-    denied: "Denied",
-    by: (rule: string) => `by ${rule}`
-  },
-  bans: {
-    title: "Bans",
-    none: "Nobody is banned.",
-    kind: "Kind",
-    kinds: { client_id: "client id", user_name: "user", address: "address" },
-    duration: "Duration",
-    minutes: { 10: "10 minutes", 60: "1 hour", 1440: "1 day", always: "without end" },
-    first: (count: number) => `These are the first ${count}. "emqttd ctl bans list" shows more.`,
-    add: { verb: "Add ban", title: "Ban a client, a user or an address" },
-    confirm: (clients: number) => ({ verb: "Ban", title: `Ban and disconnect ${counted(clients, "client")}?` }),
-    remove: { verb: "Remove", title: "Remove this ban?" }
-  },
-  keys: {
-    title: "API keys",
-    none: "There is no key. Keys let programs use the API, and people log in here.",
-    role: "Role",
-    inFile: "from a file",
-    days: { 0: "never", 30: "in 30 days", 365: "in a year" },
-    once: "Copy the key now. The broker cannot show its secret again.",
-    add: { verb: "Add key", title: "Add an API key" },
-    remove: { verb: "Delete", title: "Delete this key?", effect: "Programs and logins with it stop working at once." }
   },
   bridges: {
     none: "There is no bridge. A table [bridges.NAME] in the settings connects this broker to another one.",

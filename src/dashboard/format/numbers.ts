@@ -7,6 +7,9 @@ const calendar = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeS
 
 export const numberText = (value: number): string => (Math.abs(value) < 10 ? fine : whole).format(value)
 
+export const counted = (count: number, thing: string): string =>
+  `${numberText(count)} ${thing}${count === 1 ? "" : "s"}`
+
 export const bytesText = (bytes: number): string => {
   const power = Math.min(3, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
   return `${numberText(bytes / 1024 ** power)} ${["B", "KiB", "MiB", "GiB"][power]}`

@@ -1,4 +1,4 @@
-// The open part and the open row. Both are in the address after "#", so links and the back button work.
+// The open part, the open row and further parameters. All are in the address after "#", so links and the back button work.
 import { Shared } from "./Shared.ts"
 
 export const partNames = [
@@ -8,6 +8,7 @@ export const partNames = [
   "access",
   "bridges",
   "rules",
+  "streams",
   "plugins",
   "cluster",
   "settings",
@@ -15,16 +16,23 @@ export const partNames = [
 ] as const
 export type PartName = (typeof partNames)[number]
 
+type Parameters = Readonly<Record<string, string>>
+
 const read = () => {
   const [name, query] = location.hash.slice(1).split("?")
   const part = partNames.find((one) => one === name) ?? "clients"
-  return { part, subject: new URLSearchParams(query).get("open") ?? undefined }
+  const parameters = new URLSearchParams(query)
+  return { part, subject: parameters.get("open") ?? undefined, parameters }
 }
 
 export const route = new Shared(read())
 addEventListener("hashchange", () => route.set(read()))
 
-export const go = (part: PartName, subject?: string): void => {
-  location.hash = subject === undefined ? part : `${part}?${new URLSearchParams({ open: subject })}`
+export const go = (part: PartName, subject?: string, parameters: Parameters = {}): void => {
+  const query = String(new URLSearchParams({ ...subject === undefined ? {} : { open: subject }, ...parameters }))
+  location.hash = query === "" ? part : `${part}?${query}`
   route.set(read())
 }
+
+/** Opens the form for a new stream or a new message rule that takes the messages of a topic filter. */
+export const goToNew = (part: "streams" | "rules", filter: string): void => go(part, undefined, { form: "new", filter })

@@ -31,7 +31,7 @@ const LogList = ({ initial }: { readonly initial: string }) => {
       command={ctl("log", "show")}
       tools={
         <button aria-pressed={held !== undefined} onClick={() => setHeld(held ? undefined : value)}>
-          {texts.values.hold}
+          {texts.page.pause}
         </button>
       }
     >

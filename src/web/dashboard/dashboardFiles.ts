@@ -1,7 +1,7 @@
 // The files of the dashboard. The executable contains them. A broker that runs from the source makes them from
 // src/dashboard/ when a browser asks for the first time.
 import { Buffer } from "node:buffer"
-import { readFile } from "node:fs/promises"
+import { readdir, readFile } from "node:fs/promises"
 import { fileURLToPath } from "node:url"
 import { promisify } from "node:util"
 import { gzip } from "node:zlib"
@@ -18,9 +18,16 @@ const source = (name: string): string => fileURLToPath(new URL(`../../dashboard/
 const packed = async (content: string | Buffer): Promise<string> =>
   Buffer.from(await promisify(gzip)(content, { level: 9 })).toString("base64")
 
+/** Joins all style sheets. The shared ones in styles/ come first, so that the sheet of a part can overrule them. */
+const styleSheet = async (): Promise<Buffer> => {
+  const names = (await readdir(source(""), { recursive: true })).filter((name) => name.endsWith(".css")).sort()
+  const inOrder = new Set([...names.filter((name) => name.startsWith("styles")), ...names])
+  return Buffer.concat(await Promise.all([...inOrder].map((name) => readFile(source(name)))))
+}
+
 export const dashboardFiles = async (): Promise<PackedFiles> =>
   typeof EMQTTD_DASHBOARD !== "undefined" ? EMQTTD_DASHBOARD : {
     "page.js": await packed(await bundleScript(source("main.tsx"))),
-    "page.css": await packed(await readFile(source("page.css"))),
+    "page.css": await packed(await styleSheet()),
     "icon.svg": await packed(await readFile(source("icon.svg")))
   }

@@ -67,7 +67,7 @@ export const dashboardPart = (parts: DashboardParts): SitePart => {
     ["/dashboard/icon.svg", { GET: ({ request }) => fileAnswer("icon.svg", request) }],
     ["/dashboard/login", { GET: only(readers, (asked, caller) => describeLogin(parts, asked, caller)) }],
     ["/dashboard/live", { POST: only(readers, liveAnswers(parts)) }],
-    ["/dashboard/change", { POST: change, PUT: change, DELETE: change }],
+    ["/dashboard/change", { POST: change, PUT: change, PATCH: change, DELETE: change }],
     ["/dashboard/mqtt", { GET: only(["administrator"], (asked) => testClient(parts.node, asked)) }]
   ])
   return (asked) => {

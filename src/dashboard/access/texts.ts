@@ -1,0 +1,72 @@
+// The texts of users, access rules, bans and API keys.
+import { counted } from "../format/numbers.ts"
+
+export const accessTexts = {
+  users: {
+    title: "Users",
+    none: "The broker has no users of its own.",
+    superuser: "superuser",
+    allowAll: "Superuser: access rules do not apply",
+    kick: "Disconnect the clients of this user",
+    notAsked: "The broker does not check these users yet.",
+    enable: {
+      verb: "Reload settings",
+      title: "Let these users log in",
+      effect: "Users can then connect from other machines too. Clients with an unknown user name are refused."
+    },
+    createFile: "First create the file emqttd.toml in the folder where the broker was started, with these lines:",
+    editFile: (file: string) => `First set this in ${file}:`,
+    stillNotAsked: `authentication.links has no "users" yet. A flag or an environment variable may override the file.`,
+    add: { verb: "Add user", title: "Add a user" },
+    password: { verb: "Set password", title: "Set the password of this user" },
+    remove: { verb: "Delete", title: "Delete this user?" }
+  },
+  accessRules: {
+    title: "Access rules",
+    none: "The store has no rules. Rules in files and databases are not listed here.",
+    notAsked: `The broker does not ask these rules yet. Add "built_in" to the start of this list and reload:`,
+    number: "No.",
+    rule: "Rule",
+    effect: "Effect",
+    before: "Before rule no.",
+    last: "at the end",
+    any: "any",
+    allTopics: "all topics",
+    actions: { pubsub: "publish and subscribe", publish: "publish", subscribe: "subscribe" },
+    add: {
+      verb: "Add rule",
+      title: "Add an access rule",
+      effect: "The first rule that matches decides. %u stands for the user name, %c for the client id."
+    },
+    remove: { verb: "Delete", title: "Delete this rule?" }
+  },
+  accessTest: {
+    title: "May this client do that?",
+    check: "Check",
+    allowed: "Allowed",
+    denied: "Denied",
+    by: (rule: string) => `by ${rule}`
+  },
+  bans: {
+    title: "Bans",
+    none: "Nobody is banned.",
+    kind: "Kind",
+    kinds: { client_id: "client id", user_name: "user", address: "address" },
+    duration: "Duration",
+    minutes: { 10: "10 minutes", 60: "1 hour", 1440: "1 day", always: "without end" },
+    first: (count: number) => `These are the first ${count}. "emqttd ctl bans list" shows more.`,
+    add: { verb: "Add ban", title: "Ban a client, a user or an address" },
+    confirm: (clients: number) => ({ verb: "Ban", title: `Ban and disconnect ${counted(clients, "client")}?` }),
+    remove: { verb: "Remove", title: "Remove this ban?" }
+  },
+  keys: {
+    title: "API keys",
+    none: "There is no key. Keys let programs use the API, and people log in here.",
+    role: "Role",
+    inFile: "from a file",
+    days: { 0: "never", 30: "in 30 days", 365: "in a year" },
+    once: "Copy the key now. The broker cannot show its secret again.",
+    add: { verb: "Add key", title: "Add an API key" },
+    remove: { verb: "Delete", title: "Delete this key?", effect: "Programs and logins with it stop working at once." }
+  }
+} as const
