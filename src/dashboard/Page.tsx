@@ -1,15 +1,15 @@
-// The whole page: state, figures and concerns at the top, and one of the other parts below them.
+// The whole page: the navigation and the state line, which stay in view, and the open part.
 import type { ComponentChildren, FunctionComponent } from "preact"
-import { useErrorBoundary } from "preact/hooks"
+import { useErrorBoundary, useLayoutEffect } from "preact/hooks"
 import { Access } from "./access/Access.tsx"
 import { Clients } from "./clients/Clients.tsx"
+import { Navigation } from "./frame/Navigation.tsx"
+import { StateLine } from "./frame/StateLine.tsx"
+import { Listeners } from "./listeners/Listeners.tsx"
 import { LoginForm } from "./LoginForm.tsx"
-import { Attention } from "./overview/Attention.tsx"
-import { Figures } from "./overview/Figures.tsx"
-import { FirstStart } from "./overview/FirstStart.tsx"
-import { StateLine } from "./overview/StateLine.tsx"
+import { Overview } from "./overview/Overview.tsx"
 import { login } from "./state/api.ts"
-import { go, type PartName, partNames, route } from "./state/route.ts"
+import { type PartName, route } from "./state/route.ts"
 import { useShared } from "./state/Shared.ts"
 import { useKey } from "./state/useKey.ts"
 import { Bridges } from "./system/Bridges.tsx"
@@ -25,6 +25,9 @@ import { Dialog } from "./widgets/Dialog.tsx"
 import { Fault, Toast } from "./widgets/notices.tsx"
 
 const parts: Readonly<Record<PartName, FunctionComponent>> = {
+  overview: Overview,
+  listeners: Listeners,
+  changes: Settings,
   clients: Clients,
   topics: Topics,
   try: TestClient,
@@ -42,30 +45,22 @@ export const Page = () => {
   const known = useShared(login)
   const { part } = useShared(route)
   useKey("/", () => document.querySelector<HTMLElement>("input[type=search]")?.focus())
+  useLayoutEffect(() => scrollTo(0, 0), [part])
   if (known === undefined) return null
   if (known === null) return <LoginForm />
   const Part = parts[part]
   return (
-    <>
+    <div class="frame">
       <StateLine />
+      <Navigation />
       <main>
-        <Figures />
-        <Attention />
-        <FirstStart />
-        <nav aria-label={texts.page.parts}>
-          {partNames.map((name) => (
-            <button key={name} aria-current={name === part && "page"} onClick={() => go(name)}>
-              {texts.parts[name]}
-            </button>
-          ))}
-        </nav>
         <Guarded key={part}>
           <Part />
         </Guarded>
         <Dialog />
         <Toast />
       </main>
-    </>
+    </div>
   )
 }
 

@@ -7,17 +7,27 @@ export const texts = {
   ...accessTexts,
   ...topicTexts,
   parts: {
+    overview: "Overview",
     clients: "Clients",
     topics: "Topics",
     try: "Try it",
     access: "Access",
     bridges: "Bridges",
-    rules: "Rules",
+    listeners: "Listeners",
+    rules: "Message rules",
     streams: "Streams",
     plugins: "Plugins",
     cluster: "Cluster",
     settings: "Settings",
+    changes: "Changes",
     log: "Log"
+  },
+  navigation: {
+    menu: "Menu",
+    traffic: "Traffic",
+    setUp: "Set up",
+    system: "System",
+    concerns: (count: number) => `${counted(count, "thing")} to look at`
   },
   page: {
     parts: "Parts of the dashboard",
@@ -118,7 +128,7 @@ export const texts = {
       limit: "Limit",
       member: "Node",
       bridge: "Bridge",
-      message_rule: "Rule",
+      message_rule: "Message rule",
       plugin: "Plugin",
       certificate: "Certificate",
       dropped: "Dropped",
@@ -205,6 +215,7 @@ export const texts = {
     again: "Send again",
     messages: "Messages",
     clear: "Clear",
+    resume: (count: number) => count === 0 ? "Go on" : `Go on (${numberText(count)} new)`,
     noMessages: "Connect and subscribe. Messages and the answers of the broker appear here.",
     noWildcards: "The topic of a message cannot contain + or #.",
     noWebSocket:

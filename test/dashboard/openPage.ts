@@ -5,15 +5,19 @@ import * as path from "node:path"
 import { projectRoot } from "../support/brokerCommand.ts"
 
 export const parts = [
+  "Overview",
   "Clients",
   "Topics",
+  "Streams",
   "Try it",
+  "Listeners",
   "Access",
   "Bridges",
-  "Rules",
+  "Message rules",
   "Plugins",
   "Cluster",
   "Settings",
+  "Changes",
   "Log"
 ]
 
@@ -59,6 +63,7 @@ export const openPage = async (browser, base: string, link = `${base}/`, options
     details: region("Details"),
     level: (name: string) => page.getByRole("tree").getByText(name, { exact: true }),
     open: async (part: string) => {
+      if (page.viewportSize().width < 800) await press("Menu")
       await press(part, page.getByRole("navigation"))
       await loaded()
     },

@@ -81,7 +81,6 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
     client.publish(`$SYS/${hostile}`, hostile)
     const publish = (payload) => client.publishAsync(hostile, payload, { qos: 1, retain: true, properties })
     await publish(`<svg xmlns="http://www.w3.org/2000/svg" onload="alert(1)"/>`)
-    await ui.sees(marked, ui.region("Needs a look"))
 
     // Each view is checked once: wide and light, or narrow and dark. All views are made of the same few widgets.
     let views = 0
@@ -95,6 +94,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
       await ui.page.setViewportSize({ width: 1440, height: 900 })
     }
     const showing = {
+      Overview: ["Needs a look"],
       Clients: ["Clients"],
       Topics: ["Topics"],
       "Try it": ["Messages"],
@@ -153,6 +153,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
 
   it("keeps the rows under the pointer in their order", async () => {
     await broker.connect("row-b")
+    await ui.open("Clients")
     await ui.page.getByRole("searchbox").fill("row-")
     const names = async () => (await ui.region("Clients").locator("tbody button").allTextContents()).join()
     await eventually("the search has one result", async () => await names() === "row-b")

@@ -10,7 +10,7 @@ import { Badge } from "../widgets/notices.tsx"
 import { Name, Text, Time } from "../widgets/Text.tsx"
 
 const t = texts.attention
-const shownAtFirst = 3
+const shownAtFirst = 6
 
 const partOfKind: Readonly<Record<Concern["kind"], PartName>> = {
   store: "log",
@@ -30,17 +30,13 @@ const partOfKind: Readonly<Record<Concern["kind"], PartName>> = {
 export const isFault = ({ kind }: Concern): boolean =>
   ["store", "limit", "member", "bridge", "message_rule", "plugin"].includes(kind)
 
-export const openConcern = ({ client_id, kind, subject }: Concern): void => {
+export const openConcern = ({ client_id, kind, subject }: Concern): void =>
   go(partOfKind[kind], partOfKind[kind] === "log" ? kind : client_id ?? subject)
-  // On a phone the opened part is below the visible area.
-  const parts = document.querySelector("nav")
-  if (parts !== null && parts.getBoundingClientRect().top > innerHeight * 0.6) parts.scrollIntoView()
-}
 
 export const Attention = () => {
-  const concerns = useLive<Answer>("attention").value?.concerns ?? []
+  const concerns = useLive<Answer>("attention").value?.concerns
   const [showsAll, setShowsAll] = useState(false)
-  if (concerns.length === 0) return null
+  if (concerns === undefined || concerns.length === 0) return null
   const more = concerns.length > shownAtFirst && (
     <button
       aria-expanded={showsAll}

@@ -2,16 +2,19 @@
 import { Shared } from "./Shared.ts"
 
 export const partNames = [
+  "overview",
   "clients",
   "topics",
+  "streams",
   "try",
+  "listeners",
   "access",
   "bridges",
   "rules",
-  "streams",
   "plugins",
   "cluster",
   "settings",
+  "changes",
   "log"
 ] as const
 export type PartName = (typeof partNames)[number]
@@ -20,7 +23,7 @@ type Parameters = Readonly<Record<string, string>>
 
 const read = () => {
   const [name, query] = location.hash.slice(1).split("?")
-  const part = partNames.find((one) => one === name) ?? "clients"
+  const part = partNames.find((one) => one === name) ?? "overview"
   const parameters = new URLSearchParams(query)
   return { part, subject: parameters.get("open") ?? undefined, parameters }
 }

@@ -1,4 +1,4 @@
-// The nodes of the broker, and its listeners. A broker without a cluster has one node.
+// The nodes of the broker. A broker without a cluster has one node.
 import type { JointStatus } from "../../manage/node/api.ts"
 import type { ClusterStatus } from "../../manage/cluster/api.ts"
 import { bytesText, spanText } from "../format/numbers.ts"
@@ -24,65 +24,49 @@ export const Cluster = () => {
     status: nodes?.find(({ node }) => node === name)
   }))
   return (
-    <>
-      <Card title={t.nodes} count={rows?.length} command={cluster ? ctl("cluster", "status") : ctl("status")}>
-        {cluster?.majority === false && <p class="note bad">{t.noMajority}</p>}
-        {cluster?.unreachable.map(({ address, reason }) => (
-          <p key={address} class="note warn">
-            <Text of={t.unreachable(address, reason)} />
-          </p>
-        ))}
-        <Table
-          stacks
-          answer={answer}
-          rows={rows}
-          keyOf={(row) => row.name}
-          current={route.value.subject}
-          columns={[
-            { title: c.name, cell: (row) => row.name },
-            {
-              title: c.state,
-              cell: ({ member }) =>
-                member
-                  ? <State state={member.status} reason={member.link_fault} since={member.since} />
-                  : <State state="running" />
-            },
-            {
-              title: t.version,
-              kind: "minor",
-              cell: ({ status }) => status && `${status.version} · ${status.runtime}`
-            },
-            { title: texts.parts.clients, kind: "number", cell: ({ status }) => status?.connections },
-            cluster !== undefined &&
-            { title: c.waiting, kind: "number minor", cell: ({ member }) => member?.owed_messages },
-            {
-              title: t.memory,
-              kind: "number minor",
-              cell: ({ status }) => status && bytesText(status.memory.resident_bytes)
-            },
-            { title: t.uptime, kind: "number minor", cell: ({ status }) => status && spanText(status.uptime_seconds) }
-          ]}
-        />
-        {code === 409 && (
-          <footer>
-            <span>{t.alone}</span>
-          </footer>
-        )}
-      </Card>
-      <Card title={t.listeners} command={ctl("listeners", "list")}>
-        <Table
-          stacks
-          rows={answer.value?.listeners}
-          keyOf={(row) => row.name}
-          columns={[
-            { title: c.name, cell: (row) => row.name },
-            { title: c.state, cell: (row) => <State state={row.state} /> },
-            { title: c.address, cell: ({ address, port, type }) => `${type} ${address}${port > 0 ? `:${port}` : ""}` },
-            { title: texts.parts.clients, kind: "number", cell: (row) => row.connections },
-            { title: t.limit, kind: "number minor", cell: (row) => row.max_connections }
-          ]}
-        />
-      </Card>
-    </>
+    <Card title={t.nodes} count={rows?.length} command={cluster ? ctl("cluster", "status") : ctl("status")}>
+      {cluster?.majority === false && <p class="note bad">{t.noMajority}</p>}
+      {cluster?.unreachable.map(({ address, reason }) => (
+        <p key={address} class="note warn">
+          <Text of={t.unreachable(address, reason)} />
+        </p>
+      ))}
+      <Table
+        stacks
+        answer={answer}
+        rows={rows}
+        keyOf={(row) => row.name}
+        current={route.value.subject}
+        columns={[
+          { title: c.name, cell: (row) => row.name },
+          {
+            title: c.state,
+            cell: ({ member }) =>
+              member
+                ? <State state={member.status} reason={member.link_fault} since={member.since} />
+                : <State state="running" />
+          },
+          {
+            title: t.version,
+            kind: "minor",
+            cell: ({ status }) => status && `${status.version} · ${status.runtime}`
+          },
+          { title: texts.parts.clients, kind: "number", cell: ({ status }) => status?.connections },
+          cluster !== undefined &&
+          { title: c.waiting, kind: "number minor", cell: ({ member }) => member?.owed_messages },
+          {
+            title: t.memory,
+            kind: "number minor",
+            cell: ({ status }) => status && bytesText(status.memory.resident_bytes)
+          },
+          { title: t.uptime, kind: "number minor", cell: ({ status }) => status && spanText(status.uptime_seconds) }
+        ]}
+      />
+      {code === 409 && (
+        <footer>
+          <span>{t.alone}</span>
+        </footer>
+      )}
+    </Card>
   )
 }

@@ -1,6 +1,5 @@
 // A real MQTT client in the page. It has the rights of the MQTT user that it logs in with, not those of the
 // administrator.
-import { useMemo } from "preact/hooks"
 import type { JointStatus } from "../../manage/node/api.ts"
 import { mayChange } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
@@ -9,17 +8,15 @@ import { texts } from "../texts.ts"
 import { Card, Facts } from "../widgets/Card.tsx"
 import { Check, Field, type Fields, Form } from "../widgets/Form.tsx"
 import { Badge } from "../widgets/notices.tsx"
-import { Payload } from "../widgets/Payload.tsx"
-import { Name, Text, Time } from "../widgets/Text.tsx"
-import type { Outgoing, Received } from "./packets.ts"
-import { type Identity, TestConnection, testState, update } from "./TestConnection.ts"
+import { Name } from "../widgets/Text.tsx"
+import { Messages } from "./Messages.tsx"
+import type { Outgoing } from "./packets.ts"
+import { type Identity, TestConnection, testState } from "./TestConnection.ts"
 
 const t = texts.testClient
 const c = texts.columns
 const levels = ["0", "1", "2"]
 const ownId = `dashboard-${Math.random().toString(36).slice(2, 8)}`
-const shownBytes = 4_096
-const shownProperties = 30
 
 const messageOf = (field: Fields): Outgoing => {
   if (/[#+]/.test(field("topic"))) throw new Error(t.noWildcards)
@@ -37,7 +34,7 @@ const messageOf = (field: Fields): Outgoing => {
 }
 
 export const TestClient = () => {
-  const { connection, filters, identity, isRepeating, lines, sent } = useShared(testState)
+  const { connection, filters, identity, isRepeating, sent } = useShared(testState)
   // This request makes the broker count messages, so the topics of the test client appear in the tree.
   useLive("topics/tree")
   if (!mayChange()) {
@@ -48,7 +45,7 @@ export const TestClient = () => {
     )
   }
   return (
-    <div class="columns">
+    <div class="columns test-client">
       <div class="part">
         <Card
           title={t.connection}
@@ -123,22 +120,7 @@ export const TestClient = () => {
           ))}
         </Card>
       </div>
-      <Card title={t.messages} tools={<button class="plain" onClick={() => update({ lines: [] })}>{t.clear}</button>}>
-        {lines.length === 0 ? <p class="empty">{t.noMessages}</p> : (
-          <ol class="events scroll tall" tabIndex={0}>
-            {lines.map(({ at, message, number, text, tone }) => (
-              <li key={number} class={tone}>
-                <Time at={at} />
-                {message ? <Message of={message} /> : (
-                  <p>
-                    <Text of={text} />
-                  </p>
-                )}
-              </li>
-            ))}
-          </ol>
-        )}
-      </Card>
+      <Messages />
     </div>
   )
 }
@@ -165,28 +147,3 @@ const Connect = ({ last }: { readonly last: Identity | undefined }) => {
     </Form>
   )
 }
-
-/** A message never changes, so it renders once. */
-const Message = ({ of }: { readonly of: Received }) =>
-  useMemo(() => (
-    <div>
-      <b>
-        <Text of={of.topic} most={120} />
-      </b>
-      <span class="count">{c.qos} {of.qos}</span>
-      {of.retain && <span class="count">{texts.topics.isRetained}</span>}
-      {of.properties.slice(0, shownProperties).map(([name, value], index) => (
-        <p key={index} class="quiet">
-          <Name of={name} />: <Text of={value} />
-        </p>
-      ))}
-      {of.properties.length > shownProperties && (
-        <p class="quiet">{t.moreProperties(of.properties.length - shownProperties)}</p>
-      )}
-      <Payload
-        start={of.payload.subarray(0, shownBytes)}
-        size={of.payload.length}
-        loadAll={() => Promise.resolve(of.payload)}
-      />
-    </div>
-  ), [of])

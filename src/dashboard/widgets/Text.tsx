@@ -16,17 +16,31 @@ const mostPieces = 400
 /** Tables do not break a text of this length, such as an address with its port. */
 const shortLength = 21
 
+/** A line may break after a separator within a name, such as a topic or an address, but not within a number. */
+const afterSeparator = /(?<=[/._:,@=&])(?=\p{L})/u
+/** So many characters in a row are no word, and may break anywhere. */
+const noWord = /(?:(?![/._:,@=&]\p{L})\S){25}/u
+
+const withBreaks = (text: string) =>
+  text.split(afterSeparator).flatMap((part, at) => at === 0 ? part : [<wbr key={at} />, part])
+
 export const Text = ({ lines = false, most = 400, of }: Props) => {
-  const pieces = shortened(of, most).split(invisible)
+  const text = shortened(of, most)
+  const pieces = text.split(invisible)
   const isPlain = (piece: string, at: number) => at % 2 === 0 || (lines && "\n\t".includes(piece))
+  const isShort = text.length <= shortLength && pieces.length === 1
+  const breaksAnywhere = text.length > mostPieces || noWord.test(text)
+  const plain = (piece: string) => isShort || lines || text.length > mostPieces ? piece : withBreaks(piece)
   return (
     <bdi
-      class={of.length <= shortLength && pieces.length === 1 ? "short" : undefined}
+      class={isShort ? "short" : breaksAnywhere ? "unbroken" : undefined}
       title={of.length > most ? withMarks(of) : undefined}
     >
       {pieces.length > mostPieces
         ? pieces.map((piece, at) => isPlain(piece, at) ? piece : withMarks(piece)).join("")
-        : pieces.map((piece, at) => isPlain(piece, at) ? piece : <span key={at} class="mark">{markOf(piece)}</span>)}
+        : pieces.map((piece, at) =>
+          isPlain(piece, at) ? plain(piece) : <span key={at} class="mark">{markOf(piece)}</span>
+        )}
     </bdi>
   )
 }

@@ -4,14 +4,13 @@ import type { JointStatus } from "../../manage/node/api.ts"
 import type { Attention } from "../../manage/overview/api.ts"
 import { withMarks } from "../format/names.ts"
 import { spanText } from "../format/numbers.ts"
-import { login, logOut } from "../state/api.ts"
+import { isFault, openConcern } from "../overview/Attention.tsx"
 import { outage, useLive } from "../state/live.ts"
 import { useShared } from "../state/Shared.ts"
-import { isDark, switchTheme } from "../state/theme.ts"
 import { texts } from "../texts.ts"
-import { Badge, tellFault, type Tone } from "../widgets/notices.tsx"
+import { Badge, type Tone } from "../widgets/notices.tsx"
 import { Name, Text, Time } from "../widgets/Text.tsx"
-import { isFault, openConcern } from "./Attention.tsx"
+import { MenuButton } from "./Navigation.tsx"
 
 const t = texts.state
 
@@ -30,7 +29,6 @@ export const StateLine = () => {
   const status = useLive<JointStatus>("status").value
   const fault = useLive<Attention>("attention").value?.concerns.find(isFault)
   const broken = useShared(outage)
-  const dark = useShared(isDark)
   const [tone, words] = stateOf(status, fault !== undefined)
   useEffect(() => {
     // A hidden tab gets no updates, so the title does not show the state.
@@ -39,7 +37,8 @@ export const StateLine = () => {
   return (
     <header class="top">
       <div class="state">
-        <h1 class="brand">
+        <MenuButton />
+        <h1>
           <Name of={status?.node ?? "emqttd"} />
         </h1>
         <p class="row" aria-live="polite">
@@ -47,7 +46,7 @@ export const StateLine = () => {
             <Text of={words} />
           </Badge>
           {fault && !broken && (
-            <button class="link" onClick={() => openConcern(fault)}>
+            <button class="link wide-only" onClick={() => openConcern(fault)}>
               {texts.attention.kinds[fault.kind]} <Name of={fault.subject} />
               {fault.since !== null && (
                 <>
@@ -57,17 +56,9 @@ export const StateLine = () => {
             </button>
           )}
         </p>
-        <p class="quiet about">
+        <p class="quiet about wide-only">
           {status && t.about(status.version, status.nodes?.length ?? 1, spanText(status.uptime_seconds))}
         </p>
-        <div class="account">
-          {/* oxlint-disable-next-line react/forbid-dom-props -- a fixed address */}
-          <a class="plain wide-only" href="docs">{t.api}</a>
-          <button class="plain" onClick={switchTheme}>{dark ? t.light : t.dark}</button>
-          <button class="plain" title={t.loggedIn(login.value?.role ?? "")} onClick={() => logOut().catch(tellFault)}>
-            {t.logOut}
-          </button>
-        </div>
       </div>
       {broken && (
         <p class="note bad">

@@ -1,0 +1,86 @@
+// The list of the parts. It stays at the side of a wide screen. On a narrow one, a button in the state line opens it.
+import type { Attention } from "../../manage/overview/api.ts"
+import { isFault } from "../overview/Attention.tsx"
+import { login, logOut } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
+import { go, type PartName, route } from "../state/route.ts"
+import { Shared, useShared } from "../state/Shared.ts"
+import { isDark, switchTheme } from "../state/theme.ts"
+import { useKey } from "../state/useKey.ts"
+import { texts } from "../texts.ts"
+import { Icon } from "../widgets/Icon.tsx"
+import { tellFault } from "../widgets/notices.tsx"
+
+const t = texts.navigation
+
+const groups: ReadonlyArray<readonly [title: string, parts: ReadonlyArray<PartName>]> = [
+  [t.traffic, ["clients", "topics", "streams", "try"]],
+  [t.setUp, ["listeners", "access", "bridges", "rules", "plugins"]],
+  [t.system, ["cluster", "settings", "changes", "log"]]
+]
+
+const isMenuOpen = new Shared(false)
+route.listeners.add(() => isMenuOpen.set(false))
+
+export const MenuButton = () => (
+  <button
+    class="plain menu"
+    aria-label={t.menu}
+    aria-expanded={useShared(isMenuOpen)}
+    onClick={() => isMenuOpen.set(!isMenuOpen.value)}
+  >
+    <Icon of="menu" />
+  </button>
+)
+
+export const Navigation = () => {
+  useKey("Escape", () => isMenuOpen.set(false))
+  return (
+    <nav class={useShared(isMenuOpen) ? "open" : undefined} aria-label={texts.page.parts}>
+      <p class="brand">emqttd</p>
+      <div class="entries">
+        <Entry part="overview" />
+        <ConcernCount />
+      </div>
+      {groups.map(([title, parts]) => (
+        <div key={title} class="entries" role="group" aria-label={title}>
+          <p aria-hidden>{title}</p>
+          {parts.map((part) => <Entry key={part} part={part} />)}
+        </div>
+      ))}
+      <div class="account">
+        {/* oxlint-disable-next-line react/forbid-dom-props -- a fixed address */}
+        <a class="plain" href="docs">{texts.state.api}</a>
+        <button class="plain" onClick={switchTheme}>{useShared(isDark) ? texts.state.light : texts.state.dark}</button>
+        <button
+          class="plain"
+          title={texts.state.loggedIn(login.value?.role ?? "")}
+          onClick={() => logOut().catch(tellFault)}
+        >
+          {texts.state.logOut}
+        </button>
+      </div>
+    </nav>
+  )
+}
+
+const Entry = ({ part }: { readonly part: PartName }) => (
+  <button aria-current={part === useShared(route).part && "page"} onClick={() => go(part)}>
+    <Icon of={part} />
+    {texts.parts[part]}
+  </button>
+)
+
+/** Shows on every page that the overview has something to look at. */
+const ConcernCount = () => {
+  const concerns = useLive<Attention>("attention").value?.concerns ?? []
+  return concerns.length === 0 ? null : (
+    <span
+      class={`count ${concerns.some(isFault) ? "bad" : "warn"}`}
+      role="img"
+      aria-label={t.concerns(concerns.length)}
+    >
+      {concerns.length}
+    </span>
+  )
+}
