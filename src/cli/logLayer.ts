@@ -8,6 +8,7 @@ import { noColour } from "../config/environment.ts"
 import type { LogFormat, LogLevel as LevelSetting, LogSettings } from "../config/Settings.ts"
 import { type Field, formatJson, formatLogfmt, formatPretty, type LogRecord } from "../metrics/logLines.ts"
 import { errorMessage } from "../platform/errors.ts"
+import { printNotice } from "./printNotice.ts"
 
 const levels: { readonly [Level in LevelSetting]: LogLevel.LogLevel } = {
   trace: "Trace",
@@ -67,7 +68,7 @@ export const logLayer = ({ format, level }: LogSettings): Layer.Layer<never> => 
     if (!LogLevel.isGreaterThanOrEqualTo(options.logLevel, lowest)) return
     const record = recordOf(options)
     logTail.add(record)
-    console.error(write(record))
+    printNotice(write(record))
   })
   return Layer.mergeAll(Logger.layer([logger]), Layer.succeed(References.MinimumLogLevel, "All"))
 }

@@ -2,7 +2,7 @@
 // command line loads this file only to start a broker, so `--help` and `check` stay fast.
 // Invariant: SIGINT and SIGTERM always end the process in order, also during the start. That takes at most
 // node.shutdown_timeout. A second SIGINT ends the process at once.
-import { Console, Effect, type Scope } from "effect"
+import { Effect, type Scope } from "effect"
 import type { Reloaded } from "../manage/node/api.ts"
 import type { Refused } from "../manage/faults.ts"
 import type { HostProgram } from "../manage/server/HostProgram.ts"
@@ -17,6 +17,7 @@ import type { Engine } from "../store/Engine.ts"
 import { claimDataDirectory } from "./dataDirectory.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
 import { changeLogLevel, logLayer, logTail } from "./logLayer.ts"
+import { printNotice } from "./printNotice.ts"
 import { reloadSettings } from "./reloadSettings.ts"
 import { systemd } from "./systemd.ts"
 import { fitStoresToWorkers } from "./workers/fitStoresToWorkers.ts"
@@ -112,7 +113,7 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, vers
     }
     for (const { address, name, port, type } of broker.addresses) {
       const isWebSocket = type === "ws" || type === "wss"
-      const path = isWebSocket ? settings.listeners.find((listener) => listener.name === name)?.path ?? "" : ""
+      const [path = ""] = isWebSocket ? [settings.listeners.find((one) => one.name === name)?.path ?? ""].flat() : []
       yield* Effect.logInfo(
         `listening: ${
           address.startsWith("unix:") ? `${type} ${address}` : `${type}://${hostPort(address, port)}${path}`
@@ -187,9 +188,7 @@ const exitWithoutStore = ({ engine }: RunningBroker) =>
 /** Only for the person at the terminal. The link must not get into a log. */
 const showLoginLink = ({ loginLink }: RunningBroker) =>
   loginLink.pipe(
-    Effect.flatMap(({ url }) =>
-      Console.error(`\nOpen this link in a browser. It works once, within ten minutes:\n${url}\n`)
-    ),
+    Effect.map(({ url }) => printNotice(`\nOpen this link in a browser. It works once, within ten minutes:\n${url}\n`)),
     Effect.ignore
   )
 

@@ -54,6 +54,7 @@ const inTerminal = (args: ReadonlyArray<string>, until: RegExp, signal: AbortSig
     const command = ["exec", brokerProgram.command, ...brokerProgram.args, ...args].join(" ")
     const terminal = spawn("script", ["-qec", command, "/dev/null"], {
       cwd: projectRoot,
+      env: { ...process.env, NO_COLOR: undefined, TERM: "xterm-256color" },
       signal,
       stdio: ["pipe", "pipe", "inherit"]
     })
@@ -79,5 +80,6 @@ it.skipIf(!hasTerminal).for(["1", "2"])(
     )
     fs.rmSync(data, { recursive: true, force: true })
     assert.match(text, /works once, within ten minutes:\s+http:\/\/127\.0\.0\.1:\d+\/login\?token=/)
+    assert.notInclude(text, "\u001b[31m", "red is the colour of errors")
   }
 )

@@ -1,7 +1,8 @@
 // `emqttd ctl dashboard`. It prints only the link on stdout, so that another program can open it.
-import { Console, Effect } from "effect"
+import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { ask, nodeClient, print, printsJson } from "../../cli/ctl/verb.ts"
+import { printNotice } from "../../cli/printNotice.ts"
 
 export const dashboardCommand = Command.make("dashboard", {}, () =>
   Effect.gen(function* () {
@@ -9,7 +10,7 @@ export const dashboardCommand = Command.make("dashboard", {}, () =>
     const link = yield* ask((api) => api.dashboard.link())
     const url = node.url === undefined ? link.url : node.url + link.path
     yield* print({ url, expires_at: link.expires_at }, () => [url])
-    if (!(yield* printsJson)) yield* Console.error("Open this link in a browser. It works once, within ten minutes.")
+    if (!(yield* printsJson)) printNotice("Open this link in a browser. It works once, within ten minutes.")
   })).pipe(
     Command.withDescription(
       "Print a link that opens the pages of the node in a browser and logs you in as administrator. It works once, within ten minutes."
