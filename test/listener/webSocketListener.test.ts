@@ -217,9 +217,13 @@ describe("a listener of type ws", () => {
     assert.deepStrictEqual(await client.frame(), [2, "d000"])
   })
 
-  it("accepts several paths, and lists them in the answer to another one", async () => {
+  it("serves only its own path if it has one", async () => {
     await inner.stop()
-    await start({ path: ["/mqtt", "/"] })
+    await start({ path: "/mqtt" })
+    assert.match(await (await open(upgradeRequest("/"))).whole(), /^HTTP\/1.1 404 /)
+  })
+
+  it("serves /mqtt and / by default, and lists them in the answer to another path", async () => {
     for (const path of ["/mqtt", "/", "/?x=1"]) {
       assert.match(await (await open(upgradeRequest(path))).head(), /^HTTP\/1.1 101 /, path)
     }
