@@ -37,6 +37,8 @@ describe("clients", () => {
       protocol: 5,
       subscriptions: 0,
       owed: 0,
+      messages_in: 0,
+      messages_out: 0,
       keep_alive_seconds: 7,
       clean_start: true,
       expiry_seconds: 0
@@ -73,6 +75,21 @@ describe("clients", () => {
       assert.deepInclude(found, { client_id: clientId, connected: true, will: null })
     }
     assert.strictEqual((await adminCall(inner, "GET", "/api/v1/clients/nobody")).status, 404)
+  })
+
+  it("have the numbers of their messages in and out, with every QoS", async () => {
+    const [reader, writer] = [
+      await inner.connect(4, { clientId: "reader" }),
+      await inner.connect(5, { clientId: "writer" })
+    ]
+    await reader.subscribe("counted", 2)
+    for (const qos of [0, 1, 2] as const) {
+      await writer.publish("counted", "x", { qos })
+      await reader.receive("publish")
+    }
+    await reader.publish("unread", "x", { qos: 1 })
+    assert.deepInclude((await get("/api/v1/clients/reader")).connection, { messages_in: 1, messages_out: 3 })
+    assert.deepInclude((await get("/api/v1/clients/?prefix=writer")).clients[0], { messages_in: 3, messages_out: 0 })
   })
 
   it("are shown with subscriptions, queue, messages in flight and will, also while they are away", async () => {

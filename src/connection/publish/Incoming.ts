@@ -300,6 +300,7 @@ export class Incoming implements PublishHandler, RateOwner {
 
   private count(qos: number): void {
     const { counters } = this.services
+    this.outlet.messagesReceived++
     if (qos === 0) counters.messages_received_qos0_total++
     else if (qos === 1) counters.messages_received_qos1_total++
     else counters.messages_received_qos2_total++

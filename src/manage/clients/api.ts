@@ -8,6 +8,9 @@ import { ClientEvent } from "../events/api.ts"
 import { Invalid, NotFound } from "../faults.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
+/** The messages that the client has published, and those that it was sent, since it connected. Older nodes omit them. */
+const traffic = { messages_in: Schema.optional(Schema.Int), messages_out: Schema.optional(Schema.Int) }
+
 export const Client = Schema.Struct({
   client_id: Schema.String,
   /** The node of the client, if several nodes answer. */
@@ -21,6 +24,7 @@ export const Client = Schema.Struct({
   subscriptions: Schema.Int,
   /** Messages in the client's queue, and messages that it has not acknowledged yet. */
   owed: Schema.Int,
+  ...traffic,
   /** The rate at which the client publishes. It needs rates=true or sort=rate. */
   messages_per_second: Schema.optional(Schema.Finite),
   connected_at: Schema.optional(Schema.Finite),
@@ -62,7 +66,8 @@ export const ClientConnected = Schema.Struct({
   superuser: Schema.Boolean,
   /** The limit of unacknowledged QoS 1 and 2 messages to the client. */
   receive_maximum: Schema.Int,
-  maximum_packet_size: Schema.Int
+  maximum_packet_size: Schema.Int,
+  ...traffic
 })
 
 /** A message without its payload. */

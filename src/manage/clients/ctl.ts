@@ -61,7 +61,8 @@ const detailLines = (client: ClientDetails): ReadonlyArray<string> => {
       ["user", client.user_name === null ? "-" : plain(client.user_name)],
       ...(connection === null ? [["connected", "no"]] : [
         ["connected", `since ${timeText(connection.connected_at)} from ${connection.peer} on ${connection.listener}`],
-        ["protocol", `MQTT ${protocolName(connection.protocol)}, keep alive ${connection.keep_alive_seconds} s`]
+        ["protocol", `MQTT ${protocolName(connection.protocol)}, keep alive ${connection.keep_alive_seconds} s`],
+        ["messages", `${connection.messages_in ?? "-"} in, ${connection.messages_out ?? "-"} out`]
       ]),
       [
         "session",

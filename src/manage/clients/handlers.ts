@@ -142,6 +142,11 @@ const clientFilter = (query: ClientsQuery): Effect.Effect<(client: ClientConnect
 /** Null stands for "never" and "for ever". */
 export const secondsOf = (millis: number): number | null => millis === Infinity ? null : millis / 1000
 
+const trafficOf = ({ outlet }: ClientConnection) => ({
+  messages_in: outlet.messagesReceived,
+  messages_out: outlet.messagesSent
+})
+
 const clientRow = ({ client, session }: Connected, clock: SteadyClock): Client => ({
   client_id: shownId(session.clientId),
   user_name: client.subject.userName ?? null,
@@ -150,6 +155,7 @@ const clientRow = ({ client, session }: Connected, clock: SteadyClock): Client =
   protocol: client.version,
   subscriptions: session.subscriptions?.size ?? 0,
   owed: session.owed,
+  ...trafficOf(client),
   connected_at: clock.toSystemTime(client.connectedAt),
   keep_alive_seconds: client.keepAliveSeconds,
   clean_start: client.cleanStart,
@@ -176,7 +182,8 @@ const connectionOf = (client: ClientConnection, clock: SteadyClock): ClientConne
   certificate_name: client.subject.certificateName ?? null,
   superuser: client.subject.superuser,
   receive_maximum: client.receiveMaximum,
-  maximum_packet_size: client.maximumPacketSize
+  maximum_packet_size: client.maximumPacketSize,
+  ...trafficOf(client)
 })
 
 const detailsOf = (

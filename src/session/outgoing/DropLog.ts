@@ -1,14 +1,16 @@
 // Counts the messages that one session sends and drops, and logs the dropped ones. Plain state of one Outgoing.
 // Invariants: each message is counted, except those under `$SYS`, which would report on themselves. While a socket is
 // full, the log gets one line.
-import type { Counters } from "../../metrics/Counters.ts"
 import type { RecordedEvent } from "../../metrics/ClientEvents.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { SessionServices } from "../SessionServices.ts"
+import type { Outlet } from "./Outlet.ts"
 import { countDrop } from "./ZoneDrops.ts"
 
-export const countSent = (counters: Counters, { topicName }: Message, qos: number): void => {
+export const countSent = (outlet: Outlet, { topicName }: Message, qos: number): void => {
+  outlet.messagesSent++
   if (topicName.isSystem) return
+  const { counters } = outlet
   if (qos === 0) counters.messages_sent_qos0_total++
   else if (qos === 1) counters.messages_sent_qos1_total++
   else counters.messages_sent_qos2_total++

@@ -42,7 +42,11 @@ export class Arena {
   }
 }
 
+/** An outlet has 18 fields. With a 19th, Bun needs more memory for each client. */
 export class Outlet implements Task {
+  /** The PUBLISH packets of this connection, for the management API. Connection has no room for further fields. */
+  messagesSent = 0
+  messagesReceived = 0
   /** True while the socket holds more than the high watermark. Then QoS 0 is dropped, and QoS 1 and 2 wait. */
   congested = false
   /** The client that gets these bytes, for a live trace. */

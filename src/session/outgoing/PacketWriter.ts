@@ -45,7 +45,7 @@ export class PacketWriter {
       if (frame.end - frame.start <= connection.maximumPacketSize) {
         connection.outlet.append(frame.buffer, frame.start, frame.end)
         const { counters } = this.services
-        countSent(connection.outlet.counters, message, 0)
+        countSent(connection.outlet, message, 0)
         if (counters.follower !== null) counters.follower.delivered(connection.sessionId, message)
         return
       }
@@ -103,7 +103,7 @@ export class PacketWriter {
     const start = output.position
     writePublish(output, message, hop, scheduler.now)
     outlet.append(output.buffer, start, output.position)
-    countSent(connection.outlet.counters, message, hop.qos)
+    countSent(outlet, message, hop.qos)
     if (counters.follower !== null && !hop.dup) counters.follower.delivered(connection.sessionId, whole)
     return true
   }
