@@ -1,0 +1,154 @@
+// Decodes a payload of Sparkplug B for people and databases: each metric gets its name, its type and one `value`.
+// The page, `emqttd sub`, message rules and charts share it.
+// Invariant: the result is JSON, except that integers above 2^53 are bigints.
+import { shortFloat, typedInteger, typeName, unpackArray } from "./dataTypes.ts"
+import { type MetricNames, noNames } from "./MetricNames.ts"
+import { type Integer, orFault, type ProtobufFault, ValueCount } from "./readProtobuf.ts"
+import {
+  readWirePayload,
+  type WireDataSet,
+  type WireMetric,
+  type WireProperties,
+  type WireTemplate,
+  type WireValue
+} from "./wirePayload.ts"
+
+export type MetricValue = null | boolean | Integer | string | ReadonlyArray<MetricValue> | ValuesByName
+
+export type ValuesByName = { readonly [name: string]: MetricValue }
+
+export type Metric =
+  & Pick<WireMetric, "alias" | "is_historical" | "is_transient" | "metadata" | "name" | "timestamp">
+  & {
+    /** A name such as "Int32". It is missing if neither the message nor a birth has given it. */
+    readonly type?: string
+    /** A template is an object of its members, and a data set is a list of rows. Bytes are base64. */
+    readonly value: MetricValue
+    readonly properties?: ValuesByName
+    /** All that a template has beside the values of its members. */
+    readonly template?: Pick<WireTemplate, "is_definition" | "template_ref" | "version"> & {
+      readonly parameters: ValuesByName
+    }
+  }
+
+export type SparkplugPayload = {
+  readonly timestamp?: Integer
+  readonly seq?: Integer
+  readonly uuid?: string
+  readonly metrics: ReadonlyArray<Metric>
+  /** In base64. */
+  readonly body?: string
+}
+
+/** Decoding this many values takes some 50 ms. */
+export const mostValues = 250_000
+
+const base64Of = (bytes: Uint8Array): string => {
+  let text = ""
+  for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192))
+  return btoa(text)
+}
+
+/** The bytes of a text that is not UTF-8 must not look like a text. */
+const marked = <A>(value: A | Uint8Array) => value instanceof Uint8Array ? { base64: base64Of(value) } : value
+
+const nameOfType = (datatype: number | undefined) => datatype === undefined ? undefined : typeName(datatype)
+
+/** A metric whose birth is unknown has the name "alias 7". If a name occurs twice, the last value counts. */
+export const valuesByName = (metrics: ReadonlyArray<Metric>): ValuesByName =>
+  Object.fromEntries(metrics.map(({ alias, name, value }) => [name ?? `alias ${alias ?? "unknown"}`, value]))
+
+class Typing {
+  private readonly names: MetricNames
+  private readonly values: ValueCount
+
+  constructor(names: MetricNames, values: ValueCount) {
+    this.names = names
+    this.values = values
+  }
+
+  /** `prefix` names the templates around the metric. */
+  metric(wire: WireMetric, prefix = ""): Metric {
+    const { alias, is_historical, is_transient, metadata, properties, template_value: template, timestamp } = wire
+    // Some encoders write an empty name beside an alias.
+    const name = wire.name || (prefix === "" ? this.names.withAlias(alias)?.name : undefined)
+    const path = prefix + (name ?? "")
+    this.values.add(path.length >> 7)
+    const type = nameOfType(wire.datatype || this.names.withName(path)?.datatype)
+    return {
+      ...(name !== undefined && { name }),
+      ...(alias !== undefined && { alias }),
+      ...(timestamp !== undefined && { timestamp }),
+      ...(type !== undefined && { type }),
+      value: template === undefined
+        ? this.value(wire, type)
+        : valuesByName(template.metrics.map((member) => this.metric(member, `${path}/`))),
+      ...(is_historical === true && { is_historical }),
+      ...(is_transient === true && { is_transient }),
+      ...(metadata !== undefined && { metadata }),
+      ...(properties !== undefined && { properties: this.properties(properties) }),
+      ...(template !== undefined && { template: this.template(template) })
+    }
+  }
+
+  private value(wire: WireValue, type: string | undefined): MetricValue {
+    const { bytes_value: bytes, int_value, long_value } = wire
+    const integer = int_value ?? long_value
+    if (wire.is_null === true) return null
+    if (integer !== undefined) return typedInteger(integer, type)
+    if (bytes !== undefined) return unpackArray(bytes, type ?? "", this.values)?.map(marked) ?? base64Of(bytes)
+    if (wire.float_value !== undefined) return shortFloat(wire.float_value)
+    if (wire.dataset_value !== undefined) return this.rows(wire.dataset_value)
+    if (wire.propertyset_value !== undefined) return this.properties(wire.propertyset_value)
+    if (wire.propertysets_value !== undefined) {
+      return wire.propertysets_value.propertyset.map((one) => this.properties(one))
+    }
+    return wire.double_value ?? wire.boolean_value ?? marked(wire.string_value) ?? null
+  }
+
+  private rows({ columns, rows, types }: WireDataSet): MetricValue {
+    // Each row repeats the names of the columns.
+    this.values.add(Math.floor(rows.length * columns.join("").length / 128))
+    const cell = (element: WireValue, at: number) =>
+      [columns[at] ?? String(at), this.value(element, nameOfType(types[at]))] as const
+    return rows.map(({ elements }) => Object.fromEntries(elements.map(cell)))
+  }
+
+  private properties({ keys, values }: WireProperties): ValuesByName {
+    return Object.fromEntries(values.map((one, at) => [keys[at] ?? String(at), this.value(one, nameOfType(one.type))]))
+  }
+
+  private template({ metrics: _, parameters, ...facts }: WireTemplate): NonNullable<Metric["template"]> {
+    const pairs = parameters.map((one) => [one.name ?? "", this.value(one, nameOfType(one.type))] as const)
+    return { ...facts, parameters: Object.fromEntries(pairs) }
+  }
+}
+
+/** `names` are those of the last birth of the node or device. A birth itself needs none. */
+export const decodeSparkplug = (
+  bytes: Uint8Array,
+  names = noNames,
+  values = new ValueCount(mostValues)
+): SparkplugPayload | ProtobufFault =>
+  orFault(() => {
+    const { body, metrics, ...head } = readWirePayload(bytes, values)
+    const typing = new Typing(names, values)
+    return { ...head, metrics: metrics.map((one) => typing.metric(one)), ...(body && { body: base64Of(body) }) }
+  })
+
+/**
+ * Finds a metric by its name, or a part of it such as "Motor/rpm" or "Spectrum/3". Names may contain slashes
+ * themselves. Returns undefined if there is no such value.
+ */
+export const valueAt = (value: MetricValue, path: string): MetricValue | undefined => {
+  if (typeof value !== "object" || value === null) return undefined
+  for (const [name, inner] of Object.entries(value)) {
+    const found = name === path
+      ? inner
+      : path.startsWith(`${name}/`)
+      ? valueAt(inner, path.slice(name.length + 1))
+      : undefined
+    if (found !== undefined) return found
+  }
+  return undefined
+}

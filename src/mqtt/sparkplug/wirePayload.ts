@@ -1,0 +1,142 @@
+// The payload of Sparkplug B as it is on the wire, with the field names of the specification's schema.
+// decodeSparkplug.ts gives its values their types.
+import { type Fields, type Float, type Integer, readProtobuf, type ValueCount } from "./readProtobuf.ts"
+
+/** A value has one of these fields. A signed integer stands in an unsigned field. */
+export type WireValue = {
+  readonly is_null?: boolean
+  readonly int_value?: number
+  readonly long_value?: Integer
+  readonly float_value?: Float
+  readonly double_value?: Float
+  readonly boolean_value?: boolean
+  readonly string_value?: string | Uint8Array
+  readonly bytes_value?: Uint8Array
+  readonly dataset_value?: WireDataSet
+  readonly template_value?: WireTemplate
+  readonly propertyset_value?: WireProperties
+  readonly propertysets_value?: { readonly propertyset: ReadonlyArray<WireProperties> }
+}
+
+export type WireProperties = {
+  readonly keys: ReadonlyArray<string>
+  readonly values: ReadonlyArray<WireValue & { readonly type?: number }>
+}
+
+export type WireDataSet = {
+  readonly num_of_columns?: Integer
+  readonly columns: ReadonlyArray<string>
+  readonly types: ReadonlyArray<number>
+  readonly rows: ReadonlyArray<{ readonly elements: ReadonlyArray<WireValue> }>
+}
+
+export type WireTemplate = {
+  readonly version?: string
+  readonly metrics: ReadonlyArray<WireMetric>
+  readonly parameters: ReadonlyArray<WireValue & { readonly name?: string; readonly type?: number }>
+  readonly template_ref?: string
+  readonly is_definition?: boolean
+}
+
+export type WireMetric = WireValue & {
+  readonly name?: string
+  readonly alias?: Integer
+  readonly timestamp?: Integer
+  readonly datatype?: number
+  readonly is_historical?: boolean
+  readonly is_transient?: boolean
+  readonly metadata?: { readonly [name: string]: boolean | Integer | string }
+  readonly properties?: WireProperties
+}
+
+export type WirePayload = {
+  readonly timestamp?: Integer
+  readonly metrics: ReadonlyArray<WireMetric>
+  readonly seq?: Integer
+  readonly uuid?: string
+  readonly body?: Uint8Array
+}
+
+/** The six plain values have consecutive numbers wherever they stand. */
+const plainValues = (first: number): Fields => ({
+  [first]: ["int_value", "uint32"],
+  [first + 1]: ["long_value", "uint64"],
+  [first + 2]: ["float_value", "float"],
+  [first + 3]: ["double_value", "double"],
+  [first + 4]: ["boolean_value", "bool"],
+  [first + 5]: ["string_value", "text"]
+})
+
+const element = plainValues(1)
+const row: Fields = { 1: ["elements", () => element, "repeated"] }
+const dataSet: Fields = {
+  1: ["num_of_columns", "uint64"],
+  2: ["columns", "string", "repeated"],
+  3: ["types", "uint32", "repeated"],
+  4: ["rows", () => row, "repeated"]
+}
+
+const properties: Fields = { 1: ["keys", "string", "repeated"], 2: ["values", () => property, "repeated"] }
+const propertiesList: Fields = { 1: ["propertyset", () => properties, "repeated"] }
+const property: Fields = {
+  1: ["type", "uint32"],
+  2: ["is_null", "bool"],
+  ...plainValues(3),
+  9: ["propertyset_value", () => properties],
+  10: ["propertysets_value", () => propertiesList]
+}
+
+const parameter: Fields = { 1: ["name", "string"], 2: ["type", "uint32"], ...plainValues(3) }
+const template: Fields = {
+  1: ["version", "string"],
+  2: ["metrics", () => metric, "repeated"],
+  3: ["parameters", () => parameter, "repeated"],
+  4: ["template_ref", "string"],
+  5: ["is_definition", "bool"]
+}
+
+const metadata: Fields = {
+  1: ["is_multi_part", "bool"],
+  2: ["content_type", "string"],
+  3: ["size", "uint64"],
+  4: ["seq", "uint64"],
+  5: ["file_name", "string"],
+  6: ["file_type", "string"],
+  7: ["md5", "string"],
+  8: ["description", "string"]
+}
+
+const identity: Fields = { 1: ["name", "string"], 2: ["alias", "uint64"], 4: ["datatype", "uint32"] }
+const metric: Fields = {
+  ...identity,
+  3: ["timestamp", "uint64"],
+  5: ["is_historical", "bool"],
+  6: ["is_transient", "bool"],
+  7: ["is_null", "bool"],
+  8: ["metadata", () => metadata],
+  9: ["properties", () => properties],
+  ...plainValues(10),
+  16: ["bytes_value", "bytes"],
+  17: ["dataset_value", () => dataSet],
+  18: ["template_value", () => template]
+}
+
+const payload: Fields = {
+  1: ["timestamp", "uint64"],
+  2: ["metrics", () => metric, "repeated"],
+  3: ["seq", "uint64"],
+  4: ["uuid", "string"],
+  5: ["body", "bytes"]
+}
+
+/** Throws ProtobufFault. */
+export const readWirePayload = (bytes: Uint8Array, values: ValueCount): WirePayload =>
+  readProtobuf(bytes, payload, values)
+
+/** A payload and a template both have their metrics in field 2. */
+const members: Fields = { 2: ["metrics", () => member, "repeated"] }
+const member: Fields = { ...identity, 18: ["template_value", () => members] }
+
+/** Reads only the names, aliases and types of the metrics. Throws ProtobufFault. */
+export const readWireNames = (bytes: Uint8Array, values: ValueCount): ReadonlyArray<WireMetric> =>
+  readProtobuf<WirePayload>(bytes, members, values).metrics
