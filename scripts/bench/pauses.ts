@@ -1,8 +1,8 @@
 // Measures how long a client has to wait while another client or the operator gives the broker much work. Each cause
-// gets a new broker. A second process sends PINGREQ every millisecond and reports its longest wait for PINGRESP.
+// gets a new broker, and longestWait.ts measures the wait.
 // Settings: RUNS=5, ONLY=deep,groups, EMQTTD=dist/emqttd, MEGABYTES=1 for the messages of rules. The
 // exit code is 1 if a median is above the goal.
-import { execFile, spawn } from "node:child_process"
+import { execFile } from "node:child_process"
 import { once } from "node:events"
 import * as fs from "node:fs"
 import * as net from "node:net"
@@ -11,6 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { promisify } from "node:util"
 import { generate, type Packet, parser } from "mqtt-packet"
 import { emqttdCommand, scratchFolder, startEmqttd } from "./brokers.ts"
+import { longestWait } from "./longestWait.ts"
 import { type RuleLoad, ruleLoads } from "./ruleLoads.ts"
 
 const goalMillis = 20
@@ -167,39 +168,6 @@ const causes: Readonly<Record<string, Cause>> = {
   }
 }
 
-/** Runs in the second process until its standard input ends. So the work of this script does not count as a pause. */
-const watch = async (port: number): Promise<void> => {
-  const client = await Client.connect(port, "bystander")
-  for (let n = 0; n < 100; n++) await client.ask({ cmd: "pingreq" })
-  process.stdin.resume()
-  console.log("ready")
-  let longest = 0
-  while (!process.stdin.readableEnded) {
-    const sentAt = performance.now()
-    await client.ask({ cmd: "pingreq" })
-    longest = Math.max(longest, performance.now() - sentAt)
-    await sleep(1)
-  }
-  console.log(longest.toFixed(1))
-  client.socket.destroy()
-}
-
-const longestPauseDuring = async (port: number, action: () => unknown): Promise<number> => {
-  const watcher = spawn(process.execPath, [import.meta.filename, "watch", String(port)], {
-    stdio: ["pipe", "pipe", "inherit"]
-  })
-  const line = async () => String(await once(watcher.stdout, "data", { signal: AbortSignal.timeout(60_000) }))
-  try {
-    await line()
-    await action()
-    await sleep(afterMillis)
-    watcher.stdin.end()
-    return Number(await line())
-  } finally {
-    watcher.kill()
-  }
-}
-
 const measure = async ({ prepare, settings = [] }: Cause): Promise<number> => {
   const folder = scratchFolder()
   const [data, rulesFile] = [path.join(folder, "data"), path.join(folder, "acl.config")]
@@ -213,7 +181,10 @@ const measure = async ({ prepare, settings = [] }: Cause): Promise<number> => {
       rulesFile,
       ctl: (command) => promisify(execFile)(program, [...args, "ctl", command, "--data", data])
     })
-    return await longestPauseDuring(port, action)
+    return await longestWait(port, async () => {
+      await action()
+      await sleep(afterMillis)
+    })
   } finally {
     await stop()
     fs.rmSync(folder, { recursive: true, force: true })
@@ -234,4 +205,4 @@ const report = async (): Promise<void> => {
   }
 }
 
-await (process.argv[2] === "watch" ? watch(Number(process.argv[3])) : report())
+await report()
