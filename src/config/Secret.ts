@@ -10,6 +10,8 @@ export type Secret = Redacted.Redacted<string>
 
 const fileSign = "file://"
 
+export const namesFile = (text: string): boolean => text.startsWith(fileSign)
+
 /**
  * Hides the passwords of addresses in a text, such as postgres://user:password@host. The search begins at "://", so it
  * is fast for long texts.
@@ -19,7 +21,7 @@ export const withoutPassword = (text: string): string => text.replace(/(:\/\/[^\
 /** The text for `config dump`. */
 export const shownSecret = (secret: Secret): string => {
   const text = Redacted.value(secret)
-  return text === "" || text.startsWith(fileSign) ? text : hidden
+  return text === "" || namesFile(text) ? text : hidden
 }
 
 /** Hides the arguments of a command. They may also follow the program in its own text, by mistake. */
@@ -36,8 +38,7 @@ export class SecretUnreadable extends Data.TaggedError("SecretUnreadable")<{ rea
  */
 export const readSecret = Effect.fn("readSecret")(function* (key: string, secret: Secret, file = "") {
   const text = Redacted.value(secret)
-  const isFile = text.startsWith(fileSign)
-  if (file === "" && !isFile) return secret
+  if (file === "" && !namesFile(text)) return secret
   const path = file === "" ? text.slice(fileSign.length) : file
   const setting = file === "" ? key : `${key}_file`
   const read = yield* Effect.mapError(

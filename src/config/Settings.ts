@@ -24,6 +24,7 @@ import { listeners } from "./sections/listener.ts"
 import { log } from "./sections/log.ts"
 import { messageRules } from "./sections/messageRules.ts"
 import { node } from "./sections/node.ts"
+import { outbound } from "./sections/outbound.ts"
 import { overload } from "./sections/overload.ts"
 import { plugins, pluginSettings } from "./sections/plugins.ts"
 import { queue } from "./sections/queue.ts"
@@ -84,6 +85,7 @@ const declared = {
   plugins,
   plugin_settings: pluginSettings,
   bridges,
+  outbound,
   access,
   overload,
   authentication,

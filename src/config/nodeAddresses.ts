@@ -27,6 +27,9 @@ const interfaces = (): ReturnType<typeof networkInterfaces> => {
   }
 }
 
+export const machineAddresses = (): ReadonlyArray<string> =>
+  Object.values(interfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address))
+
 const firstAddress = (): string => {
   for (const addresses of Object.values(interfaces())) {
     const found = addresses?.find(({ family, internal }) => !internal && family === "IPv4")

@@ -28,12 +28,25 @@ interface NumberShape {
   readonly also?: "0s" | "never" | undefined
 }
 
+/** The broker reads a "pem" file, which can be an upload, or another "input" file. It writes an "output" file. */
+export type FileUse = "pem" | "input" | "output"
+
+/** Says that a value makes the broker open a file, connect, listen or run a program. guard/ limits stored values by it. */
+export type ValueUse<A> =
+  | { readonly kind: "dial" | "listen" | "command" }
+  | {
+    readonly kind: FileUse
+    /** Returns the value with each of its paths changed. */
+    mapPaths(value: A, change: (path: string) => string): A
+  }
+
 export interface SettingCodec<A> {
   /** Makes the schema. A start needs only those of the tables that the operator has written. */
   readonly schema: () => Schema.Codec<A, unknown>
   readonly shape: ValueShape
   /** True if the value is a secret or can contain one. Errors do not quote it, and encoding hides the secret. */
   readonly isSecret: boolean
+  readonly use?: ValueUse<A>
 }
 
 /** `A` is the value in the code, and `Written` the value in a file. */
@@ -173,8 +186,13 @@ export const text = (expected: string, accepts = hasNoNul): ValueCodec<string> =
   plain(expected, { kind: "text" }, textIf(accepts))
 
 /** The path of a file or directory. "" is allowed unless `isNeeded` is true. */
-export const filePath = (expected: string, isNeeded = false): ValueCodec<string> =>
-  plain(expected, { kind: "path" }, textIf((value) => !/\p{Cc}/u.test(value) && (value !== "" || !isNeeded)))
+export const filePath = (expected: string, kind: FileUse = "input", isNeeded = false): ValueCodec<string> => ({
+  ...plain(expected, { kind: "path" }, textIf((value) => !/\p{Cc}/u.test(value) && (value !== "" || !isNeeded))),
+  use: { kind, mapPaths: (path, change) => path === "" ? path : change(path) }
+})
+
+/** Certificates, keys or revocation lists. */
+export const pemFile = filePath(`a PEM file, or "" for none`, "pem")
 
 /** In the environment and in flags, commas separate the items of a list. */
 export const listOf = (input: unknown): ReadonlyArray<unknown> | undefined =>
@@ -241,14 +259,21 @@ export const hiddenText = (
   })
 
 /** An address can contain a password or a token. Use `shownAddress` wherever its value is shown. */
-export const addressText = (expected: string, accepts = hasNoNul): ValueCodec<string> =>
-  hiddenText(expected, accepts, shownAddress)
+export const addressText = (expected: string, accepts = hasNoNul): ValueCodec<string> => ({
+  ...hiddenText(expected, accepts, shownAddress),
+  use: { kind: "dial" }
+})
 
-export const addressList = (expected: string): ValueCodec<ReadonlyArray<string>> =>
-  textList(expected, undefined, (list) => list.map(shownAddress))
+export const addressList = (expected: string): ValueCodec<ReadonlyArray<string>> => ({
+  ...textList(expected, undefined, (list) => list.map(shownAddress)),
+  use: { kind: "dial" }
+})
 
 /** A program and its arguments. The arguments count as secrets. */
-export const command = textList("texts", undefined, shownCommand)
+export const command: ValueCodec<ReadonlyArray<string>> = {
+  ...textList("texts", undefined, shownCommand),
+  use: { kind: "command" }
+}
 
 /** A secret, or `file://PATH` for a file with it. Call `readSecret` (Secret.ts) to get its value. */
 export const secret: ValueCodec<Secret, string> = codec("a text or file://PATH", {

@@ -9,8 +9,9 @@ import { describeValue, type SettingCodec, type ValueCodec } from "./settingCode
  * - "restart": a reload does not apply the setting, although it applies the rest of the table.
  * - "uniform": all nodes of a cluster must agree. They send each other the value, so it must not be a secret.
  * - "required": the operator has to write the setting. Its default is only an example.
+ * - "fileOnly": only the file, the environment or a flag can set it. It cannot be stored.
  */
-export type Mark = "live" | "restart" | "uniform" | "required"
+export type Mark = "live" | "restart" | "uniform" | "required" | "fileOnly"
 
 export interface Setting<A = unknown> {
   /** The key in the file. */
@@ -73,6 +74,8 @@ export const tableList = <F extends Fields>(key: string, expected: string, field
 interface Table<F extends Fields> {
   /** True if a reload applies the table. Otherwise a change needs a restart. */
   readonly isLive?: true
+  /** True if no setting of the table can be stored. */
+  readonly isFileOnly?: true
   readonly explanation?: string
   readonly fields: F
 }
@@ -119,6 +122,9 @@ export const namedSection = <A>(
 
 export const isLive = (table: Table<Fields>, { marks }: Setting): boolean =>
   table.isLive ? !marks.includes("restart") : marks.includes("live")
+
+export const isFileOnly = (table: Table<Fields>, { codec, marks }: Setting): boolean =>
+  table.isFileOnly ?? (marks.includes("fileOnly") || codec.use?.kind === "command")
 
 export const defaultsOf = <F extends Fields>(fields: F) =>
   Record.map<string, Setting, unknown>(fields, (one) => one.default) as ValuesOf<F>

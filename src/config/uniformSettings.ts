@@ -43,6 +43,8 @@ const digestsOf = (tables: ReadonlyArray<Named<object>>, fields: Fields): string
 const comparable = (table: object, fields: Fields): unknown =>
   Object.entries(table).flatMap(([name, value]) => {
     const field = fields[name]
+    // The limits have the ports of this node.
+    if (name === "dialLimits") return []
     if (field === undefined) return Object.keys(value ?? {}).length === 0 ? [] : [[name, value]]
     if (field.codec.shape.kind === "path" || isDeepStrictEqual(value, field.default)) return []
     const { codec, fields: inner } = field

@@ -3,6 +3,7 @@
  * Invariant: no byte of MQTT is sent before `untrusted` has accepted the peer.
  */
 import { Effect, Result } from "effect"
+import type { X509Certificate } from "node:crypto"
 import { isIP } from "node:net"
 import * as tls from "node:tls"
 import { type DialFailure } from "./dialFailure.ts"
@@ -89,7 +90,10 @@ export const connectTls = (host: string, port: number, options: DialTls): tls.TL
 
 export const seenCertificate = (socket: tls.TLSSocket): SeenCertificate | undefined => {
   const certificate = socket.getPeerX509Certificate()
-  if (certificate === undefined) return undefined
+  return certificate === undefined ? undefined : describeCertificate(certificate)
+}
+
+export const describeCertificate = (certificate: X509Certificate): SeenCertificate => {
   const { issuer, subject, subjectAltName = "", validFrom, validTo } = certificate
   const names = subjectAltName.split(", ").flatMap((one) => /^(?:DNS|IP Address):(.+)$/.exec(one)?.[1] ?? [])
   const commonName = /^CN=(.+)$/m.exec(subject)?.[1]

@@ -13,6 +13,7 @@ import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { RecordRow, StoreFailure } from "../../store/Engine.ts"
+import { Uploads } from "../../access/uploads/Uploads.ts"
 import type { DurableStore } from "../store/openStore.ts"
 
 export interface BuiltInAccess {
@@ -21,6 +22,8 @@ export interface BuiltInAccess {
   readonly rules: RuleDatabase
   /** The keys for the HTTP API. */
   readonly keys: ApiKeys
+  /** The certificates and keys that stored settings name. */
+  readonly uploads: Uploads
   /** Returns the settings in force. */
   readonly settings: () => Settings
   /** Called at each reload. It is also called at the start, once all parts that listen for changes exist. */
@@ -68,6 +71,7 @@ export const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     rules,
     users,
     keys,
+    uploads: yield* Uploads.load(settings, { engine, journal }, log),
     scram,
     settings: () => inUse,
     change: (next) => {

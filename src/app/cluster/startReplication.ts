@@ -1,5 +1,5 @@
 // Starts the replication of data that is the same on every node of the cluster: retained messages, users, access rules,
-// API keys, bans and orders for bridges. Their stamps are read from the store before the first link is up. An entry
+// API keys, uploads, bans and orders for bridges. Their stamps are read from the store before the first link is up. An entry
 // without a stamp counts as older than the entries of other nodes.
 import { Effect } from "effect"
 import { banRecords } from "../../access/bans/Bans.ts"
@@ -14,6 +14,7 @@ import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import { bridgeRecords, type BridgeRegister } from "../../session/bridges/BridgeRegister.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import { uploadKind } from "../../access/uploads/Upload.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
 import { awaitedKind } from "../../cluster/sessions/reconcile/AwaitedMembers.ts"
@@ -29,7 +30,7 @@ export const startReplication = Effect.fnUntraced(function* (
     ConnectionServices,
     "bans" | "journal" | "log" | "retainer" | "scheduler" | "settings" | "topics"
   >,
-  { keys, rules, scram, users }: BuiltInAccess,
+  { keys, rules, scram, uploads, users }: BuiltInAccess,
   bridges: BridgeRegister,
   engine: Engine | undefined
 ): Effect.fn.Return<void, StoreFailure> {
@@ -55,6 +56,7 @@ export const startReplication = Effect.fnUntraced(function* (
       [scramKind, (_, value) => scram.take(value)],
       [ruleKind, (key, value) => rules.take(key, value)],
       [keyKind, (key, value) => keys.take(key, value)],
+      [uploadKind, (key, value) => uploads.take(key, value)],
       [banRecords, (key, value) => bans.take(key, value)],
       [bridgeRecords, (key, value) => bridges.take(key, value)]
     ]),
@@ -72,7 +74,7 @@ export const startReplication = Effect.fnUntraced(function* (
       if (records > 0) log.error("cluster: records in the store cannot be read", { records })
       later.reconciler.restored(receipts)
     }
-    for (const kind of [userKind, scramKind, ruleKind, keyKind, banRecords, bridgeRecords]) {
+    for (const kind of [userKind, scramKind, ruleKind, keyKind, uploadKind, banRecords, bridgeRecords]) {
       yield* eachRecord(engine, kind, ({ key, value }) => records.has(kind, key, value))
     }
   }

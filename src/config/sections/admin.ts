@@ -3,6 +3,7 @@ import { filePath } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
 export const admin = section({
+  isFileOnly: true,
   fields: {
     socket: setting("socket", filePath(`the path of a socket file, or "" for none`), "emqttd.sock")`
       The socket file through which \`emqttd ctl\` reaches this node. A relative path starts in data_dir. Only root and

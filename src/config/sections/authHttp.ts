@@ -1,13 +1,14 @@
 // `[auth_http]`: an HTTP service that decides who may connect, who is a superuser, and what clients may do. The
 // requests are the original's auth_req, super_req and acl_req. Used by the authenticator and the source of access rules
 // "http".
+import type { Dialling } from "../../platform/DialLimits.ts"
 import {
   addressText,
   choice,
   duration,
-  filePath,
   hiddenText,
   integer,
+  pemFile,
   secretHeaders,
   size,
   trueOrFalse
@@ -53,7 +54,7 @@ export const authHttp = section({
       As above.`,
     headers: setting("headers", secretHeaders, [])`
       Headers for every request, each as "name: value". The values are secret.`,
-    ca: setting("ca", filePath("a file"), "")`
+    ca: setting("ca", pemFile, "")`
       A PEM file with the authorities that signed the service's certificate. "" = those of the system.`,
     proxyNearby: setting("proxy_nearby", trueOrFalse, false)`
       false: requests to a service on this machine or in the local network never use the proxy in HTTP_PROXY, because
@@ -76,4 +77,4 @@ export const authHttp = section({
   }
 })
 
-export type AuthHttpSettings = typeof authHttp.defaults
+export type AuthHttpSettings = typeof authHttp.defaults & Dialling

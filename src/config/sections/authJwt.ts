@@ -1,10 +1,12 @@
 // `[auth_jwt]`: which tokens are accepted, who signs them, and what their claims mean.
+import type { Dialling } from "../../platform/DialLimits.ts"
 import {
   addressText,
   choice,
   duration,
   filePath,
   integer,
+  pemFile,
   secret,
   text,
   textList,
@@ -44,17 +46,17 @@ export const authJwt = section({
     secret: setting("secret", secret, "")`
       The secret for HS256, HS384 and HS512: at least 32 bytes, or file://PATH. Everybody who knows it can create
       tokens.`,
-    secretFile: setting("secret_file", file, "")`
+    secretFile: setting("secret_file", file, "", "fileOnly")`
       A file with the secret. It takes precedence over secret.`,
     secretBase64: setting("secret_base64", trueOrFalse, false)`
       true: the secret is written in base64.`,
-    publicKeyFile: setting("public_key_file", file, "")`
+    publicKeyFile: setting("public_key_file", pemFile, "")`
       For all other algorithms, set one of these three. This one is a PEM file with a public key or a certificate.`,
     jwksFile: setting("jwks_file", file, "")`
       A file with a JWKS, which has several keys with a "kid" each.`,
     jwksUrl: setting("jwks_url", url, "")`
       The URL of a JWKS. If a token has an unknown key, the broker downloads the JWKS again at once.`,
-    jwksCa: setting("jwks_ca", file, "")`
+    jwksCa: setting("jwks_ca", pemFile, "")`
       A PEM file with the authorities for jwks_url. "" = those of the system.`,
     jwksRefreshMillis: setting("jwks_refresh", duration("1s", "1d"), "10m")`
       Time between two downloads of jwks_url, {range}. The old keys are used in the meantime.`,
@@ -91,4 +93,4 @@ export const authJwt = section({
   }
 })
 
-export type AuthJwtSettings = typeof authJwt.defaults
+export type AuthJwtSettings = typeof authJwt.defaults & Dialling

@@ -47,12 +47,17 @@ const readSources = (input: unknown): ReadonlyArray<RuleSource> | undefined => {
 }
 
 const [services, files] = [quotedList(serviceTypes, "or"), quotedList(fileTypes, "or")]
-const ruleSources = codec(
+const ruleSources = codec<ReadonlyArray<RuleSource>, ReadonlyArray<Partial<RuleSource>>>(
   `a list of { type = "default" }, { type = ${services} } and { type = ${files}, path = "FILE" }`,
   {
     shape: { kind: "other" },
     read: readSources,
-    write: (sources) => sources.map(({ path, type }) => path === "" ? { type } : { type, path })
+    write: (sources) => sources.map(({ path, type }) => path === "" ? { type } : { type, path }),
+    use: {
+      kind: "input",
+      mapPaths: (sources, change) =>
+        sources.map(({ path, type }) => ({ type, path: path === "" ? path : change(path) }))
+    }
   }
 )
 

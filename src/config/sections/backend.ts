@@ -1,6 +1,7 @@
 // The settings that all databases have in common: address, TLS, number of connections, time limits and pauses. Used by
 // auth_postgres, auth_mysql, auth_redis and auth_ldap.
-import { addressText, choice, duration, filePath, integer, secret, text, trueOrFalse } from "../settingCodecs.ts"
+import type { Dialling } from "../../platform/DialLimits.ts"
+import { addressText, choice, duration, integer, pemFile, secret, text, trueOrFalse } from "../settingCodecs.ts"
 import { setting, type ValuesOf } from "../table.ts"
 
 /** The codec of `url`, which each database declares with its own explanation. */
@@ -10,8 +11,6 @@ export const address = (schemes: ReadonlyArray<string>, example: string) =>
     return value === "" || (url?.password === "" && schemes.includes(url.protocol.slice(0, -1)))
   })
 
-const file = filePath("a file")
-
 export const backendFields = {
   password: setting("password", secret, "")`
     The password of the user in url, or "file://PATH" for a file with it. It does not appear in logs or dumps.`,
@@ -19,12 +18,12 @@ export const backendFields = {
     true: the connection must use TLS.`,
   tlsVerify: setting("tls_verify", trueOrFalse, true)`
     false: the broker accepts any certificate of the server, so it cannot detect a false server.`,
-  ca: setting("ca", file, "")`
+  ca: setting("ca", pemFile, "")`
     PEM files: the authorities that signed the server's certificate ("" = the system's), and a client certificate with
     its key if the server requires one. They are read again for each connection.`,
-  certificate: setting("certificate", file, "")`
+  certificate: setting("certificate", pemFile, "")`
     As above.`,
-  key: setting("key", file, "")`
+  key: setting("key", pemFile, "")`
     As above.`,
   timeoutMillis: setting("timeout", duration("100ms", "1m"), "5s")`
     Time limit from a request to its answer, including waiting and connecting, {range}.`,
@@ -39,7 +38,7 @@ export const backendFields = {
     Length of that pause, {range}.`
 }
 
-export type BackendSettings = ValuesOf<typeof backendFields> & { readonly url: string }
+export type BackendSettings = ValuesOf<typeof backendFields> & Dialling & { readonly url: string }
 
 /** The template of a query, a command or an entry's name. */
 export const template = text("a text with placeholders")

@@ -1,15 +1,16 @@
 // `[bridges.<name>]`: a connection from this broker to another one, and the topics that it carries.
+import type { Dialling } from "../../platform/DialLimits.ts"
 import { mostBridgeConnections } from "../bridgeNames.ts"
 import {
   addressList,
   choice,
   command,
   duration,
-  filePath,
   hiddenText,
   integer,
   isMqttText,
   mqttText,
+  pemFile,
   secret,
   size,
   text,
@@ -29,7 +30,6 @@ export type BridgePeer = (typeof bridgePeers)[number]
 const anyText = text("a text")
 /** AWS takes a token as a query in the user name. */
 const userName = hiddenText("a text of at most 65,535 bytes", isMqttText, withShownQuery)
-const pemFile = filePath(`a PEM file, or "" for none`)
 
 const topicFields = {
   filter: setting("filter", mqttText, "")`
@@ -163,7 +163,7 @@ export type BridgeTopic = ValuesOf<typeof topicFields> & {
   readonly remoteSuffix?: string
 }
 
-export type BridgeSettings = Named<Omit<ValuesOf<typeof fields>, "topics">> & {
+export type BridgeSettings = Named<Omit<ValuesOf<typeof fields>, "topics">> & Dialling & {
   readonly topics: ReadonlyArray<BridgeTopic>
 }
 

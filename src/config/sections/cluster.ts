@@ -29,6 +29,7 @@ const clusterName = text("a name of 1 to 255 characters", (value) => value !== "
 const sharedSecret = hiddenText("a text of at most 1,024 characters", (value) => value.length <= 1_024)
 
 export const cluster = section({
+  isFileOnly: true,
   explanation: `
     Several nodes that work as one broker. While listen, peers and discovery are empty, there is no cluster. Each node
     needs a different node.name.`,

@@ -1,5 +1,16 @@
 // `[http]`: the HTTP API, its limits and its first listener. `[http_listeners.<name>]` adds more listeners.
-import { choice, cidrList, duration, filePath, integer, size, text, textList, trueOrFalse } from "../settingCodecs.ts"
+import {
+  choice,
+  cidrList,
+  duration,
+  filePath,
+  integer,
+  pemFile,
+  size,
+  text,
+  textList,
+  trueOrFalse
+} from "../settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, section, setting, tableSchema, type ValuesOf } from "../table.ts"
 import { anyText, listenAddress, tlsVersions } from "./listener.ts"
 
@@ -27,9 +38,9 @@ const listenerFields = {
     True if only a proxy reaches this port, and writes the address of its client at the end of X-Forwarded-For. The
     broker uses it for bans, metrics and the limit of wrong passwords. False: a client of a proxy on this machine has
     the address 0.0.0.0, so it does not count as local.`,
-  certificate: setting("certificate", anyText, "")`
+  certificate: setting("certificate", pemFile, "")`
     With a certificate the API uses HTTPS. A PEM file, which is read again when it changes.`,
-  key: setting("key", anyText, "")`
+  key: setting("key", pemFile, "")`
     The key of the certificate, a PEM file.`,
   tlsVersions: setting("tls_versions", tlsVersions, ["1.2", "1.3"])`
     "1.2" and "1.3".`,
@@ -55,7 +66,7 @@ export const http = section({
     hosts: setting("hosts", textList("host names without port", (value) => /^[\w.-]+$/.test(value)), [])`
       Browsers reach the API over plain HTTP only by an IP address, by localhost, or by a host name in this list. HTTPS
       and other programs need no entry.`,
-    keysFile: setting("keys_file", filePath(`the path of a file, or "" for none`), "")`
+    keysFile: setting("keys_file", filePath(`the path of a file, or "" for none`), "", "fileOnly")`
       A file with API keys, one a line, as key:secret or key:secret:role. The roles are administrator, viewer and
       publisher. A reload reads it again. \`emqttd ctl keys\` makes further keys.`,
     usersOf: setting("users_of", anyText, "tcp")`

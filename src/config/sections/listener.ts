@@ -1,5 +1,16 @@
 // `[listeners.<name>]`: an address on which clients are accepted, its protocol, and which clients may connect.
-import { choice, choiceList, cidrList, duration, integer, text, textList, trueOrFalse } from "../settingCodecs.ts"
+import {
+  choice,
+  choiceList,
+  cidrList,
+  duration,
+  integer,
+  pemFile,
+  text,
+  textList,
+  trueOrFalse,
+  type ValueCodec
+} from "../settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../table.ts"
 import { authenticatorTypes } from "./authentication.ts"
 import { webSocketFields } from "./webSocket.ts"
@@ -21,16 +32,26 @@ const isMountpoint = (value: string): boolean =>
 
 export const anyText = text("a text", () => true)
 
-export const listenAddress = text(
-  "an IP address or a host name, without port, or unix: and a path",
-  (value) => value.startsWith("unix:") ? /^unix:\/.{1,100}$/.test(value) : /^[\w.:%-]+$/.test(value)
-)
+export const listenAddress: ValueCodec<string> = {
+  ...text(
+    "an IP address or a host name, without port, or unix: and a path",
+    (value) => value.startsWith("unix:") ? /^unix:\/.{1,100}$/.test(value) : /^[\w.:%-]+$/.test(value)
+  ),
+  use: { kind: "listen" }
+}
 const unixMode = text(`octal permissions, as in "0660"`, (value) => /^0?[0-7]{3}$/.test(value))
 const mountPoint = text("a topic of at most 1,024 bytes without + and #, not beginning with $", isMountpoint)
-const sniCertificates = textList(
-  `"server name=certificate file:key file"`,
-  (value) => /^[^=]+=[^:]+:[^:]+$/.test(value)
-)
+const sniEntry = /^([^=]+)=([^:]+):([^:]+)$/
+const sniCertificates: ValueCodec<ReadonlyArray<string>> = {
+  ...textList(`"server name=certificate file:key file"`, (value) => sniEntry.test(value)),
+  use: {
+    kind: "pem",
+    mapPaths: (entries, change) =>
+      entries.map((entry) =>
+        entry.replace(sniEntry, (_, name, certificate, key) => `${name}=${change(certificate)}:${change(key)}`)
+      )
+  }
+}
 export const tlsVersions = textList(`"1.2" and "1.3"`, (value) => value === "1.2" || value === "1.3")
 
 const listenerLinks = choiceList(
@@ -97,18 +118,18 @@ const fields = {
     closed.`,
   proxyProtocolTimeoutMillis: setting("proxy_protocol_timeout", duration("100ms", "10m"), "5s")`
     Time limit for the PROXY header, {range}. After it the connection is closed.`,
-  certificate: setting("certificate", anyText, "")`
+  certificate: setting("certificate", pemFile, "")`
     For tls and wss: a PEM file with the certificate, followed by its chain. The broker reads it and the files below
     again after SIGHUP and whenever they change. If the new pair is invalid, the old one stays in force, and the log
     says why. If it is unreadable or invalid at the start, the broker exits with code 78.`,
-  key: setting("key", anyText, "")`
+  key: setting("key", pemFile, "")`
     A PEM file with the private key of the certificate.`,
   sniCertificates: setting("sni_certificates", sniCertificates, [])`
     Other certificates for clients that request another server name (SNI), as "name=certificate:key":
     ["*.example.org=/etc/emqttd/org.pem:/etc/emqttd/org.key"].`,
-  ca: setting("ca", anyText, "")`
+  ca: setting("ca", pemFile, "")`
     A PEM file with the authorities that sign client certificates.`,
-  crl: setting("crl", anyText, "")`
+  crl: setting("crl", pemFile, "")`
     A PEM file with revocation lists. It needs one for each authority in ca: if a list is missing or expired, the broker
     rejects all clients of that authority. The log and \`emqttd check\` warn seven days before a list expires. Only for
     Bun: with Deno the broker does not start. When the lists are read again, connected clients with a revoked

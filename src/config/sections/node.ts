@@ -8,10 +8,11 @@ const nodeName = text(
 )
 
 export const node = section({
+  isFileOnly: true,
   fields: {
     name: setting("name", nodeName, "emqttd@127.0.0.1")`
       The name of this node, name@host. Each node of a cluster needs a different name.`,
-    dataDir: setting("data_dir", filePath("the path of a directory", true), "./data")`
+    dataDir: setting("data_dir", filePath("the path of a directory", "output", true), "./data")`
       The directory of all stored data. The broker creates it if it is missing, readable only for its own user. If it is
       full or not writable, the broker does not start (exit 74). Packages set this to /var/lib/emqttd.`,
     shutdownTimeoutMillis: setting("shutdown_timeout", duration("0s", "10m"), "10s")`

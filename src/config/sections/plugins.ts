@@ -11,6 +11,7 @@ export type PluginPolicy = (typeof policies)[number]
 
 export const plugins = section({
   isLive: true,
+  isFileOnly: true,
   explanation: `
     Plugins are files in TypeScript or JavaScript that change, drop or refuse messages, clients and subscriptions
     (docs/plugins.md). A reload loads all of them again.`,
@@ -92,6 +93,7 @@ const onePlugin = codec("a table in which in_process is true or false", {
 export const pluginSettings = namedSection({
   example: "humidity",
   isLive: true,
+  isFileOnly: true,
   explanation: `
     Settings of one plugin. NAME in [plugin_settings.NAME] is the name of its file without the ending. All further keys
     are for the plugin, which reads them as context.settings.`,

@@ -1,11 +1,13 @@
 // `[sinks.<name>]`: where message rules write their results, such as a database or a web service. Several rules can use
 // one sink.
+import type { Dialling } from "../../platform/DialLimits.ts"
 import {
   addressText,
   choice,
   duration,
   filePath,
   integer,
+  pemFile,
   secret,
   secretHeaders,
   size,
@@ -15,8 +17,6 @@ import { defaultsOf, type Named, namedSection, setting, tableSchema, type Values
 
 export const sinkTypes = ["postgres", "mysql", "influx", "redis", "http", "file"] as const
 export type SinkType = (typeof sinkTypes)[number]
-
-const file = filePath(`a file, or "" for none`)
 
 /** The password has a setting of its own, so an address may be shown. */
 const isAddress = (value: string): boolean => {
@@ -45,13 +45,13 @@ const fields = {
     For databases: true = connect with TLS. https:// addresses always use it.`,
   tlsVerify: setting("tls_verify", trueOrFalse, true)`
     false: any certificate of the server is accepted. Deno always checks those of https:// addresses.`,
-  ca: setting("ca", file, "")`
+  ca: setting("ca", pemFile, "")`
     A PEM file with the authorities that may sign the server's certificate. "" = those of the system.`,
-  certificate: setting("certificate", file, "")`
+  certificate: setting("certificate", pemFile, "")`
     A PEM file with a certificate for this broker. "" = none.`,
-  key: setting("key", file, "")`
+  key: setting("key", pemFile, "")`
     A PEM file with the private key of the certificate.`,
-  path: setting("path", file, "")`
+  path: setting("path", filePath(`a file, or "" for none`, "output"), "")`
     For "file": the path, relative to the data directory. Each result is one line of JSON.`,
   format: setting("format", choice(["auto", "text", "csv"]), "auto")`
     For "file": "csv" = values are escaped as cells, and a rule without a template writes its fields as columns. "text"
@@ -89,4 +89,4 @@ export const sinks = namedSection({
   fields
 }, tableSchema(fields, sinkDefaults))
 
-export type SinkSettings = Named<ValuesOf<typeof fields>>
+export type SinkSettings = Named<ValuesOf<typeof fields>> & Dialling

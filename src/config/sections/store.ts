@@ -3,6 +3,7 @@ import { addressText, choice, duration, integer, size, text } from "../settingCo
 import { section, setting } from "../table.ts"
 
 export const store = section({
+  isFileOnly: true,
   fields: {
     engine: setting("engine", choice(["sqlite", "postgres", "memory"]), "sqlite", "uniform")`
       The store for durable state: "sqlite" (a file in node.data_dir), "postgres" (see url), or "memory" (nothing

@@ -1,0 +1,101 @@
+// An uploaded file with certificates, keys or revocation lists, and its form in the store. Pure.
+// Invariant: the name ends with a digest of the content, so a name means the same content on every node and for ever.
+import { Result } from "effect"
+import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto"
+import { decodePem } from "../../config/decodeText.ts"
+import { isUploadName } from "../../config/guard/filesFolder.ts"
+import type { RecordRow } from "../../store/Engine.ts"
+
+export interface Upload {
+  /** Such as "server-3fa9c2d107be.pem". Stored settings name the file by it. */
+  readonly name: string
+  /** PEM blocks, and nothing else. */
+  readonly text: string
+}
+
+/** The kind of the records in the store. */
+export const uploadKind = "upload"
+
+/** One upload has to fit into the smallest frame between nodes. */
+export const largestUploadBytes = 128 * 1024
+
+export const uploadParts = ["certificate", "private_key", "public_key", "revocation_list"] as const
+export type UploadPart = (typeof uploadParts)[number]
+
+const partsByLabel: ReadonlyMap<string, UploadPart> = new Map([
+  ["CERTIFICATE", "certificate"],
+  ["PRIVATE KEY", "private_key"],
+  ["RSA PRIVATE KEY", "private_key"],
+  ["EC PRIVATE KEY", "private_key"],
+  ["PUBLIC KEY", "public_key"],
+  ["RSA PUBLIC KEY", "public_key"],
+  ["X509 CRL", "revocation_list"]
+])
+
+/** Each throws if the block is damaged. A listener checks the revocation lists against its authorities. */
+const readers: { readonly [Part in UploadPart]: (block: string) => unknown } = {
+  certificate: (block) => new X509Certificate(block),
+  private_key: createPrivateKey,
+  public_key: createPublicKey,
+  revocation_list: (block) => block
+}
+
+interface Block {
+  readonly part: UploadPart
+  readonly text: string
+}
+
+/** Leaves out comments and other blocks, such as EC PARAMETERS. */
+export const blocksOf = (text: string): ReadonlyArray<Block> =>
+  [...text.matchAll(/-----BEGIN ([A-Z0-9 ]{1,30})-----[\s\w+/=]+-----END \1-----/g)].flatMap(([block, label = ""]) => {
+    const part = partsByLabel.get(label)
+    return part === undefined ? [] : [{ part, text: `${block.replace(/[ \t]*\n\s*/g, "\n")}\n` }]
+  })
+
+const digestOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 12)
+
+/** "My Server.crt" becomes "My-Server". */
+const stemOf = (fileName: string): string =>
+  fileName.slice(-255).replace(/^.*[/\\]/s, "").replace(/(?:-[0-9a-f]{12})?\.(?:pem|crt|cer|der)$/i, "")
+    .replace(/[^A-Za-z0-9]+/g, "-").slice(0, 64).replace(/^-|-$/g, "") || "upload"
+
+/** Windows exports certificates in the binary form DER. */
+const textOf = (bytes: Uint8Array): Result.Result<string, string> =>
+  Result.orElse(
+    decodePem(bytes),
+    ({ message }) =>
+      Result.try({ try: () => new X509Certificate(bytes).toString(), catch: () => `the file is ${message}` })
+  )
+
+/** Returns the upload, or says why the file is none. No fault quotes the file. */
+export const readUpload = (fileName: string, bytes: Uint8Array): Result.Result<Upload, string> =>
+  Result.gen(function* () {
+    if (bytes.length > largestUploadBytes) return yield* Result.fail("the file is larger than 128 KiB")
+    const given = yield* textOf(bytes)
+    if (/BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: 4,ENCRYPTED/.test(given)) {
+      return yield* Result.fail("the key has a passphrase. Remove it: openssl pkey -in FILE -out NEW")
+    }
+    const blocks = blocksOf(given)
+    if (blocks.length === 0) return yield* Result.fail("the file has no certificate, key or revocation list in PEM")
+    const begun = [...given.matchAll(/-----BEGIN ([A-Z0-9 ]{1,30})-----/g)]
+      .filter(([, label = ""]) => partsByLabel.has(label))
+    if (begun.length > blocks.length) return yield* Result.fail("a PEM block of the file is cut or damaged")
+    for (const [index, { part, text }] of blocks.entries()) {
+      const damaged = `PEM block ${index + 1} is not a valid ${part.replace("_", " ")}`
+      yield* Result.try({ try: () => readers[part](text), catch: () => damaged })
+    }
+    const text = blocks.map((block) => block.text).join("")
+    return { name: `${stemOf(fileName)}-${digestOf(text)}.pem`, text }
+  })
+
+export const uploadRecord = ({ name, text }: Upload): RecordRow => ({
+  kind: uploadKind,
+  key: name,
+  value: Buffer.from(text)
+})
+
+/** Returns undefined if the name does not fit the content. */
+export const uploadOf = (name: string, value: Uint8Array): Upload | undefined => {
+  const text = Buffer.from(value).toString()
+  return isUploadName(name) && name.endsWith(`-${digestOf(text)}.pem`) ? { name, text } : undefined
+}

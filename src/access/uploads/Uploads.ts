@@ -1,0 +1,146 @@
+// The uploaded files of the cluster. The store keeps them and the cluster copies them, like users. Each node writes them
+// into its folder `files`, where listeners, bridges and sinks read them like any other file.
+// Invariant: an upload counts only when its file is complete in the folder.
+import { Effect } from "effect"
+import { randomUUID } from "node:crypto"
+import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs"
+import * as path from "node:path"
+import { filesFolder, isUploadName } from "../../config/guard/filesFolder.ts"
+import { type KeyFault, pathsOf, tablesOf } from "../../config/guard/tablesOf.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import { errorCode } from "../../platform/errors.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import type { Engine } from "../../store/Engine.ts"
+import type { Journal } from "../../store/Journal.ts"
+import { type Upload, uploadKind, uploadOf, uploadRecord } from "./Upload.ts"
+
+export const mostUploads = 500
+
+/** Only the broker's user can read the file. The workers of a node may write it at the same time. Throws. */
+export const writeUpload = (folder: string, { name, text }: Upload): void => {
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  const unfinished = path.join(folder, `.${randomUUID()}.pem`)
+  try {
+    writeFileSync(unfinished, text, { mode: 0o600, flag: "wx" })
+    renameSync(unfinished, path.join(folder, name))
+  } finally {
+    rmSync(unfinished, { force: true })
+  }
+}
+
+export class Uploads {
+  private readonly folder: string
+  private readonly journal: Journal
+  private readonly log: EventLog
+  private readonly byName = new Map<string, Upload>()
+  private readonly followers: Array<() => void> = []
+
+  private constructor({ dataDir, worker }: Settings["node"], journal: Journal, log: EventLog) {
+    // All workers use the folder of the first one, whose data directory contains those of the others.
+    this.folder = filesFolder(worker > 1 ? path.dirname(dataDir) : dataDir)
+    this.journal = journal
+    this.log = log
+  }
+
+  /** Writes all stored uploads into the folder, so a node that was restored from a backup has them too. */
+  static readonly load = Effect.fn("Uploads.load")(function* (
+    { node }: Settings,
+    { engine, journal }: { readonly engine: Engine | undefined; readonly journal: Journal },
+    log: EventLog
+  ) {
+    const uploads = new Uploads(node, journal, log)
+    if (engine === undefined) return uploads
+    yield* eachRecord(engine, uploadKind, ({ key, kind, value }) => {
+      const upload = uploadOf(key, value)
+      if (upload === undefined) log.error("store: a record cannot be read", { kind, key })
+      else uploads.keep(upload)
+    })
+    return uploads
+  })
+
+  all(): ReadonlyArray<Upload> {
+    return [...this.byName.values()]
+  }
+
+  find(name: string): Upload | undefined {
+    return this.byName.get(name)
+  }
+
+  /** Returns the batch of the journal, or the reason for a refusal. */
+  put(upload: Upload): { readonly batch: number } | string {
+    if (this.byName.size >= mostUploads && !this.byName.has(upload.name)) {
+      this.log.warning("upload refused: a limit was reached", { file: upload.name, limit: mostUploads })
+      return `there are ${mostUploads} uploads already. Delete those that no setting uses`
+    }
+    return this.store(upload)
+  }
+
+  /** Returns undefined if there is no such upload. */
+  remove(name: string): { readonly batch: number } | undefined {
+    if (!this.byName.delete(name)) return undefined
+    try {
+      rmSync(path.join(this.folder, name), { force: true })
+    } catch (error) {
+      this.log.error("upload not deleted from its folder", { file: name, folder: this.folder, code: errorCode(error) })
+    }
+    return { batch: this.journal.deleteRecord(uploadKind, name) }
+  }
+
+  /**
+   * Takes an upload of another node. Null means that it was removed there. Returns false if that is not possible now.
+   * The other node has checked the limit. After a split both sides keep their uploads, because revisions may name them.
+   */
+  take(name: string, value: Uint8Array | null): boolean {
+    if (value === null) {
+      this.remove(name)
+      return true
+    }
+    const upload = uploadOf(name, value)
+    return upload !== undefined && typeof this.store(upload) !== "string"
+  }
+
+  /** `follower` is called after each new upload. */
+  follow(follower: () => void): void {
+    this.followers.push(follower)
+  }
+
+  /** The uploads that these settings name, whether this node has them or not. */
+  namedIn(settings: Settings): ReadonlyArray<{ readonly key: string; readonly name: string }> {
+    return tablesOf(settings).flat().flatMap((entry) =>
+      pathsOf(entry)
+        .filter((file) => path.dirname(path.resolve(file)) === this.folder && isUploadName(path.basename(file)))
+        .map((file) => ({ key: entry.key, name: path.basename(file) }))
+    )
+  }
+
+  /** Settings with such faults must wait until the uploads have arrived. */
+  missingIn(settings: Settings): ReadonlyArray<KeyFault> {
+    return this.namedIn(settings)
+      .filter(({ name }) => !this.byName.has(name))
+      .map(({ key, name }) => ({ key, message: `this node has no upload ${name}` }))
+  }
+
+  private store(upload: Upload): { readonly batch: number } | string {
+    const fault = this.keep(upload)
+    if (fault !== undefined) return fault
+    const { key, kind, value } = uploadRecord(upload)
+    const batch = this.journal.putRecord(kind, key, value)
+    // The cluster does not copy the records that are written while it passes one on, so the followers come later.
+    for (const follower of this.followers) queueMicrotask(follower)
+    return { batch }
+  }
+
+  /** Returns a fault if the file cannot be written. */
+  private keep(upload: Upload): string | undefined {
+    try {
+      writeUpload(this.folder, upload)
+    } catch (error) {
+      const code = errorCode(error)
+      this.log.error("upload not written", { file: upload.name, folder: this.folder, code })
+      return `the upload cannot be written to ${this.folder} (${code})`
+    }
+    this.byName.set(upload.name, upload)
+    return undefined
+  }
+}

@@ -1,0 +1,47 @@
+// Checks the new addresses of a change that came over the network. The node that takes the change calls it. Pure.
+// Invariant: a secret goes only to an address that was set with it, or before it.
+import { Redacted, Schema } from "effect"
+import { isDeepStrictEqual } from "node:util"
+import { destinationOf } from "../../platform/destinationOf.ts"
+import { type DialLimits, refusalOf } from "../../platform/DialLimits.ts"
+import type { Settings } from "../Settings.ts"
+import { hidden } from "../shownAddress.ts"
+import { dialLimitsOf } from "./dialLimitsOf.ts"
+import { type Entry, type KeyFault, tablesOf, textsOf } from "./tablesOf.ts"
+
+const isAddress = ({ setting }: Entry): boolean => setting.codec.use?.kind === "dial"
+
+/** A user name or a list of parameters has a secret only if its output hides something. */
+const hasSecret = ({ setting: { codec, default: none }, value }: Entry): boolean => {
+  if (Redacted.isRedacted(value)) return Redacted.value(value) !== ""
+  if (codec.use?.kind === "command") return !isDeepStrictEqual(value, none)
+  return codec.isSecret && textsOf(Schema.encodeSync(codec.schema())(value)).some((text) => text.includes(hidden))
+}
+
+/** A host name is checked at each connection, when it is resolved. */
+const refusals = (limits: DialLimits, key: string, addresses: ReadonlyArray<string>): ReadonlyArray<KeyFault> =>
+  addresses.flatMap((address) => {
+    const destination = destinationOf(address)
+    const refusal = destination === undefined ? undefined : refusalOf(limits, destination)
+    return refusal === undefined ? [] : [{ key, message: refusal.message }]
+  })
+
+/** `setKeys` are the keys for which the change has a value. A secret that was sent back as ******** is not among them. */
+export const changeFaults = (before: Settings, after: Settings, setKeys: Iterable<string>): ReadonlyArray<KeyFault> => {
+  const given = new Set(setKeys)
+  const former = new Map(tablesOf(before).flat().filter(isAddress).map(({ key, value }) => [key, textsOf(value)]))
+  const limits = dialLimitsOf(after)
+  return tablesOf(after).flatMap((table) => {
+    const changed = table.filter((entry) => isAddress(entry) && given.has(entry.key))
+      .map(({ key, value }) => ({ key, added: textsOf(value).filter((one) => !former.get(key)?.includes(one)) }))
+      .filter(({ added }) => added.length > 0)
+    const [first] = changed
+    if (first === undefined) return []
+    const message = `${first.key} has a new address, which does not get the old secret. Set it again, or remove it`
+    return [
+      ...changed.flatMap(({ added, key }) => refusals(limits, key, added)),
+      ...table.filter((entry) => !isAddress(entry) && !given.has(entry.key) && hasSecret(entry))
+        .map(({ key }) => ({ key, message }))
+    ]
+  })
+}

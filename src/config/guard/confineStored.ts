@@ -1,0 +1,82 @@
+// Keeps stored settings from making the broker run, read or dial what they like. Each node calls it whenever it decodes
+// settings that have stored keys, so it does not have to trust the node that took the change.
+// Invariants: a stored key names no program and no file with a secret. Its paths stay in the folder `files`. A table
+// with a stored address has `dialLimits`.
+import { Record, Redacted, Result } from "effect"
+import * as path from "node:path"
+import { namesFile } from "../Secret.ts"
+import { unixPathOf } from "../sections/listener.ts"
+import { sections, type Settings, settingsBy } from "../Settings.ts"
+import { hidden } from "../shownAddress.ts"
+import { isFileOnly, type Section } from "../table.ts"
+import { workerSettings } from "../workerSettings.ts"
+import { dialLimitsOf } from "./dialLimitsOf.ts"
+import { filesFolder, filesFolderName, pathFault } from "./filesFolder.ts"
+import { entriesOf, type Entry, type KeyFault, pathsOf, tablesOf, textsOf } from "./tablesOf.ts"
+
+const fileOnly = "only the settings file, the environment or a flag can set this"
+
+const isFileOnlyKey = (key: string): boolean => {
+  const [name, ...below] = key.split(".")
+  const section = Record.toEntries(sections).find(([table]) => table === name)?.[1]
+  if (section === undefined) return false
+  const last = below[section.example === undefined ? 0 : 1]
+  return section.isFileOnly ?? Object.values(section.fields).some((one) => one.key === last && isFileOnly(section, one))
+}
+
+const revealed = (value: unknown): unknown => Redacted.isRedacted(value) ? Redacted.value(value) : value
+
+const valueFault = (entry: Entry, folder: string): string | undefined => {
+  const { isSecret, use } = entry.setting.codec
+  const texts = textsOf([entry.value].flat().map(revealed))
+  if (isSecret && texts.some(namesFile)) return `file://: ${fileOnly}`
+  if (isSecret && texts.some((text) => text.includes(hidden))) return `${hidden} hides a secret. Write the whole value`
+  if (use?.kind === "listen" && texts.some((text) => unixPathOf(text) !== undefined)) return `unix: ${fileOnly}`
+  if (use === undefined || !("mapPaths" in use)) return undefined
+  return pathsOf(entry).map((given) => pathFault(folder, given, use.kind)).find((fault) => fault !== undefined)
+}
+
+/** A sink's path begins in the data directory of its worker. All workers read the same files. */
+const placed = ({ setting: { codec: { use } }, value }: Entry, folder: string): unknown =>
+  use === undefined || !("mapPaths" in use)
+    ? value
+    : use.mapPaths(value, (given) => path.join(use.kind === "output" ? filesFolderName : folder, given))
+
+/**
+ * Returns the settings that the broker may use, or all faults. `storedKeys` are the keys whose stored value is in force,
+ * such as "sinks.history.url". `decoded` are the settings of the node, before `workerSettings`.
+ */
+export const confineStored = (
+  decoded: Settings,
+  storedKeys: Iterable<string>
+): Result.Result<Settings, ReadonlyArray<KeyFault>> => {
+  const keys = [...storedKeys]
+  if (keys.length === 0) return Result.succeed(decoded)
+  const stored = new Set(keys.filter((key) => !isFileOnlyKey(key)))
+  const folder = filesFolder(decoded.node.dataDir)
+  const faults = [
+    ...keys.filter((key) => !stored.has(key)).map((key) => ({ key, message: fileOnly })),
+    ...tablesOf(decoded).flat().flatMap((entry) => {
+      const message = stored.has(entry.key) ? valueFault(entry, folder) : undefined
+      return message === undefined ? [] : [{ key: entry.key, message }]
+    })
+  ]
+  if (faults.length > 0) return Result.fail(faults)
+  const dialLimits = dialLimitsOf(workerSettings(decoded))
+  const confined = (name: string, section: Section, table: object): object => {
+    const entries = entriesOf(name, section, table).filter(({ key }) => stored.has(key))
+    if (entries.length === 0) return table
+    return {
+      ...table,
+      ...Object.fromEntries(entries.map((entry) => [entry.property, placed(entry, folder)])),
+      ...(entries.some(({ setting }) => setting.codec.use?.kind === "dial") ? { dialLimits } : {})
+    }
+  }
+  return Result.succeed(settingsBy((section, name) => {
+    const part = decoded[name]
+    if (!Array.isArray(part)) return confined(name, section, part)
+    // Listeners.ts knows the default listeners by their identity.
+    const tables = part.map((table) => confined(name, section, table))
+    return tables.every((table, index) => table === part[index]) ? part : tables
+  }))
+}

@@ -1,0 +1,41 @@
+// The folder `files` in the data directory. All paths of stored settings begin there, and uploads are written to it.
+// Invariant: a path that passes `pathFault` stays in the folder, also after its links are resolved.
+import { lstatSync, realpathSync } from "node:fs"
+import * as path from "node:path"
+import { errorCode } from "../../platform/errors.ts"
+import type { FileUse } from "../settingCodecs.ts"
+
+export const filesFolderName = "files"
+
+export const filesFolder = (dataDir: string): string => path.resolve(dataDir, filesFolderName)
+
+/** The name of an upload ends with a digest of its content. */
+export const isUploadName = (name: string): boolean => /^[A-Za-z0-9][\w.-]{0,63}-[0-9a-f]{12}\.pem$/.test(name)
+
+const isPlainPath = (given: string): boolean =>
+  given.length <= 255 && !/[\\:]/.test(given) && given.split("/").every((part) => !/^\.{0,2}$/.test(part))
+
+/** Resolves the links of the part that exists. Throws for a link that leads nowhere, because a write would follow it. */
+const realPath = (file: string): string =>
+  lstatSync(file, { throwIfNoEntry: false }) === undefined
+    ? path.join(realPath(path.dirname(file)), path.basename(file))
+    : realpathSync(file)
+
+/** Returns why a stored setting may not have this path. */
+export const pathFault = (folder: string, given: string, kind: FileUse): string | undefined => {
+  const place = `the folder "${filesFolderName}" of the data directory`
+  if (!isPlainPath(given)) {
+    const example = kind === "pem" ? "the name of an upload (emqttd ctl files add FILE)" : `"name.txt"`
+    return `expected a path within ${place}, such as ${example}. Other paths belong in the settings file`
+  }
+  try {
+    const real = realPath(path.join(folder, given))
+    if (!real.startsWith(realPath(folder) + path.sep)) return `a link leads out of ${place}`
+    // An error about a file of users or access rules quotes its lines, and a sink would write into the key.
+    return kind !== "pem" && /\.(?:pem|key)$/i.test(real)
+      ? "a file that ends with .pem or .key may have a private key, so it is only for certificates and keys"
+      : undefined
+  } catch (error) {
+    return `the path cannot be resolved within ${place} (${errorCode(error)})`
+  }
+}

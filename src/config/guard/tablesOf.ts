@@ -1,0 +1,51 @@
+// Walks through the tables of the settings, and gives each value its key and its declaration. Pure.
+import { Predicate, Record } from "effect"
+import { sections, type Settings } from "../Settings.ts"
+import { valueAt } from "../SettingsSource.ts"
+import type { Section, Setting } from "../table.ts"
+
+/** A fault of one setting. */
+export interface KeyFault {
+  /** As in "bridges.cloud.password". */
+  readonly key: string
+  readonly message: string
+}
+
+export interface Entry {
+  /** As in "bridges.cloud.password". */
+  readonly key: string
+  /** The name of the property in the code. */
+  readonly property: string
+  readonly setting: Setting
+  readonly value: unknown
+}
+
+/** The values of one table. `table` is `settings[name]`, or one of its named tables. */
+export const entriesOf = (name: string, { example, fields }: Section, table: unknown): ReadonlyArray<Entry> => {
+  const prefix = example === undefined ? name : `${name}.${String(valueAt(table, ["name"]))}`
+  return Object.entries(fields)
+    .map(([property, setting]) => ({
+      key: `${prefix}.${setting.key}`,
+      property,
+      setting,
+      value: valueAt(table, [property])
+    }))
+    .filter(({ value }) => value !== undefined)
+}
+
+/** The values of each table. */
+export const tablesOf = (settings: Settings): ReadonlyArray<ReadonlyArray<Entry>> =>
+  Record.toEntries(sections).flatMap(([name, section]) =>
+    [settings[name]].flat().map((table) => entriesOf(name, section, table))
+  )
+
+/** The texts of a value that is a text or a list of them, without the empty ones. */
+export const textsOf = (value: unknown): ReadonlyArray<string> =>
+  [value].flat().filter(Predicate.isString).filter((text) => text !== "")
+
+/** The paths that a value names. */
+export const pathsOf = ({ setting: { codec: { use } }, value }: Entry): ReadonlyArray<string> => {
+  const found: Array<string> = []
+  if (use !== undefined && "mapPaths" in use) use.mapPaths(value, (path) => (found.push(path), path))
+  return found
+}

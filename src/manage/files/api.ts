@@ -1,0 +1,78 @@
+// The endpoints for uploaded certificates, keys and revocation lists. All nodes of a cluster have the same ones.
+// Invariant: no answer contains a private key.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { alone } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound, Refused } from "../faults.ts"
+
+export const ListedFile = Schema.Struct({
+  /** The value for a stored setting such as listeners.tls.certificate. */
+  name: Schema.String,
+  contains: Schema.Array(Schema.Literals(["certificate", "private_key", "public_key", "revocation_list"])),
+  bytes: Schema.Int,
+  /** The first certificate of the file. */
+  certificate: Schema.optional(Schema.Struct({
+    subject: Schema.String,
+    issuer: Schema.String,
+    /** The host names and addresses that it is for. */
+    names: Schema.Array(Schema.String),
+    is_authority: Schema.Boolean,
+    expires_at: Schema.Finite
+  })),
+  /** The keys of the settings that name the file. */
+  used_by: Schema.Array(Schema.String)
+})
+
+export const FilesList = Schema.Struct({ files: Schema.Array(ListedFile) })
+
+export const NewFile = Schema.Struct({
+  /** The name of the original, such as "server.crt". */
+  name: Schema.String,
+  content: Schema.String,
+  /** Use "base64" for the bytes of a file whose form you do not know. */
+  encoding: Schema.optional(Schema.Literals(["plain", "base64"]))
+})
+
+export const FileContent = Schema.Struct({ name: Schema.String, content: Schema.String })
+
+export type ListedFile = typeof ListedFile.Type
+export type FilesList = typeof FilesList.Type
+export type NewFile = typeof NewFile.Type
+
+const name = { params: { name: Schema.String } }
+
+export const FilesApi = group("files", {
+  prefix: "/api/v1/files",
+  summary: "Files",
+  description: "Certificates, keys and revocation lists for the stored settings."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { success: FilesList }), {
+    summary: "List the uploaded files",
+    description: "Answers with the kind of each file, and with the settings that use it.",
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewFile, success: ListedFile, error: [Invalid, Refused] }), {
+    summary: "Upload a certificate, a key or a revocation list",
+    description:
+      "Takes PEM, or a certificate in DER, of at most 128 KiB. The answer has the name for the settings. It ends with a digest of the content, so a renewed certificate gets a new name.",
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.get("show", "/:name", { ...name, success: FileContent, error: [NotFound, Refused] }), {
+    summary: "Read an uploaded file",
+    description: "Answers with the PEM text. Nobody can read a file that has a private key.",
+    combining: alone
+  }),
+  endpoint(
+    HttpApiEndpoint.delete("remove", "/:name", {
+      ...name,
+      success: HttpApiSchema.NoContent,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Delete an uploaded file",
+      description: "A file that a setting uses cannot be deleted.",
+      combining: alone
+    }
+  )
+])

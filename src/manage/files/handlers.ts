@@ -1,0 +1,74 @@
+// Lists, stores, shows and deletes uploaded files.
+import { Effect } from "effect"
+import { X509Certificate } from "node:crypto"
+import { describeCertificate } from "../../platform/dialTls.ts"
+import { blocksOf, readUpload, type Upload } from "../../access/uploads/Upload.ts"
+import { Invalid, Refused } from "../faults.ts"
+import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import type { FilesApi, ListedFile } from "./api.ts"
+
+export const handlers: Handlers<typeof FilesApi> = (node) => {
+  const { uploads } = node.builtIn
+  const find = (name: string) => orNotFound(uploads.find(name), `there is no upload ${name}`)
+  return {
+    list: () =>
+      runInSlices(node, function* () {
+        const usersOf = usersIn(node)
+        const files: Array<ListedFile> = []
+        for (const upload of uploads.all().toSorted((one, other) => one.name < other.name ? -1 : 1)) {
+          files.push(listedFile(upload, usersOf(upload.name)))
+          yield upload.text.length
+        }
+        return { files }
+      }),
+    add: Effect.fnUntraced(function* ({ payload: { content, encoding, name } }) {
+      const upload = yield* Effect.mapError(
+        Effect.fromResult(readUpload(name, Buffer.from(content, encoding === "base64" ? "base64" : "utf8"))),
+        (message) => new Invalid({ message: `content: ${message}` })
+      )
+      const stored = uploads.put(upload)
+      if (typeof stored === "string") return yield* new Refused({ message: stored })
+      yield* logChange(node, "file uploaded", { file: upload.name })
+      yield* awaitDisk(node, stored.batch)
+      return listedFile(upload, usersIn(node)(upload.name))
+    }),
+    show: Effect.fnUntraced(function* ({ params: { name } }) {
+      const { text } = yield* find(name)
+      if (blocksOf(text).every(({ part }) => part !== "private_key")) return { name, content: text }
+      return yield* new Refused({ message: `${name} has a private key, so nobody can read it` })
+    }),
+    remove: Effect.fnUntraced(function* ({ params: { name } }) {
+      yield* find(name)
+      const users = usersIn(node)(name)
+      if (users.length > 0) return yield* new Refused({ message: `${name} is in use: ${users.join(", ")}` })
+      const removed = uploads.remove(name)
+      yield* logChange(node, "uploaded file deleted", { file: name })
+      yield* awaitDisk(node, removed?.batch)
+    })
+  }
+}
+
+const usersIn = ({ builtIn, currentSettings }: ManagedNode) => {
+  const named = builtIn.uploads.namedIn(currentSettings)
+  return (file: string): ReadonlyArray<string> => named.filter(({ name }) => name === file).map(({ key }) => key)
+}
+
+const certificateIn = (block: string): ListedFile["certificate"] => {
+  const certificate = new X509Certificate(block)
+  const { issuer, names, validTo } = describeCertificate(certificate)
+  const subject = (certificate.subject ?? "").split("\n").join(", ")
+  return { subject, issuer, names, is_authority: certificate.ca, expires_at: validTo.getTime() }
+}
+
+const listedFile = ({ name, text }: Upload, users: ReadonlyArray<string>): ListedFile => {
+  const blocks = blocksOf(text)
+  const first = blocks.find(({ part }) => part === "certificate")
+  return {
+    name,
+    contains: [...new Set(blocks.map(({ part }) => part))],
+    bytes: text.length,
+    ...(first === undefined ? {} : { certificate: certificateIn(first.text) }),
+    used_by: users
+  }
+}

@@ -1,0 +1,139 @@
+// The endpoints that try a bridge, a message rule or a sink before it is stored. Each takes a draft: the name of the
+// table, and a change as for PATCH /api/v1/config. Without a change they try the table as it is.
+// Invariant: a trial stores nothing, and has the same limits as a stored change.
+import { Schema } from "effect"
+import { HttpApiEndpoint } from "effect/http-api"
+import { alone } from "../combining.ts"
+import { ConfigChange } from "../config/api.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound, Refused } from "../faults.ts"
+
+const draft = { name: Schema.String, set: ConfigChange.fields.set, unset: ConfigChange.fields.unset }
+
+export const TrialStep = Schema.Struct({
+  /** For a bridge: settings, name, tcp, tls, websocket, connack, suback, publish. For a sink: settings, connect, template. */
+  step: Schema.String,
+  ok: Schema.Boolean,
+  /** The finding, or the reason for the failure. */
+  text: Schema.String,
+  advice: Schema.optional(Schema.String)
+})
+
+export const BridgeDraft = Schema.Struct({
+  ...draft,
+  /** A topic at the peer, to which the trial sends one message. */
+  publish: Schema.optional(Schema.String)
+})
+
+export const BridgeTrial = Schema.Struct({
+  ok: Schema.Boolean,
+  /** The steps of an address end with the first that fails. */
+  addresses: Schema.Array(Schema.Struct({ address: Schema.String, ok: Schema.Boolean, steps: Schema.Array(TrialStep) }))
+})
+
+export const SinkDraft = Schema.Struct({
+  ...draft,
+  /** The template of a message rule. A database then checks its statement, but does not run it. */
+  template: Schema.optional(Schema.String)
+})
+
+export const SinkTrial = Schema.Struct({ ok: Schema.Boolean, steps: Schema.Array(TrialStep) })
+
+const Example = Schema.Struct({ topic: Schema.String, payload: Schema.String })
+
+export const RuleDraft = Schema.Struct({
+  sql: Schema.String,
+  template: Schema.optional(Schema.String),
+  /** Messages to try before the recent ones. */
+  messages: Schema.optional(Schema.Array(Example)),
+  /** The number of recent messages, from 0 to 50. It is 10 by default. */
+  limit: Schema.optional(Schema.Int)
+})
+
+export const RuleRemark = Schema.Struct({
+  key: Schema.Literals(["sql", "template"]),
+  message: Schema.String,
+  line: Schema.optional(Schema.Int),
+  column: Schema.optional(Schema.Int)
+})
+
+export const TriedMessage = Schema.Struct({
+  source: Schema.Literals(["given", "stream", "latest", "retained"]),
+  topic: Schema.String,
+  /** The beginning of the payload. Bytes that are not UTF-8 are in base64. */
+  payload: Schema.String,
+  /** The first results. Each has its fields as a text in JSON, and the filled template if the draft has one. */
+  results: Schema.Array(Schema.Struct({ json: Schema.String, filled: Schema.optional(Schema.String) })),
+  total_results: Schema.Int,
+  /** True if the payload, a result or the list of results is shortened. */
+  shortened: Schema.Boolean,
+  /** Why the rule drops the message, or cannot read it as JSON. */
+  problem: Schema.optional(Schema.String)
+})
+
+export const RuleTrial = Schema.Struct({
+  /** The rule cannot start with these. Then there are no messages. */
+  faults: Schema.Array(RuleRemark),
+  warnings: Schema.Array(RuleRemark),
+  topic_filters: Schema.Array(Schema.String),
+  messages: Schema.Array(TriedMessage)
+})
+
+export const TableDraft = Schema.Struct({
+  sql: RuleDraft.fields.sql,
+  messages: RuleDraft.fields.messages,
+  type: Schema.Literals(["postgres", "mysql"]),
+  /** The name of the table, with or without a schema. */
+  table: Schema.String
+})
+
+export const ProposedTable = Schema.Struct({
+  create_table: Schema.String,
+  /** The INSERT statement, for the setting `template` of the rule. */
+  template: Schema.String,
+  /** `guessed` is true if no message had a value for the column. */
+  columns: Schema.Array(Schema.Struct({ name: Schema.String, type: Schema.String, guessed: Schema.Boolean }))
+})
+
+export type TrialStep = typeof TrialStep.Type
+export type BridgeDraft = typeof BridgeDraft.Type
+export type BridgeTrial = typeof BridgeTrial.Type
+export type SinkDraft = typeof SinkDraft.Type
+export type SinkTrial = typeof SinkTrial.Type
+export type RuleDraft = typeof RuleDraft.Type
+export type RuleRemark = typeof RuleRemark.Type
+export type TriedMessage = typeof TriedMessage.Type
+export type RuleTrial = typeof RuleTrial.Type
+export type TableDraft = typeof TableDraft.Type
+export type ProposedTable = typeof ProposedTable.Type
+
+const error = [Invalid, NotFound, Refused] as const
+
+export const TrialsApi = group("trials", {
+  prefix: "/api/v1/trials",
+  summary: "Trials",
+  description: "Tests of bridges, message rules and sinks that need not be stored yet."
+}, [
+  endpoint(HttpApiEndpoint.post("bridge", "/bridge", { payload: BridgeDraft, success: BridgeTrial, error }), {
+    summary: "Connect to the peer of a bridge step by step",
+    description:
+      "Does the same as emqttd bridge test, from this node. set and unset change the settings for this trial only. A running bridge stays connected.",
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.post("sink", "/sink", { payload: SinkDraft, success: SinkTrial, error }), {
+    summary: "Connect to the target of a sink",
+    description: "Writes no result. set and unset change the settings for this trial only.",
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.post("rule", "/rule", { payload: RuleDraft, success: RuleTrial, error }), {
+    summary: "Run a message rule on recent messages",
+    description:
+      "Takes the messages from streams, the topic tree and the retained messages. Nothing is published or written. A fault in the SQL is part of the answer.",
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.post("table", "/table", { payload: TableDraft, success: ProposedTable, error }), {
+    summary: "Propose a table for the results of a message rule",
+    description: "Answers with CREATE TABLE and the matching INSERT. The types follow from recent messages.",
+    combining: alone
+  })
+])
