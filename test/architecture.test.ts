@@ -6,7 +6,7 @@ import * as path from "node:path"
 const floors: ReadonlyArray<ReadonlyArray<string>> = [
   ["mqtt"],
   ["store", "config", "metrics", "otp", "platform"],
-  ["router", "retain", "access", "publish", "hooks", "http"],
+  ["router", "retain", "stream", "access", "publish", "hooks", "http"],
   ["session", "cluster"],
   ["listener", "connection", "consumer", "extension"],
   ["bridge", "messageRules", "plugin", "sys", "trace"],
@@ -83,6 +83,8 @@ const readsOwnJson = [
   "manage/trace/ctl.ts",
   "web/emqx/askApi.ts",
   "web/emqx/emqxPart.ts",
+  // Between nodes that know the secret of the cluster.
+  "cluster/streams/StreamRequests.ts",
   // The page runs in the browser.
   "dashboard/",
   // Settings.

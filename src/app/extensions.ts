@@ -12,6 +12,7 @@ import { Supervisor } from "../otp/Supervisor.ts"
 import type { Plugins } from "../plugin/Plugins.ts"
 import { eachRecord } from "../store/eachRecord.ts"
 import type { StoreFailure } from "../store/Engine.ts"
+import type { Streams } from "../stream/Streams.ts"
 import { placementInCluster, RunsBridges } from "./cluster/bridgesOfCluster.ts"
 import { bridgeFamilies } from "../manage/bridges/metrics.ts"
 import { messageRuleFamilies } from "../manage/messageRules/metrics.ts"
@@ -38,6 +39,13 @@ export const listExtensions = Effect.fnUntraced(function* (
       ),
     restore: (kind, take) => engine === undefined ? Effect.void : eachRecord(engine, kind, take)
   }
+  // Sessions need the streams, so the core has made them. They take settings like the others.
+  const streams = yield* LazyExtension.make<Streams>({
+    noun: "stream",
+    isNeeded: () => true,
+    prepare: Effect.succeed(services.streams),
+    metrics: () => []
+  })
   const plugins = yield* LazyExtension.make<Plugins>({
     noun: "plugin",
     isNeeded: ({ plugins }) => plugins.directory !== "",
@@ -85,7 +93,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     made = JSON.stringify(register.made)
     if (made !== before) fork(bridges.renew)
   })
-  const all: ReadonlyArray<LazyExtension> = [plugins, messageRules, bridges]
+  const all: ReadonlyArray<LazyExtension> = [streams, plugins, messageRules, bridges]
   return { all, plugins, messageRules, bridges }
 })
 

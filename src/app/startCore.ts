@@ -27,6 +27,7 @@ import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import type { Foundation } from "./makeFoundation.ts"
 import { mostSubscriptions, queueMemory, retainWithin } from "./memoryGuard.ts"
 import { runClock, tickMillis } from "./runClock.ts"
+import { startStreams, streamUpkeep } from "./startStreams.ts"
 import type { DurableStore } from "./store/openStore.ts"
 import { startStoreWorkers } from "./store/startStoreWorkers.ts"
 
@@ -73,7 +74,8 @@ export const startCore = Effect.fn("startCore")(function* (
   const marks = makeMarks(foundation, store, () => ({ current: identity(), former: sessions.bridges.identities }))
   const router = makeRouter(foundation, clusteredNode, marks, () => sessions.subscriptions())
   clusteredNode?.routes.use(router)
-  const services = makeServices(parts, { wheel, retainer, router })
+  const streams = yield* startStreams(foundation, store, router)
+  const services = makeServices(parts, { wheel, retainer, router, streams })
   const sessions: Sessions = new Sessions(services, sessionSupervisor)
   sessions.makers.set("bridge", makeBridgeSession(sessions.bridges))
   const ruleSessions = new RuleSessions(sessions)
@@ -85,6 +87,7 @@ export const startCore = Effect.fn("startCore")(function* (
     clock: runClock(services, overload, slowActors, store.clock),
     router,
     retainer,
+    streams: streamUpkeep(streams),
     registry: sessions
   }
   for (const [id, start] of Object.entries(workers)) {
@@ -153,7 +156,7 @@ const makeRouter = (
 
 const makeServices = (
   { access: { authentication, bans, builtIn, rules }, foundation, store }: CoreParts,
-  made: Pick<ConnectionServices, "wheel" | "retainer" | "router">
+  made: Pick<ConnectionServices, "wheel" | "retainer" | "router" | "streams">
 ): ConnectionServices => {
   const { counters, log, scheduler, settings, topics } = foundation
   const { node, sys } = settings

@@ -98,6 +98,10 @@ export const FrameKind = {
   ApiCancel: 0x73,
   /** BridgePlaces.ts: the bridges of a node */
   Bridges: 0x74,
+  /** StreamRequests.ts: readers of streams. 0xb0 to 0xb7 */
+  StreamRequest: 0xb0,
+  StreamAnswer: 0xb1,
+  StreamCancel: 0xb2,
   /** AwaitedMembers.ts and RollCalls.ts: sessions during a restart. 0x88 to 0x8f */
   AwaitsMembers: 0x88,
   Absence: 0x89,

@@ -34,6 +34,7 @@ import { session } from "./sections/session.ts"
 import { shared } from "./sections/shared.ts"
 import { sinks } from "./sections/sinks.ts"
 import { store } from "./sections/store.ts"
+import { streams } from "./sections/streams.ts"
 import { sys } from "./sections/sys.ts"
 import { will } from "./sections/will.ts"
 import { zones } from "./sections/zone.ts"
@@ -66,6 +67,7 @@ export type { LogFormat, LogLevel, LogSettings } from "./sections/log.ts"
 export type { RetainSettings } from "./sections/retain.ts"
 export type { SharedStrategy } from "./sections/shared.ts"
 export type { StoreSettings } from "./sections/store.ts"
+export type { StreamSettings } from "./sections/streams.ts"
 export type { SysSettings } from "./sections/sys.ts"
 export { defaultListener, defaultWebSocketListener } from "./sections/listener.ts"
 export { logFormats, logLevels } from "./sections/log.ts"
@@ -80,6 +82,7 @@ const declared = {
   history,
   listeners,
   zones,
+  streams,
   message_rules: messageRules,
   sinks,
   plugins,

@@ -12,6 +12,7 @@ import { describeValue } from "./settingCodecs.ts"
 import { defaultListener, defaultSettings, sections, type Settings } from "./Settings.ts"
 import { knownKeys, SettingsSchema } from "./SettingsSchema.ts"
 import { mergeTrees, type Path, type SettingsSource, type Tree, valueAt, withoutPaths } from "./SettingsSource.ts"
+import { streamFaults } from "./streamFaults.ts"
 import { nearest } from "./suggest.ts"
 import { zonedSettings } from "./zonedSettings.ts"
 
@@ -103,6 +104,7 @@ const faultsAcross = (settings: Settings): ReadonlyArray<FaultAcross> => {
     ...listenerFaults(settings),
     ...httpFaults(settings),
     ...clusterFaults(settings),
+    ...streamFaults(settings),
     ...bridgeFaults(settings)
   ]
   for (const zone of ["", ...settings.zones.map(({ name }) => name)]) {

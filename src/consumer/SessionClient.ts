@@ -45,7 +45,7 @@ export const nowhere: OutletSocket = { write: () => true, bufferedBytes: 0 }
 const subscribeIdentifier = 1
 const unsubscribeIdentifier = 2
 
-const sameOptions = (a: SubscriptionRequest, b: SubscriptionRequest | undefined): boolean =>
+const sameOptions = (a: SubscriptionRequest, b: Omit<SubscriptionRequest, "stream"> | undefined): boolean =>
   b !== undefined && a.qos === b.qos && a.noLocal === b.noLocal && a.retainAsPublished === b.retainAsPublished
 
 const subjectOf = ({ clientId, userName }: ConsumerParts): Subject => ({

@@ -72,6 +72,18 @@ export interface SubscriptionRequest {
   readonly retainHandling: 0 | 1 | 2
   /** Set by the connection if the access rules deny this subscription. The SUBACK says so. */
   readonly denied?: true
+  /** Set by the connection if the client reads a stream. `topicFilter` is then the inner filter. */
+  readonly stream?: StreamRequest
+  /** Set by the connection if the filter should read a stream and cannot. It says why. */
+  readonly streamFault?: string
+}
+
+export interface StreamRequest {
+  readonly name: string
+  /** The start, and perhaps the end, as the client wrote them. */
+  readonly range: string
+  /** The whole filter, with the mount point. UNSUBSCRIBE names it. */
+  readonly topicFilter: string
 }
 
 export interface Subscribe {

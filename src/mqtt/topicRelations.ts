@@ -91,6 +91,13 @@ export const overlaps = (a: string, b: string): boolean => {
   }
 }
 
+/** A narrow filter that matches the names of both. Names with `$` are left out if the first levels differ. */
+export const commonFilter = (a: string, b: string): string => {
+  const [ours, theirs] = [a.split("/"), b.split("/")]
+  const differs = ours.findIndex((level, index) => level !== theirs[index])
+  return a === b ? a : [...ours.slice(0, differs < 0 ? ours.length : differs), "#"].join("/")
+}
+
 /** The filter that matches exactly the names that both match. Undefined if there is none. */
 export const intersection = (a: string, b: string): string | undefined => {
   if (!overlaps(a, b)) return undefined

@@ -61,7 +61,7 @@ const refusalOf = ({ reason, reasonCode = ReasonCode.NotAuthorized }: Refused, p
 const askForAll = (
   plugins: ReadonlyArray<HostedPlugin>,
   client: Subject,
-  subscriptions: ReadonlyArray<SubscriptionRequest>,
+  subscriptions: ReadonlyArray<Pick<SubscriptionRequest, "denied" | "qos" | "topicFilter">>,
   done: (refused: ReadonlySet<number>) => void,
   refusedFilter: (plugin: string, client: Subject, topicFilter: string, reason: string) => void
 ): void => {

@@ -177,7 +177,9 @@ export class RouteTable {
   }
 
   private add(subscriber: Subscriber, subscription: Subscription): boolean {
-    const { filter, group, local } = subscription
+    const { filter, group, local, stream, topicFilter } = subscription
+    // It may replace a subscription from the time when the prefix had no meaning.
+    if (stream !== undefined) return this.remove(subscriber, topicFilter)
     const trie = local ? this.localTrie : this.trie
     const leaf = trie.get(filter)
     if (group !== undefined) return this.join(trie, leaf, group, subscriber, subscription)

@@ -18,4 +18,20 @@ export interface Subscription {
   readonly retainHandling: 0 | 1 | 2
   /** 0: the subscription has no identifier. */
   readonly subscriptionIdentifier: number
+  /** Set if the subscription reads a stream. It has no route then, because its messages come from the stream. */
+  readonly stream?: StreamPlace
 }
+
+export interface StreamPlace {
+  readonly name: string
+  /** The start, and perhaps the end, as the client wrote them. */
+  readonly range: string
+  /** The end in ms since 1970. */
+  readonly until: number
+  /** The text of a Position. It changes while the client reads. */
+  position: string
+}
+
+/** The filter that access rules and plugins judge. */
+export const judgedFilter = ({ filter, stream, topicFilter }: Subscription): string =>
+  stream === undefined ? topicFilter : filter

@@ -7,6 +7,7 @@ import type { Subscription } from "../router/Subscription.ts"
 import type { DurableDelivery } from "../store/DurableDelivery.ts"
 import type { SessionRow } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
+import { subscriptionRow } from "./subscriptions/Subscriptions.ts"
 
 /**
  * The user name in a session's row. A row from an earlier version does not record the name. That differs from a client
@@ -51,15 +52,12 @@ export class DurableState {
 
   subscribed(subscription: Subscription): void {
     if (this.over) return
-    this.changedIn = this.journal.subscription({
-      session: this.number,
-      topicFilter: subscription.topicFilter,
-      qos: subscription.qos,
-      noLocal: subscription.noLocal,
-      retainAsPublished: subscription.retainAsPublished,
-      retainHandling: subscription.retainHandling,
-      subscriptionIdentifier: subscription.subscriptionIdentifier
-    })
+    this.changedIn = this.journal.subscription({ session: this.number, ...subscriptionRow(subscription) })
+  }
+
+  /** The position in a stream has changed. No answer waits for it: after a crash the client gets messages again. */
+  advanced(subscription: Subscription): void {
+    if (!this.over) this.journal.subscription({ session: this.number, ...subscriptionRow(subscription) })
   }
 
   unsubscribed(topicFilter: string): void {

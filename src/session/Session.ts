@@ -441,6 +441,7 @@ export class Session extends Actor
     // From now on the session reads the messages that were stored before a restart.
     if (this.stored > 0) this.outgoing.attach(connection)
     else this.lazyOutgoing?.attach(connection)
+    this.readStreams()
     this.setTimer()
     // [MQTT5-3.1.3-9] The new connection cancels the will of the old one if the will delay has not ended. A will
     // without a delay is published.
@@ -513,11 +514,20 @@ export class Session extends Actor
       return
     }
     for (const subscription of replays) {
+      if (subscription.stream !== undefined) {
+        if (this.subscriptions?.get(subscription.topicFilter) === subscription) this.outgoing.readStream(subscription)
+        continue
+      }
       const cursor = this.retained(subscription.filter)
       // A session that has nothing to send needs no `Outgoing`.
       if (!cursor.done) this.outgoing.replay(cursor, Route.of(this, subscription, undefined))
     }
     this.awaitsSuback = true
+  }
+
+  private readStreams(): void {
+    if (this.subscriptions === null || this.subscriptions.ofStreams.size === 0) return
+    for (const subscription of this.subscriptions.ofStreams.values()) this.outgoing.readStream(subscription)
   }
 
   /** The retained messages for a new subscription. */
@@ -779,6 +789,7 @@ export class Session extends Actor
       ;(this.subscriptions ??= new Subscriptions()).set(subscription)
       this.durable?.subscribed(subscription)
     }
+    this.readStreams()
     if (all.length === 0) done()
     else this.route(all, done)
   }

@@ -15,6 +15,7 @@ import type { Retainer } from "../retain/Retainer.ts"
 import type { Router } from "../router/Router.ts"
 import type { Journal } from "../store/Journal.ts"
 import type { StoreReads } from "../store/StoreReads.ts"
+import type { Streams } from "../stream/Streams.ts"
 import type { QueuedMemory } from "./outgoing/QueuedMemory.ts"
 import type { DropCounts, ZoneDrops } from "./outgoing/ZoneDrops.ts"
 import type { SubscribingHook } from "./access/SubscribingHook.ts"
@@ -36,6 +37,7 @@ export interface SessionServices {
   readonly publish: Publish
   readonly router: Router
   readonly retainer: Retainer
+  readonly streams: Streams
   /** Takes the changes of durable state. */
   readonly journal: Journal
   /** Reads durable state back. */

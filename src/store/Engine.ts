@@ -56,6 +56,8 @@ export interface SubscriptionRow {
   readonly retainHandling: 0 | 1 | 2
   /** 0 = none. */
   readonly subscriptionIdentifier: number
+  /** For a subscription that reads a stream: its filter and position. Only `session/` reads this text. */
+  readonly streamPlace?: string
 }
 
 /** The bytes of a PUBLISH as in `Message`. All sessions that must get the message share one row. */

@@ -93,6 +93,8 @@ export class Journal implements Task {
   isOverQuota = false
   /** Called for every changed record, even if nothing is stored. The value is null if the record was deleted. */
   onRecord: ((kind: string, key: string, value: Uint8Array | null) => void) | null = null
+  /** Called before a batch goes to the writer, so that announced changes can still join it. */
+  beforeBatch: (() => void) | null = null
   private readonly counters: Counters
   private readonly scheduler: Scheduler
   private readonly outage: Outage
@@ -326,6 +328,12 @@ export class Journal implements Task {
     return this.record(kind, key, null) ? this.changedLazily() : 0
   }
 
+  /** Counts a change that its owner records in `beforeBatch`. So many messages of a stream make one record. */
+  announce(isAwaited: boolean): number {
+    if (!this.enabled) return 0
+    return isAwaited ? this.changed() : this.changedLazily()
+  }
+
   private record(kind: string, key: string, value: Uint8Array | null): boolean {
     this.onRecord?.(kind, key, value)
     if (this.enabled) this.forming.record(kind, key, value)
@@ -481,6 +489,7 @@ export class Journal implements Task {
     const take = this.takeBatch
     if (take === null || (this.urgent === 0 && this.lazy === 0 && !this.beating)) return
     invariant(this.handed === null, "the writer gets a batch only when it has committed the one before")
+    this.beforeBatch?.()
     const batch = this.batch++
     const changes = this.forming.take(this.onUnstorable) ?? (this.beating ? noChanges : undefined)
     this.beating = false

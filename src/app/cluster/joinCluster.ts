@@ -18,6 +18,7 @@ import type { ClusteredNode } from "./ClusteredNode.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
 import { restoreClusterRoutes, sessionKnowledge } from "./makeClusterRoutes.ts"
 import { warnOfProtocol1 } from "./makeClusteredNode.ts"
+import { shareStreams } from "./shareStreams.ts"
 import { startReplication } from "./startReplication.ts"
 import { startTakeover } from "./startTakeover.ts"
 
@@ -32,6 +33,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   const { root, services, sessions } = core
   const { log, scheduler, settings, wheel } = services
   yield* startTakeover(clusteredNode, core, leaseOf(engine))
+  shareStreams(clusteredNode, services)
   routes.sessions = sessionKnowledge(core)
   yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, engine)
   // A new node has to keep messages for a member that is down, although it has never seen its subscriptions.

@@ -1,4 +1,4 @@
-// Restores sessions, their subscriptions and retained messages from the store before the broker listens. Queued
+// Restores streams, sessions, their subscriptions and retained messages from the store before the broker listens. Queued
 // messages stay in the store until their clients connect. When this is done, every published message reaches every
 // durable subscription.
 import { Clock, Effect } from "effect"
@@ -29,6 +29,8 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   { services, sessions }: Core,
   { aliveAt, engine }: DurableStore
 ): Effect.fn.Return<Effect.Effect<void>, StoreFailure> {
+  yield* services.streams.restore()
+  yield* services.streams.apply(services.settings)
   if (engine === undefined) return Effect.void
   const started = yield* Clock.currentTimeMillis
   let sessionCount = 0

@@ -12,6 +12,7 @@ import { createDataFolder } from "../../platform/dataFiles.ts"
 import { errorMessage } from "../../platform/errors.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
 import { memberStoreKind } from "../../store/postgres/MemberStores.ts"
+import { moveLogs } from "../../stream/moveLogs.ts"
 import { Broker, BrokerStartFailed } from "../Broker.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import type { Regrouping, StoreOwner } from "./Regrouping.ts"
@@ -71,6 +72,8 @@ const exchange = Effect.fnUntraced(function* (
   const unsure: Array<number> = []
   for (const member of leaving) {
     if (!(yield* passReplicas(member, staying))) unsure.push(member.worker)
+    // The node goes on using its first store.
+    if (member.worker > 1) yield* passStreams(member, staying)
     const { membership } = member.node
     yield* member.node.leave(membership.present.filter((name) => !staying.some((one) => one.name === name)))
     for (const { broker } of all) broker.services.journal.deleteRecord(memberStoreKind, member.name)
@@ -141,6 +144,16 @@ const forgetNames = Effect.fnUntraced(function* (
   for (const { node } of renamed) node.cluster.post(() => node.links.withdraw("this worker gets another name"))
   yield* untilNone(countPairs(({ links }, name) => links.peers.has(name)))
 })
+
+/** Each staying worker has its own part of `max_bytes`, so they share the logs. */
+const passStreams = ({ broker, worker }: Member, staying: ReadonlyArray<Member>) => {
+  const heir = staying[(worker - 1) % staying.length]
+  invariant(heir !== undefined, "at least one store stays")
+  return Effect.mapError(
+    moveLogs(broker.services.streams, heir.broker.services.streams),
+    ({ message }) => new BrokerStartFailed({ message: `streams cannot be taken over: ${message}`, exitCode: 74 })
+  )
+}
 
 /** Waits until the staying members have all retained messages and records of this one. Returns false if they lack some. */
 const passReplicas = Effect.fnUntraced(function* ({ node }: Member, staying: ReadonlyArray<Member>) {

@@ -25,26 +25,33 @@ export interface ApiAnswer {
 }
 
 /** Every link accepts frames of 256 KiB (`cluster.max_frame`). */
-const mostRequestBytes = 200 * 1024
+export const mostRequestBytes = 200 * 1024
 export const pieceBytes = 60 * 1024
 const mostTextBytes = 0xffff
 
+/** Each kind of request begins with its number and its time limit. */
+export const withHead = (id: number, limitMillis: number, request: Uint8Array): Uint8Array =>
+  new BodyWriter(request.length + 8).uint32(id).uint32(limitMillis).raw(request).written()
+
+export const readHead = (
+  frame: Buffer
+): { readonly id: number; readonly limitMillis: number; readonly rest: Buffer } => {
+  const reader = new BodyReader(frame)
+  return { id: reader.uint32(), limitMillis: reader.uint32(), rest: frame.subarray(8) }
+}
+
 /** Returns undefined if the request is too long for a frame. */
-export const writeRequest = (id: number, limitMillis: number, request: ApiRequest): Uint8Array | undefined => {
+export const writeRequest = (request: ApiRequest): Uint8Array | undefined => {
   const { accept, body, caller, contentType, method, path, role } = request
   const texts = [method, path, role, caller, contentType, accept]
   const sizes = texts.map((text) => Buffer.byteLength(text))
   const total = sizes.reduce((sum, size) => sum + size, body.length)
   if (total > mostRequestBytes || sizes.some((size) => size > mostTextBytes)) return undefined
-  return new BodyWriter().uint32(id).uint32(limitMillis).texts(texts).data(body).written()
+  return new BodyWriter().texts(texts).data(body).written()
 }
 
-export const readRequest = (
-  frame: Buffer
-): { readonly id: number; readonly limitMillis: number; readonly request: ApiRequest } => {
-  const reader = new BodyReader(frame)
-  const id = reader.uint32()
-  const limitMillis = reader.uint32()
+export const readRequest = (bytes: Buffer): ApiRequest => {
+  const reader = new BodyReader(bytes)
   const [method, path, role, caller, contentType, accept] = [
     reader.text(),
     reader.text(),
@@ -53,7 +60,7 @@ export const readRequest = (
     reader.text(),
     reader.text()
   ]
-  return { id, limitMillis, request: { method, path, role, caller, contentType, accept, body: reader.data() } }
+  return { method, path, role, caller, contentType, accept, body: reader.data() }
 }
 
 export const writeAnswer = ({ body, headers, status }: ApiAnswer): Uint8Array => {

@@ -1,7 +1,7 @@
 // The frames of a session that moves between two nodes: first its state, then its messages. Plain functions. The rows
 // are those of the store, whose layouts only grow with its version. A read beyond the end throws a RangeError, which
 // closes the link.
-import type { StoredDelivery } from "../../store/Engine.ts"
+import type { StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
 import type { SessionHead } from "../../session/move/RemoteSessions.ts"
 import { readTaken, writeTaken } from "../../session/move/TakenDeliveries.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
@@ -80,7 +80,7 @@ export const sessionFrame = (
     to.uint32(0)
     for (; next < subscriptions.length && to.length < partBytes; next++) {
       const subscription = subscriptions[next]
-      if (subscription !== undefined) writeSubscription(to, { session: 0, ...subscription })
+      if (subscription !== undefined) writeSubscription(to, forFrame({ session: 0, ...subscription }))
     }
     to.overwriteUint32(countAt, next - from)
   }
@@ -114,7 +114,7 @@ export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
     : { ...readHead(from, ahead), ...((flags & withReceipts) === 0 ? {} : { received: readReceipts(from) }) }
   const subscriptions = (flags & withSubscriptions) === 0
     ? []
-    : Array.from({ length: bounded(from.uint32()) }, () => readSubscription(from, 0))
+    : Array.from({ length: bounded(from.uint32()) }, () => fromFrame(readSubscription(from, 0)))
   const deliveries: Array<StoredDelivery> = []
   while (!from.atEnd) deliveries.push(readOwed(from, ahead))
   return {
@@ -128,6 +128,21 @@ export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
     subscriptions,
     deliveries
   }
+}
+
+/**
+ * Former releases cannot read a further field of a subscription, but they skip one with an invalid filter. So the place
+ * in a stream travels within such a filter.
+ */
+const placePrefix = "$share//"
+
+const forFrame = ({ streamPlace, ...row }: SubscriptionRow): SubscriptionRow =>
+  streamPlace === undefined ? row : { ...row, topicFilter: `${placePrefix}${row.topicFilter}\0${streamPlace}` }
+
+const fromFrame = (row: SubscriptionRow): SubscriptionRow => {
+  if (!row.topicFilter.startsWith(placePrefix)) return row
+  const [topicFilter = "", streamPlace = ""] = row.topicFilter.slice(placePrefix.length).split("\0")
+  return { ...row, topicFilter, streamPlace }
 }
 
 /** Leaves out what a node of protocol 1 would not understand. */

@@ -220,7 +220,7 @@ export class Incoming implements PublishHandler, RateOwner {
     const result = tooFast ? aboveRate : this.publish(message, judgement)
     if (result === later) return false
     if (qos === 0) {
-      if (message.retain && result.reasonCode < 0x80 && this.journal.isFull) this.awaitRoom()
+      if ((result.batch !== 0 || (message.retain && result.reasonCode < 0x80)) && this.journal.isFull) this.awaitRoom()
     } else if (qos === 1) this.acknowledge(message, packetIdentifier, result, result.batch)
     else this.acknowledgeQos2(message, packetIdentifier, result)
     return true
@@ -383,7 +383,7 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   /**
-   * A retained message with QoS 0 has no acknowledgement that could wait. Instead, the broker reads nothing from its
+   * A message with QoS 0 that is retained or kept in a stream has no acknowledgement that could wait. Instead, the broker reads nothing from its
    * client until the store has room. If the store fails, the broker reads on.
    */
   private awaitRoom(): void {

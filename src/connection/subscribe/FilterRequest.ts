@@ -9,6 +9,7 @@ import { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
 import { invariant } from "../../otp/invariant.ts"
 import type { ClientConnection, ConnectionEvent, SessionHandle } from "../../session/ClientConnection.ts"
 import { mountUnsubscribe } from "../../session/mountpoint.ts"
+import { withStreamRequests } from "../../session/streams/streamRequests.ts"
 import { requestAnswer } from "../answers.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import type { Incoming } from "../publish/Incoming.ts"
@@ -90,7 +91,7 @@ export class FilterRequest {
     invariant(this.isRead, "the session gets nothing before the whole packet was read")
     const { connection } = this
     this.asksMore = this.done + filtersAsked < countOf(this.decoder.packet)
-    const packet = this.portion ??= portionOf(this.decoder.packet, this.done)
+    const packet = this.portion ??= this.nextPortion()
     if (packet._tag === "Unsubscribe") {
       const mounted = mountUnsubscribe(connection.services.settings, connection.mountpoint, packet)
       return this.session.command({ _tag: "Unsubscribe", connection, packet: mounted })
@@ -113,6 +114,12 @@ export class FilterRequest {
         wake = undefined
       }
     })
+  }
+
+  private nextPortion(): Subscribe | Unsubscribe {
+    const { mountpoint, services } = this.connection
+    const portion = portionOf(this.decoder.packet, this.done)
+    return portion._tag === "Subscribe" ? withStreamRequests(services, mountpoint, portion) : portion
   }
 
   private subscribe(packet: Subscribe): void {

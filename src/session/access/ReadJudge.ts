@@ -10,9 +10,11 @@ import { matchesName } from "../../mqtt/topicRelations.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Route, Share } from "../../router/Route.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"
+import { judgedFilter } from "../../router/Subscription.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import { countDrop } from "../outgoing/ZoneDrops.ts"
+import { isNotice } from "../streams/notices.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 
 /** Number of topics whose answer is remembered. */
@@ -73,7 +75,7 @@ export class ReadJudge {
    */
   refuses(message: Message, qos: number, route: Route | null): boolean {
     const { topic } = message
-    if (this.mayRead(topic, qos) && this.passesPlugins(message)) return false
+    if (isNotice(topic) || (this.mayRead(topic, qos) && this.passesPlugins(message))) return false
     const { services: { counters, drops, log }, sessionId } = this.connection
     countDrop(drops, "denied")
     if (!this.checksAll) {
@@ -133,9 +135,10 @@ export class ReadJudge {
 
   private isBrought(topic: string, qos: number): boolean {
     let looked = 0
-    for (const { filter, topicFilter } of this.subscriptions()?.values() ?? []) {
+    for (const one of this.subscriptions()?.values() ?? []) {
       if (this.checksAll && ++looked > lookedThrough) return false
-      if (matchesName(filter, topic) && (!this.checksAll || this.isAllowed(topicFilter, topic, qos))) return true
+      if (!matchesName(one.filter, topic)) continue
+      if (!this.checksAll || this.isAllowed(judgedFilter(one), topic, qos)) return true
     }
     return false
   }

@@ -4,6 +4,6 @@ import type { SubscriptionRequest } from "../../mqtt/Packet.ts"
 /** Asks the plugins about subscriptions. `done` gets the positions of those that are refused, now or later. */
 export type SubscribingHook = (
   client: Subject,
-  subscriptions: ReadonlyArray<SubscriptionRequest>,
+  subscriptions: ReadonlyArray<Pick<SubscriptionRequest, "denied" | "qos" | "topicFilter">>,
   done: (refused: ReadonlySet<number>) => void
 ) => void

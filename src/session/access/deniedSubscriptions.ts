@@ -6,6 +6,7 @@ import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Decision } from "../../access/rules/Rule.ts"
 import type { Steps } from "../../access/rules/steps.ts"
+import { judgedFilter } from "../../router/Subscription.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
@@ -81,8 +82,9 @@ function* judged(
   why: JudgedWhen
 ): Steps<Denied> {
   const denied: Array<Denied[number]> = []
-  for (const { qos, topicFilter } of subscriptions.values()) {
-    const filter = unmountedFilter(mountpoint, topicFilter)
+  for (const subscription of subscriptions.values()) {
+    const { qos, topicFilter } = subscription
+    const filter = unmountedFilter(mountpoint, judgedFilter(subscription))
     const decision = filter === undefined ? outside : permissions.subscribe(filter, qos)
     const stays = why === "the rules have changed" && decision.unanswered === true
     if (!decision.allowed && !stays) denied.push([topicFilter, decision])

@@ -14,7 +14,7 @@ import type { Delivery } from "../outgoing/OutgoingQueue.ts"
 import type { Readout, SessionHead } from "./RemoteSessions.ts"
 import type { SessionMove } from "./SessionMove.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+import { subscriptionRow, type Subscriptions } from "../subscriptions/Subscriptions.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"
 import { isShared } from "../subscriptions/isShared.ts"
 
@@ -213,7 +213,7 @@ const headOf = (
     ...userNameColumn(userName),
     ...clusterColumns
   },
-  subscriptions: [...subscriptions?.values() ?? []],
+  subscriptions: Array.from(subscriptions?.values() ?? [], subscriptionRow),
   awaitingPubrel: openReceipts,
   restored: durable?.storedSequence ?? 0,
   seen: move.places,

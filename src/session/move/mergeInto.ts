@@ -4,9 +4,11 @@
 // Invariant: a connected client gets only subscriptions that the access rules allow at once. A client that connects
 // later is checked then.
 import { Permissions } from "../../access/rules/Permissions.ts"
+import { judgedFilter } from "../../router/Subscription.ts"
 import { applyRules } from "../access/applyRules.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import type { Session } from "../Session.ts"
+import { storedSubscription } from "../subscriptions/Subscriptions.ts"
 import type { SessionState } from "./RemoteSessions.ts"
 
 /** The highest number of subscriptions that can be checked within one turn. */
@@ -37,8 +39,10 @@ const allowed = (session: Session, subscriptions: SessionState["subscriptions"])
   const permissions = new Permissions(client.services.rules, client.subject, 0)
   // Some access rules need a check of each message. This call sets that check up.
   applyRules(session, client, [], permissions)
-  return subscriptions.slice(0, mostChecked).filter(({ qos, topicFilter }) => {
-    const filter = unmountedFilter(client.mountpoint, topicFilter)
-    return filter !== undefined && permissions.subscribe(filter, qos).allowed
-  })
+  return subscriptions.slice(0, mostChecked).filter((row) =>
+    storedSubscription(row).some((one) => {
+      const filter = unmountedFilter(client.mountpoint, judgedFilter(one))
+      return filter !== undefined && permissions.subscribe(filter, one.qos).allowed
+    })
+  )
 }

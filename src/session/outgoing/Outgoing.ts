@@ -7,7 +7,7 @@ import { isOfClient } from "../../config/sessionIds.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import type { Route } from "../../router/Route.ts"
-import type { Subscriber } from "../../router/Subscriber.ts"
+import type { Subscriber, Subscription } from "../../router/Subscriber.ts"
 import { DurableDelivery } from "../../store/DurableDelivery.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
@@ -15,6 +15,7 @@ import type { ReadJudge } from "../access/ReadJudge.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import type { DurableState } from "../DurableState.ts"
 import type { SessionServices } from "../SessionServices.ts"
+import { StreamReaders } from "../streams/StreamReaders.ts"
 import { Backlog, storedMessage, storedRoute } from "./Backlog.ts"
 import { DropLog } from "./DropLog.ts"
 import { Exchanges } from "./Exchanges.ts"
@@ -35,6 +36,8 @@ export class Outgoing implements MemoryHolder {
   private readonly exchanges: Exchanges
   /** Null while no new subscription waits for retained messages. */
   private retained: RetainedDeliveries | null = null
+  /** Null while no client is connected that reads a stream. */
+  private streams: StreamReaders | null = null
   /** Messages that are on disk and not in memory. Null: there are none. */
   private backlog: Backlog | null = null
   private connection: ClientConnection | null = null
@@ -98,6 +101,8 @@ export class Outgoing implements MemoryHolder {
 
   /** Retained messages for a new subscription wait for the next connection. */
   detach(): void {
+    this.streams?.close()
+    this.streams = null
     this.connection = null
     if (this.inflight.bytes > 0) this.watchMemory()
     this.exchanges.detach()
@@ -195,9 +200,18 @@ export class Outgoing implements MemoryHolder {
     this.retained.add(cursor, route)
   }
 
-  /** The subscription has ended or was replaced, so the client gets no more of its retained messages. */
+  /** The messages of a stream are sent like retained ones. Without a client, they wait in the stream. */
+  readStream(subscription: Subscription): void {
+    const { connection, durable, services, session } = this
+    if (connection === null || subscription.stream === undefined) return
+    this.streams ??= new StreamReaders(services, session, connection, durable)
+    this.streams.start(subscription, subscription.stream)
+  }
+
+  /** The subscription has ended or was replaced, so the client gets no more of its retained or kept messages. */
   stopReplay(topicFilter: string): void {
     this.retained?.stop(topicFilter)
+    this.streams?.stop(topicFilter)
   }
 
   /** Continues an exchange from another node. Returns false if its packet identifier is in use. */
@@ -215,7 +229,7 @@ export class Outgoing implements MemoryHolder {
   // --- messages out ------------------------------------------------------------------------------------------------
 
   /**
-   * Sends what the client can take now: first repeated packets, then the queue, then retained messages. Returns true if
+   * Sends what the client can take now: first repeated packets, then the queue, then retained messages and streams. Returns true if
    * there is more for the next turn.
    */
   pump(): boolean {
@@ -239,18 +253,23 @@ export class Outgoing implements MemoryHolder {
     }
     this.backlog?.readOn(queue.size, true, queue.bytes)
     if (this.backlog === null && this.judge?.settled === true) this.judge = null
-    if (this.exchangesUnread || this.retained === null) return false
-    return this.retained.pump(
-      // A retained message is read only when it can be sent at once, so the client gets the current one.
-      (route) =>
-        !connection.outlet.congested && !this.memory.postpones(null, this.session) &&
-        (route.qos === 0 || exchanges.canBegin),
-      (message, route) => {
-        if (message.mark === undefined && route.isForBridge) this.services.router.marks.mark(message)
-        // [MQTT-3.3.1-8] [MQTT5-3.3.1-9] RETAIN is 1 for a new subscription
-        this.send(message, route, true, this.durable?.deliver(message, route, true) ?? null)
-      }
+    if (this.exchangesUnread || (this.retained === null && this.streams === null)) return false
+    // These messages are read only when they can be sent at once. So the client gets the current retained one.
+    const mayDraw = (route: Route) =>
+      !connection.outlet.congested && !this.memory.postpones(null, this.session) &&
+      (route.qos === 0 || exchanges.canBegin)
+    // [MQTT-3.3.1-8] [MQTT5-3.3.1-9] RETAIN is 1 for a new subscription
+    if (this.retained?.pump(mayDraw, (message, route) => this.sendDrawn(message, route, true)) === true) return true
+    // The backlog may have earlier messages of a stream.
+    return this.backlog === null && this.streams !== null && this.streams.pump(
+      mayDraw,
+      (message, route) => this.sendDrawn(message, route, route.retainAsPublished && message.retain)
     )
+  }
+
+  private sendDrawn(message: Message, route: Route, retain: boolean): void {
+    if (message.mark === undefined && route.isForBridge) this.services.router.marks.mark(message)
+    this.send(message, route, retain, this.durable?.deliver(message, route, retain) ?? null)
   }
 
   private send(message: Message, route: Route, retain: boolean, record: DurableDelivery | null): void {
@@ -399,6 +418,7 @@ export class Outgoing implements MemoryHolder {
 
   /** The session does not need its messages any more. */
   release(): void {
+    this.streams?.close()
     this.memory.remove(this)
     this.queue.removeWhere(() => true)
     for (const entry of this.inflight.inOrder()) this.inflight.close(entry)

@@ -3,13 +3,17 @@
 import { parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import type { SubscriptionRow } from "../../store/Engine.ts"
+import { readPlace, writePlace } from "../streams/streamPlaces.ts"
 
 /** Up to this number, subscriptions are searched one by one. */
 const few = 8
 
+const noStreams: ReadonlyMap<string, Subscription> = new Map()
+
 export class Subscriptions {
   private list: Array<Subscription> = []
   private map: Map<string, Subscription> | null = null
+  private streams: Map<string, Subscription> | null = null
 
   get size(): number {
     return this.map === null ? this.list.length : this.map.size
@@ -23,6 +27,8 @@ export class Subscriptions {
   /** Replaces the subscription with the same topic filter. */
   set(subscription: Subscription): void {
     const { topicFilter } = subscription
+    if (subscription.stream === undefined) this.streams?.delete(topicFilter)
+    else (this.streams ??= new Map()).set(topicFilter, subscription)
     if (this.map !== null) {
       this.map.set(topicFilter, subscription)
       return
@@ -39,6 +45,7 @@ export class Subscriptions {
 
   /** Returns false if there was none. */
   delete(topicFilter: string): boolean {
+    this.streams?.delete(topicFilter)
     if (this.map !== null) return this.map.delete(topicFilter)
     const left = this.list.filter((one) => one.topicFilter !== topicFilter)
     const found = left.length < this.list.length
@@ -55,6 +62,11 @@ export class Subscriptions {
     return this.map === null ? this.list.map((one) => one.topicFilter) : this.map.keys()
   }
 
+  /** The subscriptions that read streams. */
+  get ofStreams(): ReadonlyMap<string, Subscription> {
+    return this.streams ?? noStreams
+  }
+
   topicFilters(): Array<string> {
     return this.map === null ? this.list.map((one) => one.topicFilter) : [...this.map.keys()]
   }
@@ -66,7 +78,23 @@ export const storedSubscription = (row: Omit<SubscriptionRow, "session">): Reado
   if (parsed === undefined) return []
   const { noLocal, qos, retainAsPublished, retainHandling, subscriptionIdentifier, topicFilter } = row
   const { filter, group, local } = parsed
-  return [
-    { topicFilter, filter, group, local, qos, noLocal, retainAsPublished, retainHandling, subscriptionIdentifier }
-  ]
+  const plain = {
+    topicFilter,
+    filter,
+    group,
+    local,
+    qos,
+    noLocal,
+    retainAsPublished,
+    retainHandling,
+    subscriptionIdentifier
+  }
+  return [row.streamPlace === undefined ? plain : { ...plain, ...readPlace(row.streamPlace) }]
+}
+
+export const subscriptionRow = (subscription: Subscription): Omit<SubscriptionRow, "session"> => {
+  const { filter, noLocal, qos, retainAsPublished, retainHandling, stream, subscriptionIdentifier, topicFilter } =
+    subscription
+  const row = { topicFilter, qos, noLocal, retainAsPublished, retainHandling, subscriptionIdentifier }
+  return stream === undefined ? row : { ...row, streamPlace: writePlace(stream, filter) }
 }

@@ -1,11 +1,12 @@
 // Decides on each filter of a SUBSCRIBE: it gets a Subscription or a reason code. Plain functions. The session keeps
 // the result and tells the router.
 import type { Settings } from "../../config/Settings.ts"
-import type { Subscribe, SubscriptionRequest } from "../../mqtt/Packet.ts"
+import type { StreamRequest, Subscribe, SubscriptionRequest } from "../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { hasWildcard, levelsOf, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import type { SessionServices } from "../SessionServices.ts"
+import { mostStreamSubscriptions, placeFor } from "../streams/streamPlaces.ts"
 import type { Subscriptions } from "./Subscriptions.ts"
 
 /**
@@ -19,6 +20,7 @@ export const judgeSubscription = (
   const { connection, access } = settings
   const { topicFilter } = request
   if (access.refusedSubscriptions.includes(topicFilter)) return ReasonCode.UnspecifiedError
+  if (request.streamFault !== undefined) return ReasonCode.TopicFilterInvalid
   const parsed = parseSharedFilter(topicFilter)
   if (parsed === undefined || !validateTopicFilter(parsed.filter)) return ReasonCode.TopicFilterInvalid
   if (
@@ -61,12 +63,27 @@ const settingBehind = ({ connection }: Settings, topicFilter: string, reasonCode
   }
 }
 
+/** Returns the limit that forbids a further subscription. `granted` are those of the same packet. */
+const limitReached = (
+  { mostSubscriptions, router, settings, streams }: SessionServices,
+  subscriptions: Subscriptions,
+  granted: ReadonlyArray<Subscription>,
+  stream: StreamRequest | undefined
+): string | undefined => {
+  if (router.subscriptionCount + granted.length >= mostSubscriptions) return "router.max_subscriptions"
+  if (subscriptions.size >= settings.session.maxSubscriptions) return "session.max_subscriptions"
+  if (stream === undefined) return undefined
+  if (subscriptions.ofStreams.size >= mostStreamSubscriptions) return `${mostStreamSubscriptions} streams of a session`
+  const opening = granted.filter((one) => one.stream?.name === stream.name).length
+  return streams.admits(stream.name, opening) ? undefined : `streams.${stream.name}.max_readers`
+}
+
 /** The decisions on the filters of one SUBSCRIBE. */
 export interface Judged {
   /** One for each filter, in their order. */
   readonly reasonCodes: ReadonlyArray<number>
   readonly granted: ReadonlyArray<Subscription>
-  /** The granted subscriptions whose retained messages the client wants. */
+  /** The granted subscriptions that read a stream, or whose retained messages the client wants. */
   readonly replays: ReadonlyArray<Subscription>
   /**
    * Restores the former subscriptions, because the router could not take the new ones. Returns refusals for all
@@ -89,27 +106,26 @@ export const grantSubscriptions = (
   // [MQTT-3.8.4-4] [MQTT5-3.8.4-5] The filters are handled one after the other, [MQTT-3.9.3-1] [MQTT5-3.9.3-1] and
   // their codes have the same order.
   const reasonCodes = packet.subscriptions.map((request) => {
-    const judged = judgeSubscription(settings, request, packet.subscriptionIdentifier)
-    if (typeof judged === "number") {
+    const plain = judgeSubscription(settings, request, packet.subscriptionIdentifier)
+    if (typeof plain === "number") {
       counters.subscriptions_refused_total++
       // A refusal by the access rules has its own line in the log, with the rule.
-      if (request.denied !== true) {
-        const { topicFilter } = request
-        const limit = settingBehind(settings, topicFilter, judged)
-        const named = { client_id: clientId, topic_filter: topicFilter, reason_code: judged, limit }
+      if (request.denied !== true || request.streamFault !== undefined) {
+        const { streamFault, topicFilter } = request
+        const limit = settingBehind(settings, topicFilter, plain)
+        const named = { client_id: clientId, topic_filter: topicFilter, reason_code: plain, limit, reason: streamFault }
         log.info("subscription refused", named)
-        const reason = reasonName(judged)
+        const reason = streamFault ?? reasonName(plain)
         log.history.record(clientId, { event: "subscription_denied", topic: topicFilter, by: limit, reason })
       }
-      return judged
+      return plain
     }
-    const previous = subscriptions.get(judged.topicFilter)
+    const { topicFilter } = request.stream ?? plain
+    const previous = subscriptions.get(topicFilter)
     const existed = previous !== undefined
-    const isFull = services.router.subscriptionCount + granted.length >= services.mostSubscriptions
-    if (!existed && (isFull || subscriptions.size >= settings.session.maxSubscriptions)) {
+    const limit = existed ? undefined : limitReached(services, subscriptions, granted, request.stream)
+    if (limit !== undefined) {
       counters.quota_exceeded_total++
-      const { topicFilter } = judged
-      const limit = isFull ? "router.max_subscriptions" : "session.max_subscriptions"
       log.warning("subscription refused: too many", { client_id: clientId, topic_filter: topicFilter, limit })
       log.history.record(clientId, {
         event: "subscription_denied",
@@ -119,14 +135,16 @@ export const grantSubscriptions = (
       })
       return ReasonCode.QuotaExceeded
     }
+    const judged = request.stream === undefined
+      ? plain
+      : { ...plain, topicFilter, stream: placeFor(services.streams, request.stream, previous?.stream) }
     subscriptions.set(judged) // [MQTT-3.8.4-3] [MQTT5-3.8.4-3] the same filter again replaces it
     granted.push(judged)
     before.push(previous)
     // [MQTT-3.3.1-6] [MQTT5-3.8.4-4] [MQTT5-3.3.1-9] [MQTT5-3.3.1-10] [MQTT5-3.3.1-11] Retain Handling. A shared
     // subscription gets no retained messages.
-    if (judged.group === undefined && (judged.retainHandling === 0 || (judged.retainHandling === 1 && !existed))) {
-      replays.push(judged)
-    }
+    const wantsRetained = judged.retainHandling === 0 || (judged.retainHandling === 1 && !existed)
+    if (judged.stream !== undefined || (judged.group === undefined && wantsRetained)) replays.push(judged)
     return judged.qos
   })
   const takeBack = () => {

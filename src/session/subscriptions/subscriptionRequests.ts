@@ -19,6 +19,7 @@ import type { HeldAnswer } from "../HeldAnswers.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { SessionServices } from "../SessionServices.ts"
+import { withStreamRequests } from "../streams/streamRequests.ts"
 import { grantSubscriptions, routerIsFull } from "./grantSubscriptions.ts"
 import { Subscriptions } from "./Subscriptions.ts"
 
@@ -50,7 +51,8 @@ export const subscribe = (session: SubscribingSession, connection: Requester, pa
   if (isByClient && packet.filtered) {
     session.outgoing.judge = new ReadJudge(connection, awaitedPermissions(connection), () => subscriptions, true)
   }
-  const { granted, reasonCodes, replays, takeBack } = grantSubscriptions(services, clientId, subscriptions, packet)
+  const wanted = isByClient ? packet : withStreamRequests(services, "", packet)
+  const { granted, reasonCodes, replays, takeBack } = grantSubscriptions(services, clientId, subscriptions, wanted)
   const { packetIdentifier } = packet
   const done = { _tag: "Subscribed", connection, packetIdentifier, reasonCodes, granted, replays } as const
   if (granted.length === 0) return subscribed(session, done)

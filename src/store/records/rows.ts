@@ -67,9 +67,13 @@ export const readSession = (from: RecordReader, session: number): SessionRow => 
 }
 
 export const writeSubscription = (to: RecordWriter, row: SubscriptionRow): void => {
-  to.uint8(row.qos | (row.noLocal ? 4 : 0) | (row.retainAsPublished ? 8 : 0) | (row.retainHandling << 4))
+  const { noLocal, qos, retainAsPublished, retainHandling, streamPlace } = row
+  to.uint8(
+    qos | (noLocal ? 4 : 0) | (retainAsPublished ? 8 : 0) | (retainHandling << 4) | (streamPlace === undefined ? 0 : 64)
+  )
   to.uint32(row.subscriptionIdentifier)
   to.text(row.topicFilter)
+  if (streamPlace !== undefined) to.text(streamPlace)
 }
 
 const qualities = [0, 1, 2, 0] as const
@@ -84,7 +88,8 @@ export const readSubscription = (from: RecordReader, session: number): Subscript
     noLocal: (flags & 4) !== 0,
     retainAsPublished: (flags & 8) !== 0,
     retainHandling: qualities[(flags >> 4) & 3] ?? 0,
-    subscriptionIdentifier
+    subscriptionIdentifier,
+    ...((flags & 64) === 0 ? {} : { streamPlace: from.text() })
   }
 }
 

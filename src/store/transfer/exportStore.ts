@@ -1,5 +1,6 @@
 // Reads a whole store page by page, for an export, and for a check that only reads every row once.
 import { Effect } from "effect"
+import { eachRecordPage } from "../eachRecord.ts"
 import type { StoreFailure } from "../Engine.ts"
 import type { StoreReader } from "../StoreReader.ts"
 import {
@@ -50,22 +51,8 @@ export const exportStore = <E>(
       topic = last.topic
       yield* write(retained.map((one) => retainedLine(one.topic, one.message)))
     }
-    for (const kind of yield* reader.recordKinds) yield* records(reader, kind, write)
-  })
-
-const records = <E>(
-  reader: StoreReader,
-  kind: string,
-  write: (lines: ReadonlyArray<Line>) => Effect.Effect<void, E>
-): Effect.Effect<void, E | StoreFailure> =>
-  Effect.gen(function* () {
-    let after = ""
-    while (true) {
-      const page = yield* reader.readRecords(kind, after, pageSize)
-      const last = page.at(-1)
-      if (last === undefined) return
-      after = last.key
-      yield* write(page.map(recordLine))
+    for (const kind of yield* reader.recordKinds) {
+      yield* eachRecordPage(reader, kind, (page) => write(page.map(recordLine)))
     }
   })
 

@@ -63,7 +63,8 @@ const Line = Schema.Union([
       no_local: Schema.Boolean,
       retain_as_published: Schema.Boolean,
       retain_handling: Schema.Literals([0, 1, 2]),
-      subscription_identifier: Number0
+      subscription_identifier: Number0,
+      stream_place: Schema.optionalKey(Schema.String)
     })
   }),
   Schema.Struct({
@@ -150,7 +151,8 @@ export const subscriptionLine = (row: SubscriptionRow): Line => ({
     no_local: row.noLocal,
     retain_as_published: row.retainAsPublished,
     retain_handling: row.retainHandling,
-    subscription_identifier: row.subscriptionIdentifier
+    subscription_identifier: row.subscriptionIdentifier,
+    ...(row.streamPlace === undefined ? {} : { stream_place: row.streamPlace })
   }
 })
 
@@ -161,7 +163,8 @@ export const subscriptionOf = ({ subscription: row }: Extract<Line, { subscripti
   noLocal: row.no_local,
   retainAsPublished: row.retain_as_published,
   retainHandling: row.retain_handling,
-  subscriptionIdentifier: row.subscription_identifier
+  subscriptionIdentifier: row.subscription_identifier,
+  ...(row.stream_place === undefined ? {} : { streamPlace: row.stream_place })
 })
 
 const messageFields = (row: RetainedMessage) => ({

@@ -9,6 +9,7 @@ import type { Journal } from "../../../store/Journal.ts"
 import type { HeldLease } from "../../../store/shared/HeldLease.ts"
 import type { MemberEngine } from "../../../store/shared/openMemberStore.ts"
 import type { MemberRow } from "../../../store/shared/SharedDatabase.ts"
+import { moveLogs } from "../../../stream/moveLogs.ts"
 import type { Broker } from "../../Broker.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
 import { type StandIn, until } from "./StandIn.ts"
@@ -61,7 +62,11 @@ export class Relief {
       this.obstacle ??= "the other members do not take all sessions"
       yield* Effect.sleep(offerAgainMillis)
     }
+    yield* this.passOnStreams
+    yield* until(() => this.isInTouch())
     yield* this.standIn.node.leave(this.excluded)
+    // Wills may have been published meanwhile.
+    yield* this.passOnStreams
     if ((yield* this.isEmpty) && !this.members().some((member) => this.standIn.owes(member))) return
     return yield* Effect.fail(storeFailure("other", "a session or a message has arrived while the stand-in left"))
   })
@@ -69,6 +74,11 @@ export class Relief {
   readonly stop = Effect.suspend(() => {
     this.excluded.push(...this.standIn.node.membership.present)
     return this.standIn.broker.shutdown
+  })
+
+  private readonly passOnStreams = Effect.suspend(() => {
+    this.obstacle = "this node has not got all messages of the streams"
+    return moveLogs(this.standIn.broker.services.streams, this.adoption.host.services.streams)
   })
 
   /** If all nodes have started under new names, only this store has the users and the retained messages. */

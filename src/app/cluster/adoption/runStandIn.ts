@@ -5,6 +5,7 @@ import type { Membership } from "../../../cluster/membership/Membership.ts"
 import { withSchema } from "../../../config/storeUrl.ts"
 import { storeFailure } from "../../../store/Engine.ts"
 import { openPostgres, openPostgresReader } from "../../../store/postgres/PostgresEngine.ts"
+import { moveLogs } from "../../../stream/moveLogs.ts"
 import type { Broker } from "../../Broker.ts"
 import { logSink } from "../../makeFoundation.ts"
 import { commitLastBatches } from "../../store/commitLastBatches.ts"
@@ -54,7 +55,7 @@ export const runStandIn = Effect.fnUntraced(function* (adoption: Adoption) {
   log.info("cluster: member adopted", { node: name, sessions })
 }, Effect.scoped)
 
-const handOver = Effect.fnUntraced(function* ({ absent, members, name }: Adoption, standIn: StandIn) {
+const handOver = Effect.fnUntraced(function* ({ absent, host, members, name }: Adoption, standIn: StandIn) {
   const { services } = standIn.broker
   const others = () => members.present.filter((other) => other !== name)
   const hasMetAll = () => others().every((other) => standIn.hasMet(other))
@@ -64,7 +65,11 @@ const handOver = Effect.fnUntraced(function* ({ absent, members, name }: Adoptio
   if (!hasMetAll()) return yield* notAdopted("the stand-in cannot reach all members")
   if (!owesNothing()) return yield* notAdopted("a member or a sink does not take the stored messages")
 
+  const passStreams = Effect.suspend(() => moveLogs(services.streams, host.services.streams))
+  yield* passStreams
   yield* standIn.node.leave(standIn.otherStandIns)
+  // Wills may have been published meanwhile.
+  yield* passStreams
   services.journal.deleteRecord(memberStoreKind, name)
   yield* commitLastBatches(services)
 })

@@ -1,0 +1,38 @@
+// `[streams.<name>]`: the history of topics.
+import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { duration, integer, size, textList } from "../settingCodecs.ts"
+import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../table.ts"
+
+const isPlainFilter = (text: string): boolean =>
+  validateTopicFilter(text) && !/^\$(share|queue|local|stream|s)\//.test(text)
+
+const filters = textList(`topic filters such as "sensors/#", without a prefix such as $share/`, isPlainFilter)
+
+const fields = {
+  filters: setting("filters", filters, ["sensors/#"], "required")`
+    The topic filters of the messages that the stream keeps. Required.`,
+  maxAgeMillis: setting("max_age", duration("1s", "3650d", "never"), "7d")`
+    Older messages are deleted, {range}. "never" = only max_bytes applies.`,
+  maxBytes: setting("max_bytes", size("1MiB", "16TiB"), "1GiB")`
+    The size of the stream on each node, {range}. Above it, the oldest messages are deleted. Each worker of a node gets
+    an equal part.`,
+  maxReaders: setting("max_readers", integer(1, 10_000_000), 10_000)`
+    Subscriptions and requests that read the stream on one node or worker at the same time, {range}. Further ones are
+    refused with 0x97.`
+}
+
+export const streamDefaults = defaultsOf(fields)
+
+export const streams = namedSection({
+  example: "sensors",
+  hasUniformNames: true,
+  hasUniformTables: true,
+  isLive: true,
+  explanation: `
+    A stream keeps the messages of its topic filters, whether anybody subscribes or not. Every client can read them
+    later (docs/history.md). Each table [streams.NAME] is one stream. NAME has 1 to 64 letters, digits, - and _. A
+    reload applies changes.`,
+  fields
+}, tableSchema(fields, streamDefaults))
+
+export type StreamSettings = Named<ValuesOf<typeof fields>>

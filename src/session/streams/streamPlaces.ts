@@ -1,0 +1,31 @@
+// Gives a new subscription its place in a stream, and turns that place into the text of a stored subscription and back.
+import type { StreamRequest } from "../../mqtt/Packet.ts"
+import type { StreamPlace, Subscription } from "../../router/Subscription.ts"
+import { forever, parseRange } from "../../stream/streamFilter.ts"
+import type { Streams } from "../../stream/Streams.ts"
+
+/** The limit for the subscriptions of one session that read streams. */
+export const mostStreamSubscriptions = 100
+
+/** Many clients subscribe again after each reconnect. They go on at their position, unless they ask for another start. */
+export const placeFor = (
+  streams: Streams,
+  { name, range }: StreamRequest,
+  previous: StreamPlace | undefined
+): StreamPlace => {
+  if (previous?.name === name && previous.range === range) return previous
+  const { start, until } = parseRange(range, streams.parts.now()) ?? { start: { _tag: "Latest" }, until: forever }
+  return { name, range, until, position: streams.positionAt(name, start).toString() }
+}
+
+/** Only the filter may have spaces, so it comes last. */
+export const writePlace = ({ name, position, range, until }: StreamPlace, filter: string): string =>
+  [name, encodeURIComponent(range), until, position, filter].join(" ")
+
+export const readPlace = (text: string): Pick<Subscription, "filter" | "stream"> => {
+  const [name = "", range = "", until = "", position = "", ...filter] = text.split(" ")
+  return {
+    filter: filter.join(" "),
+    stream: { name, range: decodeURIComponent(range), until: Number(until), position }
+  }
+}

@@ -1,0 +1,70 @@
+// Recognises the filters of a SUBSCRIBE that read a stream. Such a request goes on with its inner filter, so access rules,
+// mount points and plugins judge it like any other subscription. Plain functions.
+// Invariant: the name of a stream grants nothing.
+import type { StreamSettings } from "../../config/Settings.ts"
+import type { StreamRequest, Subscribe, SubscriptionRequest } from "../../mqtt/Packet.ts"
+import { parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
+import { commonFilter } from "../../mqtt/topicRelations.ts"
+import { isStreamFilter, parseRange, parseStreamFilter, startForms } from "../../stream/streamFilter.ts"
+import type { Streams } from "../../stream/Streams.ts"
+import { mountedFilter } from "../mountpoint.ts"
+import type { SessionServices } from "../SessionServices.ts"
+
+/** With this user property, an MQTT 5 client of EMQX gives the start. */
+const offsetProperty = "stream-offset"
+
+/** The prefixes are special only if a stream is declared. */
+export const withStreamRequests = (
+  { settings, streams }: Pick<SessionServices, "settings" | "streams">,
+  mountpoint: string,
+  packet: Subscribe
+): Subscribe => {
+  if (streams.declared.length === 0) return packet
+  const offset = packet.userProperties.find(([name]) => name === offsetProperty)?.[1]
+  const subscriptions = packet.subscriptions.map((request): SubscriptionRequest => {
+    const written = request.topicFilter
+    if (!isStreamFilter(parseSharedFilter(written)?.filter ?? "")) return request
+    const found = findStream(streams, mountpoint, written, offset)
+    const topicFilter = mountedFilter(settings, mountpoint, written)
+    return "fault" in found
+      ? { ...request, streamFault: found.fault }
+      : { ...request, topicFilter: found.filter, stream: { name: found.name, range: found.range, topicFilter } }
+  })
+  return { ...packet, subscriptions }
+}
+
+type Found = (Omit<StreamRequest, "topicFilter"> & { readonly filter: string }) | { readonly fault: string }
+
+const findStream = (streams: Streams, mountpoint: string, written: string, offset: string | undefined): Found => {
+  const parsed = isStreamFilter(written) ? parseStreamFilter(written) : undefined
+  const { filter, name, range = offset ?? "latest" } = parsed ?? {}
+  if (parsed === undefined || (filter !== undefined && parseSharedFilter(filter)?.filter !== filter)) {
+    return { fault: "the filter is empty, or has $share/, $queue/ or $local/, which cannot read a stream" }
+  }
+  if (parseRange(range, streams.parts.now()) === undefined) {
+    return { fault: `"${range}" is no start or range. A start is ${startForms}` }
+  }
+  if (filter !== undefined && !validateTopicFilter(filter)) return { fault: "the inner filter is not valid" }
+  if (name === undefined) {
+    return filter === undefined
+      ? { fault: "$s/START/ needs a topic filter" }
+      : chosen(streams, mountpoint, filter, range)
+  }
+  const stream = streams.declared.find((one) => one.name === name)
+  if (stream === undefined) return { fault: `there is no stream "${name}"` }
+  return { name, range, filter: filter ?? wholeStream(stream, mountpoint) }
+}
+
+const chosen = (streams: Streams, mountpoint: string, filter: string, range: string): Found => {
+  const covering = streams.covering(mountpoint + filter)
+  const [stream, other] = covering.length > 0 ? covering.slice(0, 1) : streams.overlapping(mountpoint + filter)
+  if (stream === undefined) return { fault: "no stream keeps these topics" }
+  if (other !== undefined) return { fault: "several streams keep a part of these topics; name one with $stream/NAME" }
+  return { name: stream.name, range, filter }
+}
+
+/** The filter as the client would write it. It is narrow, so that a client with rights for these topics may read. */
+const wholeStream = ({ filters }: StreamSettings, mountpoint: string): string => {
+  const common = filters.reduce(commonFilter)
+  return common.startsWith(mountpoint) && common !== mountpoint ? common.slice(mountpoint.length) : "#"
+}

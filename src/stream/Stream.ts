@@ -1,0 +1,208 @@
+// One stream on this node. It is a subscriber of the router with `$local/` filters, so it gets the messages that are
+// published here, in the turn of their publisher. It appends them to its own log, and deletes what exceeds its limits.
+// It may also have the closed logs of former workers and adopted members.
+// Invariant: the acknowledgement of a message with QoS 1 or 2 waits for the batch that has it.
+import { randomBytes } from "node:crypto"
+import type { StreamSettings } from "../config/Settings.ts"
+import type { EventLog } from "../metrics/EventLog.ts"
+import type { Message } from "../mqtt/Message.ts"
+import type { Subscriber } from "../router/Subscriber.ts"
+import { TopicTrie } from "../router/TopicTrie.ts"
+import type { Journal } from "../store/Journal.ts"
+import type { BlockStore } from "./log/BlockStore.ts"
+import { StreamLog } from "./log/StreamLog.ts"
+
+/** The head stays within a buffer of 4 MiB. */
+const mostSegmentBytes = 4 * 1024 * 1024 - 64 * 1024
+/** A segment is at most this part of a limit, because it is deleted as a whole. */
+const segmentsAtLeast = 16
+/** Limit of segments that one call deletes, so that a lowered limit does not make one long commit. */
+const deletionsAtOnce = 16
+
+export interface StreamParts {
+  readonly journal: Journal
+  readonly blocks: BlockStore
+  readonly log: EventLog
+  /** The system's time in ms since 1970. */
+  readonly now: () => number
+}
+
+/** Gets the offset of the first matching message. That message may not be committed yet. */
+type Watcher = (offset: number) => void
+
+/** Totals since the start. */
+export class StreamTotals {
+  kept = 0
+  /** Messages with QoS 0 that came while the store failed or was full. */
+  notKept = 0
+  deletedByAge = 0
+  deletedBySize = 0
+  /** Messages that readers on this node have got. */
+  read = 0
+  readersRefused = 0
+  /** How often a reader on this node was told that messages at its position are lost. */
+  losses = 0
+}
+
+export class Stream implements Subscriber {
+  readonly name: string
+  /** The router counts only subscribers with the id of a client as clients. */
+  readonly clientId: string
+  readonly connected = true
+  readonly durable: object | null
+  readonly totals = new StreamTotals()
+  /** Undefined if the settings do not have the stream any more. Its messages then expire by their last limits. */
+  settings: StreamSettings | undefined = undefined
+  readonly logs = new Map<string, StreamLog>()
+  /** The cursors on this node. */
+  readers = 0
+  /** Nothing is deleted while the logs are copied to another store. */
+  isMoving = false
+  private readonly parts: StreamParts
+  private own: StreamLog | undefined = undefined
+  private limits = { maxAgeMillis: Infinity, maxBytes: Infinity }
+  private segmentBytes = mostSegmentBytes
+  private readonly watchers = new TopicTrie<Set<Watcher>>()
+
+  constructor(name: string, parts: StreamParts) {
+    this.name = name
+    this.clientId = `rule:stream:${name}`
+    this.durable = parts.journal.enabled ? this : null
+    this.parts = parts
+  }
+
+  get bytes(): number {
+    return [...this.logs.values()].reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  /** Readers that begin get no message from before this time. */
+  get oldestAllowed(): number {
+    return Math.max(0, this.parts.now() - this.limits.maxAgeMillis)
+  }
+
+  /** `maxBytes` is the part of this worker. */
+  declare(settings: StreamSettings, maxBytes: number): void {
+    const { maxAgeMillis } = settings
+    this.settings = settings
+    this.limits = { maxAgeMillis, maxBytes }
+    this.segmentBytes = Math.min(mostSegmentBytes, maxBytes / segmentsAtLeast)
+    this.own ??= this.newLog()
+    for (const log of this.logs.values()) {
+      if (log.row.maxAgeMillis !== maxAgeMillis || log.row.maxBytes !== maxBytes) log.change(this.limits)
+    }
+  }
+
+  add(log: StreamLog): void {
+    this.logs.set(log.id, log)
+    if (log.row.state === "open") this.own = log
+    if (this.settings === undefined) this.limits = { maxAgeMillis: log.row.maxAgeMillis, maxBytes: log.row.maxBytes }
+  }
+
+  /** The own log gets no more messages. A later one begins a new log. */
+  closeOwnLog(): void {
+    this.own?.seal()
+    this.own?.change({ state: "closed" })
+    this.own = undefined
+  }
+
+  private newLog(): StreamLog {
+    const { blocks, journal, now } = this.parts
+    const row = { ...this.limits, stream: this.name, state: "open", expiredBefore: 0 } as const
+    const log = new StreamLog(randomBytes(6).toString("hex"), row, journal, blocks)
+    log.change({})
+    log.begin(now())
+    this.logs.set(log.id, log)
+    return log
+  }
+
+  // --- new messages ------------------------------------------------------------------------------------------------
+
+  deliver(message: Message): void {
+    const { journal, now } = this.parts
+    // `publish` has refused QoS 1 and 2 in this case, unless the publisher cannot be told.
+    if (message.qos === 0 && (journal.failing !== null || journal.isOverQuota)) return this.drop(message)
+    const log = this.own ??= this.newLog()
+    const offset = log.append(message, now())
+    this.totals.kept++
+    if (this.watchers.size > 0) this.tellWatchers(message.topic, offset)
+    if (log.head.isFull(this.segmentBytes)) {
+      log.seal()
+      this.deleteExcess()
+    }
+    // The publisher is read no further while its message has a batch and the journal is full.
+    if (message.qos === 0 && journal.isFull) journal.announce(true)
+  }
+
+  private drop({ topic }: Message): void {
+    this.totals.notKept++
+    const reason = this.parts.journal.failing?.message ?? "the store has reached store.max_size"
+    this.parts.log.warning("stream: message with QoS 0 not kept", { stream: this.name, topic, reason })
+  }
+
+  /** Called before the journal closes its batch. */
+  recordRun(): void {
+    this.own?.recordRun()
+  }
+
+  /** Calls `watcher` for each matching message, until the returned function is called. */
+  watch(filter: string, watcher: Watcher): () => void {
+    const watchers = this.watchers.get(filter) ?? new Set()
+    this.watchers.set(filter, watchers.add(watcher))
+    return () => {
+      if (watchers.delete(watcher) && watchers.size === 0) this.watchers.delete(filter)
+    }
+  }
+
+  private tellWatchers(topic: string, offset: number): void {
+    const found: Array<Set<Watcher>> = []
+    this.watchers.match(topic, found)
+    for (const watchers of found) for (const watcher of watchers) watcher(offset)
+  }
+
+  // --- old messages ------------------------------------------------------------------------------------------------
+
+  /** Called every second. */
+  expire(): void {
+    if (this.isMoving || this.parts.journal.failing !== null) return
+    const { oldestAllowed, own } = this
+    if (own !== undefined) {
+      own.formerHead = undefined
+      if (own.head.firstTime < this.parts.now() - this.limits.maxAgeMillis / segmentsAtLeast) own.seal()
+    }
+    for (const log of this.logs.values()) {
+      for (let left = deletionsAtOnce; left > 0 && (log.segments[0]?.lastTime ?? Infinity) < oldestAllowed; left--) {
+        this.totals.deletedByAge += log.deleteOldest()
+      }
+      if (log.messages === 0 && log !== own) this.remove(log)
+    }
+    if (this.settings === undefined) this.closeOwnLog()
+    this.deleteExcess()
+  }
+
+  /** The newest segment of the own log stays, even if one large message exceeds the limit. */
+  private deleteExcess(): void {
+    if (this.isMoving) return
+    for (let left = deletionsAtOnce; left > 0 && this.bytes + this.headRoom > this.limits.maxBytes; left--) {
+      const [oldest] = [...this.logs.values()]
+        .filter((log) => log.segments.length > (log === this.own ? 1 : 0))
+        .sort((one, other) => (one.segments[0]?.lastTime ?? 0) - (other.segments[0]?.lastTime ?? 0))
+      if (oldest === undefined) return
+      if (this.totals.deletedBySize === 0) {
+        const limit = `streams.${this.name}.max_bytes`
+        this.parts.log.info("stream: full, the oldest messages are deleted from now on", { stream: this.name, limit })
+      }
+      this.totals.deletedBySize += oldest.deleteOldest()
+    }
+  }
+
+  /** The bytes that the head may get before the next check. */
+  private get headRoom(): number {
+    return this.own === undefined ? 0 : Math.max(0, this.segmentBytes - this.own.head.bytes)
+  }
+
+  /** The log has no messages any more. */
+  remove(log: StreamLog): void {
+    log.delete()
+    this.logs.delete(log.id)
+  }
+}

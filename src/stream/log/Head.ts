@@ -1,0 +1,110 @@
+// The newest messages of a log, in memory and in the order in which they came. When the head is large or old enough, its
+// log cuts it into the blocks of a segment. Plain state of one StreamLog.
+// Invariant: written bytes never change, so the store and readers may keep views of them.
+import type { Message } from "../../mqtt/Message.ts"
+import { RecordWriter } from "../../store/records/RecordWriter.ts"
+import { Items, mostItems, type Selection, writeItem } from "./items.ts"
+import type { TopicChoice } from "./TopicChoice.ts"
+
+/** A block ends with the item that brings it to this size. */
+export const blockBytes = 16 * 1024
+
+/** The topics of a head are sorted within one turn. */
+const mostTopics = 16_384
+
+export class Head {
+  /** The offset of the first message. */
+  readonly first: number
+  /** The offset of the next message. */
+  end: number
+  firstTime = 0
+  lastTime = 0
+  private readonly to = new RecordWriter()
+  private readonly starts: Array<number> = []
+  private readonly topics: Array<string> = []
+  /** The starts of the items of each topic. */
+  private readonly byTopic = new Map<string, Array<number>>()
+
+  constructor(first: number) {
+    this.first = this.end = first
+  }
+
+  get count(): number {
+    return this.starts.length
+  }
+
+  get bytes(): number {
+    return this.to.length
+  }
+
+  isFull(mostBytes: number): boolean {
+    return this.to.length >= mostBytes || this.count === mostItems || this.byTopic.size === mostTopics
+  }
+
+  append(message: Message, time: number): void {
+    const start = this.to.length
+    writeItem(this.to, this.end - this.first, time, message)
+    this.note(start, message.topic, time)
+    this.end++
+  }
+
+  /** Takes items from the store. After damage some may be missing, so the head can only be cut into blocks then. */
+  restore(bytes: Uint8Array): void {
+    const items = new Items(bytes)
+    for (let at = 0; at < items.length; at = items.end(at)) {
+      this.note(this.to.length + at, items.topic(at), items.time(at))
+      this.end = this.first + items.index(at) + 1
+    }
+    this.to.raw(bytes)
+  }
+
+  private note(start: number, topic: string, time: number): void {
+    if (this.starts.push(start) === 1) this.firstTime = time
+    this.lastTime = time
+    this.topics.push(topic)
+    const ofTopic = this.byTopic.get(topic)
+    if (ofTopic === undefined) this.byTopic.set(topic, [start])
+    else ofTopic.push(start)
+  }
+
+  /** The items from this offset on. */
+  bytesFrom(offset: number): Uint8Array {
+    return this.to.written().subarray(this.starts[offset - this.first])
+  }
+
+  /** Up to `most` matching messages with an offset from `from` and below `before`. */
+  select(choice: TopicChoice, from: number, before: number, most = Infinity): Selection {
+    const { first, starts, topics } = this
+    const chosen: Array<number> = []
+    const end = Math.min(before - first, this.count)
+    for (let index = Math.max(0, from - first); index < end && chosen.length < most; index++) {
+      if (choice.matches(topics[index] ?? "")) chosen.push(index)
+    }
+    const items = new Items(this.to.written())
+    const startOf = (nth: number): number => starts[chosen[nth] ?? 0] ?? 0
+    return {
+      count: chosen.length,
+      offset: (nth) => first + (chosen[nth] ?? 0),
+      time: (nth) => items.time(startOf(nth)),
+      item: (nth) => items.bytes(startOf(nth))
+    }
+  }
+
+  /** Sorts the items by topic, so that the messages of one topic can be read without the others. */
+  toBlocks(): ReadonlyArray<{ readonly bytes: Uint8Array; readonly lastTopic: string }> {
+    const items = new Items(this.to.written())
+    const sorted = new Uint8Array(items.length)
+    const blocks: Array<{ readonly bytes: Uint8Array; readonly lastTopic: string }> = []
+    let blockStart = 0
+    let filled = 0
+    for (const lastTopic of [...this.byTopic.keys()].sort()) {
+      for (const start of this.byTopic.get(lastTopic) ?? []) {
+        filled += items.buffer.copy(sorted, filled, start, items.end(start))
+        if (filled - blockStart < blockBytes && filled < sorted.length) continue
+        blocks.push({ bytes: sorted.subarray(blockStart, filled), lastTopic })
+        blockStart = filled
+      }
+    }
+    return blocks
+  }
+}

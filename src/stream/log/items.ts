@@ -1,0 +1,96 @@
+// An item is one message of a stream as bytes. It is the same in memory, in the store and between nodes.
+//
+//   size (4)  index in its segment (2)  time in ms (6)  QoS and RETAIN (1)  topic  publisher  properties  payload
+//
+// Texts and properties have their length before them, as a varint. The properties are those of MQTT 5.
+// Invariant: every later version can read these bytes.
+import { Buffer } from "node:buffer"
+import type { Message } from "../../mqtt/Message.ts"
+import { Shape } from "../../mqtt/publishLayout.ts"
+import { publishPropertiesSize, writePublishProperties } from "../../mqtt/publishProperties.ts"
+import { RecordReader } from "../../store/records/RecordReader.ts"
+import type { RecordWriter } from "../../store/records/RecordWriter.ts"
+
+/** The index has two bytes. */
+export const mostItems = 65_536
+
+const indexAt = 4
+const timeAt = 6
+const shapeAt = 12
+const topicAt = 13
+
+export const writeItem = (to: RecordWriter, index: number, time: number, message: Message): void => {
+  const start = to.length
+  to.uint32(0)
+  to.uint16(index)
+  to.uint32(time >>> 0)
+  to.uint16(Math.floor(time / 2 ** 32))
+  to.uint8(message.shape & (Shape.QoS | Shape.Retain))
+  to.shortText(message.topic)
+  to.shortText(message.publisher)
+  // A topic alias is not among these, and a mark of bridges stands beside them.
+  const { properties } = message
+  const size = publishPropertiesSize(properties)
+  to.varint(size)
+  if (size > 0) {
+    const bytes = Buffer.allocUnsafe(size)
+    writePublishProperties(properties, bytes, 0)
+    to.raw(bytes)
+  }
+  to.raw(message.payload)
+  to.overwriteUint32(start, to.length - start)
+}
+
+/** Items one after the other. Each method takes the position at which an item starts. */
+export class Items {
+  readonly buffer: Buffer
+  private readonly reader: RecordReader
+
+  constructor(bytes: Uint8Array) {
+    this.buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+    this.reader = new RecordReader(bytes)
+  }
+
+  get length(): number {
+    return this.buffer.length
+  }
+
+  end(at: number): number {
+    return at + this.buffer.readUInt32LE(at)
+  }
+
+  index(at: number): number {
+    return this.buffer.readUInt16LE(at + indexAt)
+  }
+
+  time(at: number): number {
+    return this.buffer.readUInt32LE(at + timeAt) + this.buffer.readUInt16LE(at + timeAt + 4) * 2 ** 32
+  }
+
+  /** The bits of `Shape` for QoS and RETAIN. */
+  shape(at: number): number {
+    return this.buffer.readUInt8(at + shapeAt)
+  }
+
+  topic(at: number): string {
+    return this.fromTopic(at).shortText()
+  }
+
+  /** Returns a reader at the topic. All items share it, so use it at once. */
+  fromTopic(at: number): RecordReader {
+    this.reader.offset = at + topicAt
+    return this.reader
+  }
+
+  bytes(at: number): Uint8Array {
+    return this.buffer.subarray(at, this.end(at))
+  }
+}
+
+/** Some messages of one segment, in their order. `nth` counts from 0 to `count`. */
+export interface Selection {
+  readonly count: number
+  offset(nth: number): number
+  time(nth: number): number
+  item(nth: number): Uint8Array
+}

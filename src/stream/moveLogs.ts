@@ -1,0 +1,59 @@
+// Moves the logs of one broker into the store of another broker in the same process. A former worker and an adopted
+// member give their messages away like this. A log keeps its id and its offsets, so positions stay valid.
+// Invariant: a log is closed before it is copied, and deleted only after the copy is complete and committed.
+import { Effect } from "effect"
+import { awaitBatch } from "../store/awaitBatch.ts"
+import { segmentKey, segmentKind, writeSegment } from "./log/records.ts"
+import { StreamLog } from "./log/StreamLog.ts"
+import type { Stream, StreamParts } from "./Stream.ts"
+import type { Streams } from "./Streams.ts"
+
+const blocksAtOnce = 64
+
+const committed = ({ journal }: StreamParts) => Effect.suspend(() => awaitBatch(journal, journal.barrier()))
+
+export const moveLogs = (from: Streams, heir: Streams) =>
+  Effect.forEach(from.all(), (stream) =>
+    Effect.acquireUseRelease(
+      Effect.sync(() => stream.isMoving = true),
+      () => moveStream(stream, from.parts, heir),
+      () => Effect.sync(() => stream.isMoving = false)
+    ), { discard: true })
+
+const moveStream = Effect.fnUntraced(function* (stream: Stream, from: StreamParts, heir: Streams) {
+  stream.closeOwnLog()
+  const logs = [...stream.logs.values()]
+  yield* committed(from)
+  for (const log of logs) {
+    if (log.messages > 0 && heir.find(stream.name)?.logs.has(log.id) !== true) yield* copy(log, from, heir)
+    while (log.deleteOldest() > 0) yield* committed(from)
+    stream.remove(log)
+  }
+  yield* committed(from)
+})
+
+/** If the process ends meanwhile, the next start of the heir deletes the incomplete copy. */
+const copy = Effect.fnUntraced(function* (log: StreamLog, from: StreamParts, heir: Streams) {
+  const { blocks, journal, now } = heir.parts
+  const arriving = new StreamLog(log.id, log.row, journal, blocks)
+  arriving.change({ state: "arriving" })
+  const copySegments = Effect.gen(function* () {
+    for (const segment of log.segments) {
+      journal.putRecord(segmentKind, segmentKey(log.id, segment.first), writeSegment(segment))
+      arriving.addSegment(segment)
+      for (let block = 0; block <= segment.blocks; block += blocksAtOnce) {
+        const count = Math.min(blocksAtOnce, segment.blocks + 1 - block)
+        for (const [nth, bytes] of (yield* from.blocks.read(log.id, segment.first, block, count)).entries()) {
+          // A damaged block stays missing, so that readers are told.
+          if (bytes !== undefined) blocks.put(log.id, segment.first, block + nth, bytes)
+        }
+        yield* committed(heir.parts)
+      }
+    }
+  })
+  yield* Effect.onError(copySegments, () => Effect.sync(() => arriving.delete()))
+  arriving.change({ state: "closed" })
+  arriving.begin(now())
+  heir.streamOf(log.row.stream).add(arriving)
+  yield* committed(heir.parts)
+})

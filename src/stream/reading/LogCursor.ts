@@ -1,0 +1,144 @@
+// Reads one log for a StreamCursor, a page at a time. At the end of the log it waits for the next matching message.
+// Invariant: the position has the offset of the first message that the reader has not taken.
+import { Items } from "../log/items.ts"
+import type { Answers, LossReason, Question, Questions, Subject } from "./LogSource.ts"
+import type { Position } from "./Position.ts"
+import type { HeldPage, Sources } from "./Sources.ts"
+import { StreamMessage } from "./StreamMessage.ts"
+
+/** A reader at the end asks again after this time, so that its position passes the messages of other topics. */
+const watchMillis = 30_000
+
+const offsetBytes = 8
+
+/** The StreamCursor, as its logs see it. */
+export interface LogOwner {
+  readonly subject: Subject
+  readonly until: number
+  readonly position: Position
+  readonly sources: Sources
+  /** Returns a greater number at each call. It shows whether a question was asked after an answer had come. */
+  tick(): number
+  /** `done` is not called if the node is absent. The owner closes its logs then. Returns a function that cancels. */
+  ask<Kind extends Question>(
+    node: string,
+    kind: Kind,
+    question: Questions[Kind],
+    done: (answer: Answers[Kind]) => void
+  ): () => void
+  lost(node: string, reason: LossReason): void
+}
+
+export class LogCursor implements HeldPage {
+  readonly node: string
+  readonly log: string
+  /** The tick at which the present page came. */
+  cameAt = 0
+  /** The tick of the last question that has reached the end of the log. 0: the log may have more. */
+  endedAt = 0
+  /** True if no further message will come. */
+  isFinal = false
+  private readonly owner: LogOwner
+  private page: Items | undefined = undefined
+  /** The position of the next message in the page. */
+  private at = 0
+  /** The offset behind the page. */
+  private next: number
+  private cancelRead: (() => void) | undefined = undefined
+  private cancelWatch: (() => void) | undefined = undefined
+
+  constructor(owner: LogOwner, node: string, log: string, from: number) {
+    this.owner = owner
+    this.node = node
+    this.log = log
+    this.next = from
+  }
+
+  get isEmpty(): boolean {
+    return this.page === undefined
+  }
+
+  /** The time of the next message. */
+  get time(): number {
+    return this.page?.time(this.at + offsetBytes) ?? Infinity
+  }
+
+  take(): StreamMessage | undefined {
+    const { page } = this
+    if (page === undefined) return undefined
+    const message = new StreamMessage(page, this.at + offsetBytes)
+    this.at = page.end(this.at + offsetBytes)
+    if (this.at === page.length) this.release()
+    this.notePosition()
+    return message
+  }
+
+  /** Asks for the next page. */
+  read(): void {
+    if (this.cancelRead !== undefined) return
+    const { log, node, owner } = this
+    const { sources, subject, until } = owner
+    const askedAt = owner.tick()
+    const question = { ...subject, log, from: this.next, until, bytes: sources.pageBytes }
+    this.cancelRead = owner.ask(node, "read", question, ({ isAtEnd, isFinal, items, loss, next }) => {
+      this.cancelRead = undefined
+      this.cameAt = owner.tick()
+      this.endedAt = isAtEnd ? askedAt : 0
+      this.isFinal = isFinal
+      this.next = Math.max(this.next, next)
+      if (loss !== undefined) owner.lost(node, loss)
+      if (items.length > 0) {
+        sources.hold(this, items.length)
+        this.page = new Items(items)
+        this.at = 0
+      }
+      this.notePosition()
+    })
+  }
+
+  /** Asks to be told of the next matching message. `millisLeft` is the time until the reader's range ends. */
+  watch(millisLeft: number): void {
+    if (this.cancelWatch !== undefined || this.isFinal) return
+    const { log, node, owner } = this
+    const question = {
+      ...owner.subject,
+      log,
+      from: this.next,
+      millis: Math.min(watchMillis, Math.max(100, millisLeft))
+    }
+    this.cancelWatch = owner.ask(node, "watch", question, ({ next }) => {
+      this.cancelWatch = undefined
+      this.endedAt = 0
+      this.next = Math.max(this.next, next)
+    })
+  }
+
+  drop(): void {
+    this.next = this.offset
+    this.endedAt = 0
+    this.isFinal = false
+    this.release()
+    // The watch began behind this page.
+    this.cancelWatch?.()
+    this.cancelWatch = undefined
+  }
+
+  close(): void {
+    this.drop()
+    this.cancelRead?.()
+  }
+
+  private get offset(): number {
+    return this.page?.buffer.readDoubleLE(this.at) ?? this.next
+  }
+
+  private notePosition(): void {
+    const { log, offset, owner: { position } } = this
+    if (position.offsets.get(log) !== offset) position.move(log, offset)
+  }
+
+  private release(): void {
+    this.page = undefined
+    this.owner.sources.release(this)
+  }
+}

@@ -1,0 +1,72 @@
+// The questions that a reader asks a node about its logs of a stream. LocalSource answers them for this node, and
+// cluster/streams/ carries them to the others.
+// Invariant: each answer needs a bounded amount of work. It says where the next question has to go on.
+import type { Effect } from "effect"
+
+export interface Subject {
+  readonly stream: string
+  readonly filter: string
+}
+
+/** Times are in ms since 1970. */
+export interface Questions {
+  /** Lists the logs. Those that are not `known` get the offset of their first message from `since` on. */
+  readonly seek: Subject & { readonly since: number; readonly known: ReadonlyArray<string> }
+  /** The messages from the offset `from` on. The page ends with the message that brings it to `bytes`. */
+  readonly read: Subject & {
+    readonly log: string
+    readonly from: number
+    readonly until: number
+    readonly bytes: number
+  }
+  /** The last messages below the offset `before`, and not later than `until`. */
+  readonly last: Subject & {
+    readonly log: string
+    readonly before: number
+    readonly until: number
+    readonly count: number
+  }
+  /** Answers when there is a matching message from the offset `from` on, or after `millis`. */
+  readonly watch: Subject & { readonly log: string; readonly from: number; readonly millis: number }
+}
+
+export type LossReason = "expired" | "damaged"
+
+export interface Answers {
+  readonly seek: { readonly logs: ReadonlyArray<{ readonly log: string; readonly start: number }> }
+  readonly read: {
+    /** For each message its offset as a float64, and its item. */
+    readonly items: Uint8Array
+    readonly next: number
+    /** True if the log has no further message up to `until`. `isFinal`: none will come, because this time is over. */
+    readonly isAtEnd: boolean
+    readonly isFinal: boolean
+    /** Messages before or between those of this page are lost. */
+    readonly loss: LossReason | undefined
+  }
+  readonly last: {
+    /** The newest first. */
+    readonly found: ReadonlyArray<readonly [offset: number, time: number]>
+    /** The next question goes on below this offset. 0: the log has no earlier messages. */
+    readonly before: number
+  }
+  /** No message from `from` to below `next` matches. */
+  readonly watch: { readonly next: number }
+}
+
+export type Question = keyof Questions
+
+/** Why a node does not answer, in a few words for people. */
+export interface Absence {
+  readonly reason: string
+}
+
+export interface LogSource {
+  ask<Kind extends Question>(kind: Kind, question: Questions[Kind]): Effect.Effect<Answers[Kind], Absence>
+}
+
+/** The other members of the cluster, with those that are down. */
+export interface RemoteSources {
+  readonly names: () => ReadonlyArray<string>
+  readonly of: (node: string) => LogSource
+}

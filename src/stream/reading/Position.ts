@@ -1,0 +1,53 @@
+// Where a reader stands in a stream: one offset for each log, and the start for logs that it has not met yet. A durable
+// session stores it as text, and the HTTP API gives this text as the cursor of a page. Pure.
+import { mostLast, type Start } from "../streamFilter.ts"
+
+/** Each start of a node without a store makes a new log, so the oldest offsets have to go at some time. */
+const mostLogs = 1_024
+
+export class Position {
+  /** In ms since 1970. */
+  since: number
+  /** Above 0 until the reader has found where the last so many messages begin. */
+  last: number
+  /** By the id of the log, the next offset to read. */
+  readonly offsets = new Map<string, number>()
+  /** Counts the changes, so that a session knows when to store the position. */
+  changes = 0
+
+  constructor(since: number, last = 0) {
+    this.since = since
+    this.last = last
+  }
+
+  static at(start: Start, now: number): Position {
+    if (start._tag === "Last") return new Position(0, start.count)
+    return new Position(start._tag === "Since" ? start.since : now)
+  }
+
+  /** Returns undefined if `text` is no result of `toString`. */
+  static parse(text: string): Position | undefined {
+    const [since = "", last = "", ...offsets] = text.split(".")
+    const isValid = [since, last].every((one) => /^\d{1,16}$/.test(one)) && Number(last) <= mostLast &&
+      offsets.length <= mostLogs && offsets.every((one) => /^[0-9a-f]{12}-\d{1,16}$/.test(one))
+    if (!isValid) return undefined
+    const position = new Position(Number(since), Number(last))
+    for (const one of offsets) position.offsets.set(one.slice(0, 12), Number(one.slice(13)))
+    return position
+  }
+
+  toString(): string {
+    return [this.since, this.last, ...Array.from(this.offsets, ([log, offset]) => `${log}-${offset}`)].join(".")
+  }
+
+  move(log: string, offset: number): void {
+    this.offsets.set(log, offset)
+    this.changes++
+  }
+
+  /** Forgets the oldest log that is gone, if there are too many. */
+  makeRoom(isPresent: (log: string) => boolean): void {
+    if (this.offsets.size < mostLogs) return
+    this.offsets.delete([...this.offsets.keys()].find((log) => !isPresent(log)) ?? "")
+  }
+}

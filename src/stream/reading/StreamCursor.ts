@@ -1,0 +1,274 @@
+// One reader of a stream. It reads the logs of all nodes and merges them by time. The past and the present come from
+// the same logs, so there is neither a gap nor a duplicate between them. Plain code: a session takes messages in its
+// turn, and the HTTP API uses `next`.
+// Invariant: a message is given out only when each other log has a later one, or has reached its end after this message
+// had come. So a publisher's messages stay in order if it moves to another node, unless its former node is absent.
+import { Effect } from "effect"
+import type { Stream } from "../Stream.ts"
+import { findLast } from "./findLast.ts"
+import { LogCursor, type LogOwner } from "./LogCursor.ts"
+import type { Answers, LossReason, Question, Questions, Subject } from "./LogSource.ts"
+import type { Position } from "./Position.ts"
+import type { Sources } from "./Sources.ts"
+import type { StreamMessage } from "./StreamMessage.ts"
+
+/** The seconds after which a node is asked again for its logs: if it is absent or has none, and otherwise. */
+const soonSeconds = 1
+const laterSeconds = 15
+
+export interface CursorOptions {
+  readonly subject: Subject
+  /** The cursor changes it while it is read. */
+  readonly position: Position
+  /** Later messages are not read, in ms since 1970. */
+  readonly until: number
+  /** Readers with the same caller share their turns. */
+  readonly caller: string
+  /** Called when `take` may have a result. Without it, the cursor does not wait for new messages. */
+  readonly wake?: (() => void) | undefined
+}
+
+export interface Loss {
+  readonly node: string
+  readonly reason: LossReason
+}
+
+export interface MissingNode {
+  readonly node: string
+  readonly reason: string
+}
+
+export interface CursorPage {
+  readonly messages: ReadonlyArray<StreamMessage>
+  /** True if the nodes that answer have no further message in the range. */
+  readonly isAtEnd: boolean
+  readonly missing: ReadonlyArray<MissingNode>
+  readonly losses: ReadonlyArray<Loss>
+}
+
+interface NodeState {
+  /** False until the first question has an answer or has failed. Nothing is given out before that. */
+  isSettled: boolean
+  absence: string | undefined
+  /** The seconds until the next question for the logs. */
+  asksIn: number
+  cancelSeek: (() => void) | undefined
+}
+
+export interface CursorParts {
+  readonly sources: Sources
+  readonly stream: Stream
+  readonly now: () => number
+  readonly onClose: (cursor: StreamCursor) => void
+}
+
+export class StreamCursor implements LogOwner {
+  readonly subject: Subject
+  readonly position: Position
+  readonly until: number
+  readonly sources: Sources
+  private readonly options: CursorOptions
+  private readonly parts: CursorParts
+  private readonly nodes = new Map<string, NodeState>()
+  private logs: ReadonlyArray<LogCursor> = []
+  private losses: Array<Loss> = []
+  private unsettled = 0
+  private ticks = 0
+  private wake: (() => void) | undefined
+  /** Set while the start of the last messages is searched. */
+  private cancelSearch: (() => void) | undefined = undefined
+  private isClosed = false
+
+  constructor(options: CursorOptions, parts: CursorParts) {
+    this.options = options
+    this.parts = parts
+    this.subject = options.subject
+    this.position = options.position
+    this.until = options.until
+    this.sources = parts.sources
+    this.wake = options.wake
+    if (this.position.last === 0) this.meetNodes()
+    else {
+      this.cancelSearch = this.sources.fork(Effect.map(findLast({ ...options, ...parts }, parts.now()), () => {
+        this.cancelSearch = undefined
+        this.meetNodes()
+      }))
+    }
+  }
+
+  // --- for the reader ----------------------------------------------------------------------------------------------
+
+  /** Returns the next message. If there is none at the moment, the cursor asks for more. */
+  take(): StreamMessage | undefined {
+    if (!this.isReady) return undefined
+    let earliest: LogCursor | undefined
+    for (const log of this.logs) if (log.time < (earliest?.time ?? Infinity)) earliest = log
+    if (earliest === undefined) return void this.askForMore()
+    let isSure = true
+    for (const log of this.logs) {
+      if (!log.isEmpty || log.endedAt > earliest.cameAt || log.isFinal) continue
+      log.read()
+      isSure = false
+    }
+    if (!isSure) return undefined
+    this.parts.stream.totals.read++
+    return earliest.take()
+  }
+
+  /** Returns the oldest loss that the reader has not been told of. Ask for it before `take`. */
+  takeLoss(): Loss | undefined {
+    return this.losses.shift()
+  }
+
+  /** True if the nodes that answer have no further message at the moment. */
+  get isAtEnd(): boolean {
+    return this.isReady && this.logs.every(({ endedAt, isEmpty }) => isEmpty && endedAt > 0)
+  }
+
+  /** True if the range is over, and the nodes that answer have no further message in it. */
+  get isFinished(): boolean {
+    return this.isAtEnd && this.parts.now() > this.until && this.logs.every(({ isFinal }) => isFinal)
+  }
+
+  get missing(): ReadonlyArray<MissingNode> {
+    return [...this.nodes].flatMap(([node, { absence }]) => absence === undefined ? [] : { node, reason: absence })
+  }
+
+  /**
+   * Waits for up to `limit` messages, or fewer if their payloads reach `mostBytes`. The page is empty only at the end.
+   * Only for a cursor without `wake`.
+   */
+  next(limit: number, mostBytes = 1024 * 1024): Effect.Effect<CursorPage> {
+    return Effect.callback<CursorPage>((resume) => {
+      const messages: Array<StreamMessage> = []
+      let bytes = 0
+      const fill = (): void => {
+        while (messages.length < limit && bytes < mostBytes) {
+          const message = this.take()
+          if (message === undefined && !this.isAtEnd) return
+          if (message === undefined) break
+          messages.push(message)
+          bytes += message.payloadLength
+        }
+        this.wake = undefined
+        resume(
+          Effect.succeed({ messages, isAtEnd: this.isAtEnd, missing: this.missing, losses: this.losses.splice(0) })
+        )
+      }
+      this.wake = fill
+      fill()
+    })
+  }
+
+  close(): void {
+    if (this.isClosed) return
+    this.isClosed = true
+    this.cancelSearch?.()
+    for (const node of this.nodes.keys()) this.leave(node)
+    this.parts.onClose(this)
+  }
+
+  private get isReady(): boolean {
+    return this.unsettled === 0 && this.nodes.size > 0
+  }
+
+  private askForMore(): void {
+    this.meetNodes()
+    for (const log of this.logs) {
+      if (log.endedAt === 0) log.read()
+      else if (this.options.wake !== undefined) log.watch(this.until - this.parts.now())
+    }
+  }
+
+  // --- nodes -------------------------------------------------------------------------------------------------------
+
+  /** Called every second. Only a cursor that waits for new messages asks an absent node again. */
+  onSecond(): void {
+    if (this.cancelSearch !== undefined || this.options.wake === undefined) return
+    this.meetNodes()
+    for (const [node, state] of this.nodes) if (--state.asksIn === 0) this.seek(node, state)
+  }
+
+  /** Follows the members of the cluster. */
+  private meetNodes(): void {
+    const { nodes } = this.sources
+    for (const node of this.nodes.keys()) {
+      if (nodes.includes(node)) continue
+      this.leave(node)
+      this.nodes.delete(node)
+      // Another node may have its logs now.
+      for (const state of this.nodes.values()) state.asksIn = Math.min(state.asksIn, soonSeconds)
+      this.options.wake?.()
+    }
+    for (const node of nodes) {
+      if (this.nodes.has(node)) continue
+      const state = { isSettled: false, absence: undefined, asksIn: 0, cancelSeek: undefined }
+      this.nodes.set(node, state)
+      this.unsettled++
+      this.seek(node, state)
+    }
+  }
+
+  private seek(node: string, state: NodeState): void {
+    const { position, subject } = this
+    const question = { ...subject, since: position.since, known: [...position.offsets.keys()] }
+    state.cancelSeek = this.ask(node, "seek", question, ({ logs }) => {
+      this.settle(state, logs.length === 0 ? soonSeconds : laterSeconds, undefined)
+      const isOpen = (id: string) => this.logs.some(({ log }) => log === id)
+      for (const { log, start } of logs) {
+        // While a log moves, two nodes have it.
+        if (isOpen(log)) continue
+        if (!position.offsets.has(log)) {
+          position.makeRoom(isOpen)
+          position.move(log, start)
+        }
+        this.logs = [...this.logs, new LogCursor(this, node, log, position.offsets.get(log) ?? start)]
+      }
+    })
+  }
+
+  private settle(state: NodeState, asksIn: number, absence: string | undefined): void {
+    if (!state.isSettled) this.unsettled--
+    Object.assign(state, { isSettled: true, absence, asksIn, cancelSeek: undefined })
+  }
+
+  /** Ends all questions to the node. Its offsets stay in the position, so its messages can follow later. */
+  private leave(node: string, absence?: string): void {
+    const state = this.nodes.get(node)
+    const leaving = this.logs.filter((log) => log.node === node)
+    this.logs = this.logs.filter((log) => log.node !== node)
+    for (const log of leaving) log.close()
+    state?.cancelSeek?.()
+    if (state !== undefined) this.settle(state, soonSeconds, absence)
+  }
+
+  // --- for its logs ------------------------------------------------------------------------------------------------
+
+  tick(): number {
+    return ++this.ticks
+  }
+
+  ask<Kind extends Question>(
+    node: string,
+    kind: Kind,
+    question: Questions[Kind],
+    done: (answer: Answers[Kind]) => void
+  ): () => void {
+    const asking = this.sources.ask({ caller: this.options.caller, node }, kind, question)
+    return this.sources.fork(Effect.match(asking, {
+      onSuccess: (answer) => {
+        done(answer)
+        this.wake?.()
+      },
+      onFailure: ({ reason }) => {
+        this.leave(node, reason)
+        this.wake?.()
+      }
+    }))
+  }
+
+  lost(node: string, reason: LossReason): void {
+    this.parts.stream.totals.losses++
+    this.losses.push({ node, reason })
+  }
+}

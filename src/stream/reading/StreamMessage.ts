@@ -1,0 +1,105 @@
+// One message that a reader gets from a stream. Its values are decoded when they are asked for.
+import { Buffer } from "node:buffer"
+import { Message } from "../../mqtt/Message.ts"
+import type { PublishProperties, QoS } from "../../mqtt/Packet.ts"
+import { Property } from "../../mqtt/Properties.ts"
+import { Shape } from "../../mqtt/publishLayout.ts"
+import { parsePublishProperties, writeString } from "../../mqtt/publishProperties.ts"
+import type { TopicTable } from "../../mqtt/TopicTable.ts"
+import { variableByteIntegerSize, writeVariableByteInteger } from "../../mqtt/variableByteInteger.ts"
+import { shownId } from "../../config/sessionIds.ts"
+import type { Items } from "../log/items.ts"
+
+/** The two user properties without their values: identifier, name and both lengths. */
+const stampBytes = 5 + "ts".length + 5 + "key".length
+
+export class StreamMessage {
+  /** When its node received the message, in ms since 1970. */
+  readonly time: number
+  /** The client id in the form of a session id (config/sessionIds.ts). "" for the broker itself. */
+  readonly publisher: string
+  private readonly buffer: Buffer
+  private readonly shape: number
+  private readonly topicStart: number
+  private readonly topicEnd: number
+  private readonly propertiesStart: number
+  private readonly payloadStart: number
+  private readonly end: number
+
+  constructor(items: Items, at: number) {
+    this.time = items.time(at)
+    this.buffer = items.buffer
+    this.shape = items.shape(at)
+    const from = items.fromTopic(at)
+    const topicBytes = from.skipShortText()
+    this.topicEnd = from.offset
+    this.topicStart = from.offset - topicBytes
+    this.publisher = from.shortText()
+    const propertiesBytes = from.varint()
+    this.propertiesStart = from.offset
+    this.payloadStart = from.offset + propertiesBytes
+    this.end = items.end(at)
+  }
+
+  get topic(): string {
+    return this.buffer.toString("utf8", this.topicStart, this.topicEnd)
+  }
+
+  /** A view of the page that has the message. */
+  get payload(): Buffer {
+    return this.buffer.subarray(this.payloadStart, this.end)
+  }
+
+  get payloadLength(): number {
+    return this.end - this.payloadStart
+  }
+
+  get qos(): QoS {
+    return ((this.shape & Shape.QoS) >> 1) as QoS
+  }
+
+  get retain(): boolean {
+    return (this.shape & Shape.Retain) !== 0
+  }
+
+  get properties(): PublishProperties | null {
+    const { buffer, payloadStart, propertiesStart } = this
+    return propertiesStart === payloadStart ? null : parsePublishProperties(buffer, propertiesStart, payloadStart)
+  }
+
+  /**
+   * Makes the message for a session. `clockOffset` is the broker's clock minus the system's. With `isStamped` it gets
+   * the user properties of EMQX after its own: `ts` is the time in microseconds, and `key` is the publisher.
+   */
+  toMessage(topics: TopicTable, clockOffset: number, isStamped: boolean): Message {
+    const { buffer, end, payloadStart, propertiesStart, publisher, topicEnd, topicStart } = this
+    const time = isStamped ? `${this.time}000` : ""
+    const key = isStamped ? shownId(publisher) : ""
+    const propertiesBytes = payloadStart - propertiesStart +
+      (isStamped ? stampBytes + time.length + Buffer.byteLength(key) : 0)
+    const identifierBytes = this.qos === 0 ? 0 : 2
+    const remaining = 2 + topicEnd - topicStart + identifierBytes + variableByteIntegerSize(propertiesBytes) +
+      propertiesBytes + end - payloadStart
+    const packet = Buffer.allocUnsafe(1 + variableByteIntegerSize(remaining) + remaining)
+    packet[0] = 0x30 | this.shape
+    let at = packet.writeUInt16BE(topicEnd - topicStart, writeVariableByteInteger(packet, 1, remaining))
+    at += buffer.copy(packet, at, topicStart, topicEnd)
+    if (identifierBytes > 0) at = packet.writeUInt16BE(1, at)
+    at = writeVariableByteInteger(packet, at, propertiesBytes)
+    if (payloadStart > propertiesStart) at += buffer.copy(packet, at, propertiesStart, payloadStart)
+    if (isStamped) at = writeUserProperty(packet, writeUserProperty(packet, at, "ts", time), "key", key)
+    buffer.copy(packet, at, payloadStart, end)
+
+    const interval = this.properties?.messageExpiryInterval
+    const shape = this.shape | Shape.Version5 | (interval === undefined ? 0 : Shape.Expiry)
+    const receivedAt = this.time + clockOffset
+    const expiresAt = interval === undefined ? 0 : Math.max(1, receivedAt + interval * 1000)
+    const topic = topics.lookup(buffer, topicStart, topicEnd)
+    return new Message(topic, publisher, packet, 0, packet.length, end - payloadStart, shape, receivedAt, expiresAt)
+  }
+}
+
+const writeUserProperty = (target: Buffer, at: number, name: string, value: string): number => {
+  target[at] = Property.UserProperty
+  return writeString(target, writeString(target, at + 1, name), value)
+}
