@@ -287,7 +287,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
    * bridge returns to it.
    */
   private lookForFirst(connection: PeerConnection, now: number): void {
-    const { addresses: [first], connectTimeoutMillis, retryMaxMillis, roundRobin } = this.parts.settings
+    const { addresses: [first], connectTimeoutMillis, dialLimits, retryMaxMillis, roundRobin } = this.parts.settings
     if (this.address === 0 || first === undefined || roundRobin || this.tls === undefined) return
     if (now - Math.max(this.lookedAt, connection.connectedAt) < retryMaxMillis) return
     this.lookedAt = now
@@ -298,7 +298,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
       connection.disconnect(`${first} answers again`)
     }
     dial(
-      { address: first, timeoutMillis: connectTimeoutMillis, tls: this.tls },
+      { address: first, dialLimits, timeoutMillis: connectTimeoutMillis, tls: this.tls },
       { open: answered, data: () => {}, drain: () => {}, close: () => {} },
       () => {}
     )
@@ -359,9 +359,9 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private dial(access: PeerAccess): () => void {
     // Reusing the object also reuses its TLS context, which takes milliseconds to make (platform/dialTls.ts).
     const tls = this.tls = isDeepStrictEqual(this.tls, access.tls) && this.tls !== undefined ? this.tls : access.tls
-    const { connectTimeoutMillis } = this.parts.settings
+    const { connectTimeoutMillis, dialLimits } = this.parts.settings
     return dial(
-      { address: this.addressInUse, timeoutMillis: connectTimeoutMillis, tls },
+      { address: this.addressInUse, dialLimits, timeoutMillis: connectTimeoutMillis, tls },
       { ...handlers, open: (socket) => this.open(new PeerConnection(socket, this.connectionParts(access), this)) },
       ({ reason, step }: DialFailure) => this.failed(`${step}: ${reason}`)
     )

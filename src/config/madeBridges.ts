@@ -3,6 +3,7 @@
 // into the settings of a bridge. Pure.
 import { createHash } from "node:crypto"
 import { dialAddress } from "../platform/dialAddress.ts"
+import { brokerLimitsOf } from "./guard/dialLimitsOf.ts"
 import { bridgeDefaults, type BridgeSettings, bridgeTopicDefaults } from "./sections/bridges.ts"
 import type { Settings } from "./Settings.ts"
 
@@ -56,7 +57,8 @@ export const settingsOfMade = (made: MadeBridge): BridgeSettings => ({
 export const withMadeBridges = (settings: Settings, made: ReadonlyArray<MadeBridge>): Settings => {
   if (made.length === 0) return settings
   const names = new Set(settings.bridges.map(({ name }) => name))
-  const more = made.map(settingsOfMade).filter(({ name }) => !names.has(name))
+  const dialLimits = brokerLimitsOf(settings)
+  const more = made.map((one) => ({ ...settingsOfMade(one), dialLimits })).filter(({ name }) => !names.has(name))
   return { ...settings, bridges: [...settings.bridges, ...more] }
 }
 

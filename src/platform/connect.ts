@@ -5,6 +5,8 @@
  */
 import { connect as connectPlain, isIP, type Socket } from "node:net"
 import { connect as connectTls, type ConnectionOptions } from "node:tls"
+import type { Dialling } from "../config/sections/outbound.ts"
+import { DialRefused, limitedTo } from "./limitedTo.ts"
 import { acceptOnBun } from "./TcpBun.ts"
 import { accept, NodeSocket, UnixNodeSocket } from "./TcpNode.ts"
 import { type TcpHandlers, unixPath } from "./Tcp.ts"
@@ -16,7 +18,7 @@ export interface ClientTls {
   readonly ca: string
 }
 
-export interface ConnectOptions {
+export interface ConnectOptions extends Dialling {
   /** An IP address, a host name, or `unix:` and a path. */
   readonly host: string
   readonly port: number
@@ -78,6 +80,10 @@ export const connect = <S>(
   const { timeoutMillis, tls } = options
   const isUnix = unixPath(options.host) !== undefined
   const socket = socketTo(options)
+  if (socket instanceof DialRefused) {
+    const timer = setTimeout(failed, 0, socket.message, socket.code)
+    return () => clearTimeout(timer)
+  }
   const openEvent = tls === undefined || isUnix ? "connect" : "secureConnect"
   return whenOpen(
     { socket, openEvent, timeoutMillis },
@@ -86,10 +92,13 @@ export const connect = <S>(
   )
 }
 
-const socketTo = ({ host, port, tls }: ConnectOptions): Socket => {
+const socketTo = ({ dialLimits, host, port, tls }: ConnectOptions): Socket | DialRefused => {
   const path = unixPath(host)
+  const limited = limitedTo(dialLimits, path === undefined ? { host, port } : { path })
+  if (limited instanceof DialRefused) return limited
   if (path !== undefined) return connectPlain({ path })
-  return tls === undefined ? connectPlain({ host, port, noDelay: true }) : connectTls(secured(host, port, tls))
+  if (tls === undefined) return connectPlain({ host, port, ...limited, noDelay: true })
+  return connectTls({ ...secured(host, port, tls), ...limited })
 }
 
 const secured = (host: string, port: number, tls: ClientTls): ConnectionOptions => ({

@@ -1,6 +1,6 @@
 // Says where an address of the settings leads: to a host and port, or to a Unix socket. Pure.
-import type { Destination } from "./DialLimits.ts"
 import { dialAddress } from "./dialAddress.ts"
+import type { Destination } from "./limitedTo.ts"
 
 const usualPorts: ReadonlyMap<string, number> = new Map([
   ["http:", 80],

@@ -5,10 +5,12 @@
  */
 import { connect as connectPlain, type Socket } from "node:net"
 import { TLSSocket } from "node:tls"
+import type { Dialling } from "../config/sections/outbound.ts"
 import { acceptOpened, whenOpen } from "./connect.ts"
 import { type DialAddress, dialAddress, hostHeader } from "./dialAddress.ts"
 import { connectionReason, type DialFailure, dialFailure } from "./dialFailure.ts"
 import { connectTls, type DialTls, type SeenCertificate, seenCertificate, untrusted } from "./dialTls.ts"
+import { DialRefused, limitedTo } from "./limitedTo.ts"
 import type { TcpHandlers } from "./Tcp.ts"
 import { NodeSocket } from "./TcpNode.ts"
 import { TlsNodeSocket } from "./Tls.ts"
@@ -17,7 +19,7 @@ import { openWebSocket } from "./websocket/openWebSocket.ts"
 export type { DialFailure } from "./dialFailure.ts"
 export type { SeenCertificate } from "./dialTls.ts"
 
-export interface DialTarget {
+export interface DialTarget extends Dialling {
   /** mqtt://, mqtts://, ws:// or wss:// with host, optional port and, for WebSocket, path. */
   readonly address: string
   readonly timeoutMillis: number
@@ -57,13 +59,16 @@ export const dial = <S>(
 }
 
 const dialSocket = <S>(
-  { timeoutMillis, tls }: DialTarget,
+  { dialLimits, timeoutMillis, tls }: DialTarget,
   { host, isSecure, port }: DialAddress,
   handlers: TcpHandlers<S>,
   failed: (failure: DialFailure) => void,
   watch: DialWatch
 ): () => void => {
-  const socket = isSecure ? connectTls(host, port, tls) : connectPlain({ host, port, noDelay: true })
+  const limited = limitedTo(dialLimits, { host, port })
+  if (limited instanceof DialRefused) return failSoon(dialFailure(limited, false), failed)
+  const to = { host, port, ...limited }
+  const socket = isSecure ? connectTls(to, tls) : connectPlain({ ...to, noDelay: true })
   if (typeof socket === "string") {
     return failSoon({ step: "tls", code: "ERR_INVALID_CERTIFICATE", reason: socket }, failed)
   }

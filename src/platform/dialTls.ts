@@ -4,7 +4,7 @@
  */
 import { Effect, Result } from "effect"
 import type { X509Certificate } from "node:crypto"
-import { isIP } from "node:net"
+import { isIP, type TcpNetConnectOpts } from "node:net"
 import * as tls from "node:tls"
 import { type DialFailure } from "./dialFailure.ts"
 import { errorCode, errorMessage } from "./errors.ts"
@@ -71,13 +71,15 @@ export const tlsFault = (options: DialTls): string | undefined => {
 }
 
 /** Returns a socket that connects, or a text with the fault of the settings. Await `secureConnect`, then `untrusted`. */
-export const connectTls = (host: string, port: number, options: DialTls): tls.TLSSocket | string => {
+export const connectTls = (
+  to: TcpNetConnectOpts & { readonly host: string },
+  options: DialTls
+): tls.TLSSocket | string => {
   const secureContext = contextOf(options)
   if (typeof secureContext === "string") return secureContext
-  const name = options.serverName ?? host
+  const name = options.serverName ?? to.host
   return tls.connect({
-    host,
-    port,
+    ...to,
     secureContext,
     // An IP address is not a server name (RFC 6066).
     ...(isIP(name) === 0 ? { servername: name } : {}),

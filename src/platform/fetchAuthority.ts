@@ -25,6 +25,7 @@ const denoOf = (world: object): DenoHttp | undefined =>
     : undefined
 
 export interface Trusting {
+  readonly fetch: (url: string | URL, init?: RequestInit) => Promise<Response>
   /** Options for a `fetch` of this address. `isDirect` keeps it from using a proxy. */
   readonly optionsFor: (url: string, isDirect?: boolean) => RequestInit
   /** Call this when no `fetch` uses the options any longer. */
@@ -68,12 +69,13 @@ export const fetchTrusting = (pem: string | undefined, own?: OwnCertificate, ver
         : {}),
       ...(isDirect ? { proxy: false } : {})
     })
-    return { optionsFor, close: () => {} }
+    return { fetch: (url, init) => fetch(url, init), optionsFor, close: () => {} }
   }
   const options = { caCerts: pem === undefined ? systemAuthorities() : [pem], ...own }
   const usual = deno.createHttpClient(options)
   const straight = withoutProxy(deno, () => deno.createHttpClient(options))
   return {
+    fetch: (url, init) => fetch(url, init),
     optionsFor: (_, isDirect = false): object => ({ client: isDirect ? straight : usual }),
     close: () => {
       usual.close()

@@ -4,10 +4,10 @@
 import { Effect, type Scope } from "effect"
 import { Client, ResultCodeError } from "ldapts"
 import * as net from "node:net"
-import { connect as connectTls } from "node:tls"
+import { connect as connectTls, type ConnectionOptions } from "node:tls"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { DatabaseConnection } from "./ConnectionPool.ts"
-import { type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
+import { type ReachSettings, reasonOf, socketLimits, tlsOptions } from "./transport.ts"
 
 export interface LdapEntry {
   readonly dn: string
@@ -42,11 +42,17 @@ export const openLdap = (
 ): Effect.Effect<LdapConnection, BackendFailure, Scope.Scope> =>
   Effect.gen(function* () {
     const { timeoutMillis } = settings
-    const { hostname, protocol, host } = new URL(settings.url)
+    const { hostname, protocol, host, port } = new URL(settings.url)
     const socketPath = protocol === "ldapi:" ? decodeURIComponent(host) : undefined
     const secure = protocol === "ldaps:"
+    const server = {
+      host: hostname.replace(/^\[(.*)\]$/, "$1") || "localhost",
+      port: Number(port || (secure ? 636 : 389))
+    }
+    const destination = socketPath === undefined ? server : { path: socketPath }
+    const limited = yield* socketLimits(name, settings, destination)
     const tls = secure || settings.tls
-      ? yield* tlsOptions(name, settings, socketPath === undefined ? hostname.replace(/^\[(.*)\]$/, "$1") : undefined)
+      ? yield* tlsOptions(name, settings, socketPath === undefined ? server.host : undefined)
       : undefined
     // The library copies the whole answer for each chunk, so a long answer would block the event loop. The connection
     // is closed if an answer gets too long.
@@ -69,15 +75,12 @@ export const openLdap = (
           connectTimeout: timeoutMillis,
           timeout: timeoutMillis,
           ...(secure && tls !== undefined ? { tlsOptions: { ...tls } } : {}),
-          createConnection: ((port: number, host: string) =>
-            bounded(
-              socketPath === undefined ? net.connect(port, host) : net.connect(socketPath)
-            )) as typeof net.connect,
-          createSecureConnection: ((...given: Parameters<typeof connectTls>) => {
+          createConnection: () => bounded(net.connect({ ...destination, ...limited })),
+          createSecureConnection: ((upgrade: number | ConnectionOptions) => {
+            if (typeof upgrade !== "object") return bounded(connectTls({ ...server, ...limited, ...tls }))
             // After StartTLS, the answer comes from the TLS socket, so the bytes of the plain socket no longer count.
-            const [options] = given
-            if (typeof options === "object") options.socket?.removeAllListeners("data")
-            return bounded(connectTls(...given))
+            upgrade.socket?.removeAllListeners("data")
+            return bounded(connectTls(upgrade))
           }) as typeof connectTls
         })
       ),

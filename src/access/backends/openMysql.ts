@@ -6,7 +6,7 @@ import { isIP } from "node:net"
 import { runtimeName } from "../../platform/runtimeName.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { SqlConnection, SqlRow } from "./SqlBackend.ts"
-import { type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
+import { limitedStream, type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
 
 /** If the library gives no server name, Deno checks the certificate against "localhost". */
 const onBun = runtimeName.startsWith("bun")
@@ -29,11 +29,13 @@ export const openMysql = (
       const message = `${name}: tls_verify needs the server's name in url on Deno, not its IP address`
       return yield* Effect.fail(backendFailure("away", message))
     }
+    const limited = yield* limitedStream(name, settings)
     let open = true
     const connection = yield* Effect.acquireRelease(
       Effect.sync((): Connection => {
         const made = createConnection({
           ...(socketPath === null ? { host, port: Number(port || 3306) } : { socketPath }),
+          ...limited,
           user: decodeURIComponent(username),
           password,
           database: decodeURIComponent(pathname.slice(1)),

@@ -8,7 +8,7 @@ import { trustSystemForSslMode } from "../../platform/systemAuthorities.ts"
 import type { SqlError } from "effect/sql/SqlError"
 import { type BackendFailure, backendFailure, type ServerError } from "./Backend.ts"
 import type { SqlConnection } from "./SqlBackend.ts"
-import { type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
+import { limitedStream, type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
 
 /**
  * postgres://user@host:5432/database, or ?host=/run/postgresql for a socket file. `maxMessageSize` is the highest number
@@ -29,6 +29,7 @@ export const openPostgres = (
         url: Redacted.make(url),
         ...(password === "" ? {} : { password: Redacted.make(password) }),
         ...(ssl === undefined ? {} : { ssl }),
+        ...yield* limitedStream(name, settings),
         applicationName: "emqttd",
         connectTimeout: timeoutMillis,
         keepAlive: "10 seconds",

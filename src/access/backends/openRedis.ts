@@ -4,7 +4,7 @@ import { createClient, ErrorReply } from "@redis/client"
 import { Effect, type Scope } from "effect"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { DatabaseConnection } from "./ConnectionPool.ts"
-import { type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
+import { type ReachSettings, reasonOf, socketLimits, tlsOptions } from "./transport.ts"
 
 export interface RedisConnection extends DatabaseConnection {
   readonly command: (words: ReadonlyArray<string | Buffer>) => Effect.Effect<unknown, BackendFailure>
@@ -27,7 +27,8 @@ export const openRedis = (
     const tls = path === null && (settings.tls || protocol === "rediss:")
       ? yield* tlsOptions(name, settings, host)
       : undefined
-    const address = { host, port: Number(port || 6379) }
+    const to = { host: host || "localhost", port: Number(port || 6379) }
+    const address = { ...to, ...yield* socketLimits(name, settings, path === null ? to : { path }) }
     const client = yield* Effect.acquireRelease(
       Effect.sync(() => {
         const made = createClient({

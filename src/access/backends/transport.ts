@@ -2,18 +2,23 @@
 // for each connection, so renewed certificates are used at once. A file that cannot be read is reported in one line.
 import { Effect, type FileSystem, Redacted } from "effect"
 import { readFile } from "node:fs/promises"
-import { isIP } from "node:net"
+import { connect, isIP } from "node:net"
 import { checkServerIdentity } from "node:tls"
 import { decodePem } from "../../config/decodeText.ts"
 import { readSecret, type SecretUnreadable } from "../../config/Secret.ts"
+import type { Dialling } from "../../config/sections/outbound.ts"
 import type { BackendSettings } from "../../config/Settings.ts"
+import { destinationOf } from "../../platform/destinationOf.ts"
+import { type Destination, DialRefused, type Limited, limitedTo } from "../../platform/limitedTo.ts"
 import { systemAuthorities } from "../../platform/systemAuthorities.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 
 export type TlsSettings = Pick<BackendSettings, "tls" | "tlsVerify" | "ca" | "certificate" | "key">
 
 /** The address of a database and how to reach it, with the password itself. */
-export type ReachSettings = TlsSettings & Pick<BackendSettings, "url" | "timeoutMillis"> & { readonly password: string }
+export type ReachSettings = TlsSettings & Pick<BackendSettings, "url" | "timeoutMillis" | "dialLimits"> & {
+  readonly password: string
+}
 
 /** Reads the password, which may be in a file. `table` names the settings in faults. */
 export const readReachSettings = Effect.fnUntraced(function* (
@@ -26,6 +31,34 @@ export const readReachSettings = Effect.fnUntraced(function* (
     ({ message }: SecretUnreadable) => [message]
   )
   return { ...settings, password: Redacted.value(password) }
+})
+
+/** Returns the options for the socket to this destination. Fails if `[outbound]` refuses it. */
+export const socketLimits = (
+  name: string,
+  { dialLimits }: Dialling,
+  destination: Destination
+): Effect.Effect<Limited, BackendFailure> =>
+  Effect.suspend(() => {
+    const limited = limitedTo(dialLimits, destination)
+    return limited instanceof DialRefused
+      ? Effect.fail(backendFailure("away", `${name}: ${limited.message}`))
+      : Effect.succeed(limited)
+  })
+
+/**
+ * Gives a library its socket, if the address has limits. So the library cannot read the address in another way than
+ * the check did.
+ */
+export const limitedStream = Effect.fnUntraced(function* (name: string, settings: ReachSettings) {
+  if (settings.dialLimits === undefined) return {}
+  const destination = destinationOf(settings.url)
+  if (destination === undefined) {
+    return yield* Effect.fail(backendFailure("away", `${name}: url is no address of a database`))
+  }
+  const limited = yield* socketLimits(name, settings, destination)
+  const options = { ...destination, ...limited, noDelay: true, keepAlive: true, keepAliveInitialDelay: 10_000 }
+  return { stream: () => connect(options) }
 })
 
 export interface TlsOptions {

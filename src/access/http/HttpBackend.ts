@@ -3,14 +3,17 @@
 // answer.
 import { Effect, Exit, Semaphore, Stream } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, type HttpClientRequest } from "effect/http"
+import type { Dialling } from "../../config/sections/outbound.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import { monotonicMillis } from "../../otp/monotonicMillis.ts"
 import { fetchTrusting, type Trusting } from "../../platform/fetchAuthority.ts"
+import { limitedFetch } from "../../platform/limitedFetch.ts"
+import { DialRefused } from "../../platform/limitedTo.ts"
 import { isNearby } from "../addresses.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import { Breaker, type BreakerOptions } from "./Breaker.ts"
 
-export interface HttpBackendOptions {
+export interface HttpBackendOptions extends Dialling {
   /** The name in messages: "auth_http". */
   readonly name: string
   /** The certificate authority as PEM. Undefined means those of the system. */
@@ -58,8 +61,9 @@ export class HttpBackend {
    * no request waits.
    */
   static readonly make = Effect.fnUntraced(function* (options: HttpBackendOptions) {
+    const { ca, dialLimits } = options
     const trusting = yield* Effect.try({
-      try: () => fetchTrusting(options.ca),
+      try: () => dialLimits === undefined ? fetchTrusting(ca) : limitedFetch(dialLimits, ca),
       catch: () => `${options.name}.ca: no certificate authority in it`
     })
     const client = yield* Effect.provide(HttpClient.HttpClient, FetchHttpClient.layer)
@@ -157,6 +161,8 @@ export class HttpBackend {
         )
         return Effect.map(text, (body) => ({ status, isJson, body }))
       }),
+      // The client passes a URL, and needs no more of `fetch` than the call.
+      Effect.provideService(FetchHttpClient.Fetch, trusting.fetch as typeof fetch),
       Effect.provideService(FetchHttpClient.RequestInit, { ...init, ...change, redirect: "manual" }),
       Effect.provideService(HttpClient.TracerPropagationEnabled, false),
       Effect.mapError((error) => typeof error === "string" ? error : faultOf(error))
@@ -184,6 +190,7 @@ const textOf = <E>(stream: Stream.Stream<Uint8Array, E>, atMost: number): Effect
 /** Describes a failure without its URL, which may contain a secret. */
 const faultOf = ({ reason }: HttpClientError.HttpClientError): string => {
   const cause = reason._tag === "TransportError" ? reason.cause : undefined
+  if (cause instanceof DialRefused) return cause.message
   const code = typeof cause === "object" && cause !== null && "code" in cause ? cause.code : undefined
   return typeof code === "string" && /^[A-Z0-9_]+$/i.test(code) ? code : `no connection (${reason._tag})`
 }

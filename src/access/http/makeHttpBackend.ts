@@ -20,6 +20,7 @@ export const makeHttpBackend = Effect.fnUntraced(function* (settings: AuthHttpSe
   return yield* HttpBackend.make({
     name: "auth_http",
     ca: yield* readPem("auth_http.ca", settings.ca),
+    dialLimits: settings.dialLimits,
     timeoutMillis: settings.timeoutMillis,
     connections: settings.poolSize,
     waiting: settings.maxWaiting,

@@ -8,6 +8,7 @@ import { clusterAdvertises, clusterListensOn } from "../../config/nodeAddresses.
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { TreeNode } from "../../otp/ChildSpec.ts"
 import type { Timed } from "../../otp/TimerWheel.ts"
+import { markManagementPort } from "../../platform/limitedTo.ts"
 import { tcp } from "../../platform/runtimeTcp.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
@@ -45,6 +46,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   const listener = yield* carrier.listen({ address: host, port, backlog: 511, unixMode: 0o600 }, links.handlers).pipe(
     Effect.mapError(({ message }) => new ClusterFailed({ message: `cluster.listen: ${message}`, exitCode: 69 }))
   )
+  yield* markManagementPort(listener.port)
   const advertised = clusterAdvertises(settings.cluster, listener.port)
   membership.announce(hostPort(advertised.host, advertised.port))
   links.onPortClosed = (name) => cluster.post(() => membership.refused(name))

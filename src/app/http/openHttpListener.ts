@@ -1,5 +1,5 @@
 // Opens one listener of the HTTP API, with the same transports as the MQTT listeners.
-import { Effect, type Scope } from "effect"
+import { Effect, Scope } from "effect"
 import type { Bans } from "../../access/bans/Bans.ts"
 import { asMqttListener, httpConnections } from "../../config/httpListeners.ts"
 import { isWithin, networksOf } from "../../config/network.ts"
@@ -10,6 +10,7 @@ import { HttpServer, type HttpServerOptions, type HttpServerRules } from "../../
 import { bind } from "../../listener/bind.ts"
 import type { ListenerFailed, Transport } from "../../listener/transport.ts"
 import { encryptedTransport, plainTransport } from "../../listener/transport.ts"
+import { markManagementPort } from "../../platform/limitedTo.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
 import type { TcpListener } from "../../platform/Tcp.ts"
 import type { Foundation } from "../makeFoundation.ts"
@@ -90,5 +91,6 @@ export const openHttpListener = Effect.fnUntraced(function* (
     }
   })
   const { bound, boundScope } = yield* bind(transport, handlers, asMqtt, false, log)
+  yield* Scope.provide(markManagementPort(bound.port), boundScope)
   return { settings, server, transport, bound, boundScope }
 })

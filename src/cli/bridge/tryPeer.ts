@@ -162,7 +162,12 @@ const connect = (
       secured = { step: "tls", version, alpn, certificate: seen }
     }
   }
-  const destination = { address, timeoutMillis: settings.connectTimeoutMillis, tls: access.tls }
+  const destination = {
+    address,
+    dialLimits: settings.dialLimits,
+    timeoutMillis: settings.connectTimeoutMillis,
+    tls: access.tls
+  }
   const opening = Effect.callback<BrokerClient, StepFailed>((resume) => {
     const handlers: TcpHandlers<BrokerClient> = {
       open: (socket) => {

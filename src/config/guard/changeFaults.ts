@@ -3,7 +3,8 @@
 import { Redacted, Schema } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { destinationOf } from "../../platform/destinationOf.ts"
-import { type DialLimits, refusalOf } from "../../platform/DialLimits.ts"
+import { refusalOf } from "../../platform/limitedTo.ts"
+import type { DialLimits } from "../sections/outbound.ts"
 import type { Settings } from "../Settings.ts"
 import { hidden } from "../shownAddress.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
@@ -18,13 +19,11 @@ const hasSecret = ({ setting: { codec, default: none }, value }: Entry): boolean
   return codec.isSecret && textsOf(Schema.encodeSync(codec.schema())(value)).some((text) => text.includes(hidden))
 }
 
-/** A host name is checked at each connection, when it is resolved. */
-const refusals = (limits: DialLimits, key: string, addresses: ReadonlyArray<string>): ReadonlyArray<KeyFault> =>
-  addresses.flatMap((address) => {
-    const destination = destinationOf(address)
-    const refusal = destination === undefined ? undefined : refusalOf(limits, destination)
-    return refusal === undefined ? [] : [{ key, message: refusal.message }]
-  })
+/** Returns undefined for a host name. Each connection checks it, when it is resolved. */
+export const addressRefusal = (limits: DialLimits, address: string): string | undefined => {
+  const destination = destinationOf(address)
+  return destination === undefined ? undefined : refusalOf(limits, destination)?.message
+}
 
 /** `setKeys` are the keys for which the change has a value. A secret that was sent back as ******** is not among them. */
 export const changeFaults = (before: Settings, after: Settings, setKeys: Iterable<string>): ReadonlyArray<KeyFault> => {
@@ -39,7 +38,9 @@ export const changeFaults = (before: Settings, after: Settings, setKeys: Iterabl
     if (first === undefined) return []
     const message = `${first.key} has a new address, which does not get the old secret. Set it again, or remove it`
     return [
-      ...changed.flatMap(({ added, key }) => refusals(limits, key, added)),
+      ...changed.flatMap(({ added, key }) =>
+        added.flatMap((address) => addressRefusal(limits, address) ?? []).map((refusal) => ({ key, message: refusal }))
+      ),
       ...table.filter((entry) => !isAddress(entry) && !given.has(entry.key) && hasSecret(entry))
         .map(({ key }) => ({ key, message }))
     ]

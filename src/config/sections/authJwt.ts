@@ -1,5 +1,4 @@
 // `[auth_jwt]`: which tokens are accepted, who signs them, and what their claims mean.
-import type { Dialling } from "../../platform/DialLimits.ts"
 import {
   addressText,
   choice,
@@ -13,6 +12,7 @@ import {
   trueOrFalse
 } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
+import type { Dialling } from "./outbound.ts"
 
 export const secretAlgorithms = ["HS256", "HS384", "HS512"] as const
 export const keyAlgorithms = [

@@ -1,10 +1,12 @@
 // `[cluster]`: the other nodes of this broker. There is no cluster while `listen`, `peers` and `discovery` are empty.
 import { choice, duration, hiddenText, integer, size, text, textList, trueOrFalse } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
+import type { Dialling } from "./outbound.ts"
 
 export const clusterPort = 4370
 
-export interface NodeAddress {
+/** Only an address of `ctl cluster join` has limits. */
+export interface NodeAddress extends Dialling {
   readonly host: string
   /** 0 on a Unix socket, or if the system should choose a port. */
   readonly port: number

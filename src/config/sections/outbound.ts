@@ -1,4 +1,4 @@
-// `[outbound]`: where the broker may connect if the address comes over the network. platform/DialLimits.ts enforces it.
+// `[outbound]`: where the broker may connect if the address comes over the network. platform/limitedTo.ts enforces it.
 import { cidrList, trueOrFalse } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
@@ -24,4 +24,16 @@ export const outbound = section({
   }
 })
 
-export type OutboundSettings = typeof outbound.defaults
+type OutboundSettings = typeof outbound.defaults
+
+export interface DialLimits extends OutboundSettings {
+  /** The ports that the settings give to the HTTP API and the cluster. */
+  readonly ownPorts: ReadonlyArray<number>
+  /** True if link-local addresses are allowed, except those of metadata services. */
+  readonly allowsNeighbours?: true
+}
+
+/** A table of the settings that has an address. Without limits, the address is the operator's own. */
+export interface Dialling {
+  readonly dialLimits?: DialLimits | undefined
+}

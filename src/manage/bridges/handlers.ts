@@ -2,6 +2,8 @@
 import { Effect } from "effect"
 import type { BridgeLane, BridgeState, BridgeStatus } from "../../bridge/BridgeStatus.ts"
 import { bridgeFaults } from "../../config/bridgeFaults.ts"
+import { addressRefusal } from "../../config/guard/changeFaults.ts"
+import { brokerLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import { addressOfNode, type MadeBridge, madeBridgeName, withMadeBridges } from "../../config/madeBridges.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../config/sections/bridges.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
@@ -64,6 +66,8 @@ const addBridge = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBri
   if (address === undefined) {
     return yield* refused(`${peer}: expected an address, as in 10.0.0.2:1883 or mqtts://broker.example`)
   }
+  const refusal = addressRefusal(brokerLimitsOf(node.currentSettings), address)
+  if (refusal !== undefined) return yield* refused(refusal)
   if (queue < 1) return yield* refused("queue: at least 1 message")
   if (hasWildcard(suffix)) return yield* refused("suffix: it cannot contain + or #")
   const made: MadeBridge = { address, topic, qos, prefix, suffix, queue }

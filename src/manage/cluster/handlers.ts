@@ -7,17 +7,20 @@ import { keyOf } from "../../cluster/links/Dialer.ts"
 import type { Links } from "../../cluster/links/Links.ts"
 import type { Member } from "../../cluster/membership/MemberTable.ts"
 import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
+import { brokerLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import { clusterListensOn } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { differentSettings } from "../../config/uniformSettings.ts"
 import { unixPath } from "../../platform/Tcp.ts"
+import { Author } from "../Caller.ts"
 import { Refused } from "../faults.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { ClusterApi, ClusterMember, ClusterStatus } from "./api.ts"
 import { inClusterTurn, longestMillis, patienceMillis } from "./inClusterTurn.ts"
 import { keptMessages, removeMember, removeMembers } from "./removeMembers.ts"
+import { refusalOf } from "../../platform/limitedTo.ts"
 
 export const handlers: Handlers<typeof ClusterApi> = (node) => {
   const clustered = node.clusteredNode === undefined ? Effect.fail(noCluster) : Effect.succeed(node.clusteredNode)
@@ -26,7 +29,7 @@ export const handlers: Handlers<typeof ClusterApi> = (node) => {
     join: Effect.fnUntraced(function* ({ payload: { address } }) {
       const clusteredNode = yield* clustered
       yield* logChange(node, "cluster: asked to join", { address })
-      return yield* join(clusteredNode, node.services.settings.cluster, address)
+      return yield* join(clusteredNode, node.currentSettings, address)
     }),
     leave: Effect.fnUntraced(function* ({ payload }) {
       const clusteredNode = yield* clustered
@@ -59,18 +62,26 @@ const noCluster = new Refused({
 })
 
 /** Completes when the link is up. Fails with the reason if no link can be made. */
-const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, settings: Settings["cluster"], text: string) {
+const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, all: Settings, text: string) {
+  const settings = all.cluster
   const { links, membership: { self } } = clusteredNode
   const address = nodeAddressOf(text)
   if (address === undefined) {
     return yield* new Refused({ message: `${text}: expected host:port, as in 10.0.0.1:4370` })
   }
-  if (unixPath(clusterListensOn(settings).host) !== undefined && unixPath(address.host) === undefined) {
+  const path = unixPath(address.host)
+  const hasSocketFile = unixPath(clusterListensOn(settings).host) !== undefined
+  if (hasSocketFile && path === undefined) {
     return yield* new Refused({
       message: "this node listens for others on a socket file alone: a cluster on the network needs cluster.listen"
     })
   }
-  const target = yield* inClusterTurn(clusteredNode, () => clusteredNode.join(address))
+  // Nodes on one machine reach each other at their cluster ports, or at socket files.
+  const unixSockets = all.outbound.unixSockets || hasSocketFile || (yield* Author) === "ctl"
+  const dialLimits = { ...brokerLimitsOf(all), managementPorts: true, unixSockets }
+  const refusal = refusalOf(dialLimits, path === undefined ? address : { path })
+  if (refusal !== undefined) return yield* new Refused({ message: refusal.message })
+  const target = yield* inClusterTurn(clusteredNode, () => clusteredNode.join({ ...address, dialLimits }))
   for (let left = Math.min(settings.connectTimeoutMillis, longestMillis); left > 0; left -= patienceMillis) {
     if (target.name === self) return yield* new Refused({ message: `${text}: that is this node itself` })
     if (target.name !== undefined && links.peers.has(target.name)) return { node: target.name }

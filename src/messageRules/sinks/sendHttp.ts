@@ -7,6 +7,7 @@ import { readPem } from "../../access/readText.ts"
 import type { SinkSettings } from "../../config/Settings.ts"
 import { hidden, shownAddress } from "../../config/shownAddress.ts"
 import { canSkipVerification, fetchTrusting } from "../../platform/fetchAuthority.ts"
+import { limitedFetch } from "../../platform/limitedFetch.ts"
 import { SinkFailed, sinkFailed, type SinkTrouble } from "../Sink.ts"
 import type { JudgeAnswer } from "./judgeAnswer.ts"
 
@@ -50,6 +51,7 @@ export const openHttp = (
 ): Effect.Effect<(request: HttpSend) => Effect.Effect<void, SinkFailed>, SinkFailed, Scope.Scope> =>
   Effect.gen(function* () {
     const name = `sinks.${settings.name}`
+    const { dialLimits, tlsVerify } = settings
     const failed = (trouble: SinkTrouble, message: string) =>
       new SinkFailed({ trouble, message: `${name}: ${message}` })
     const pem = (key: string, file: string) =>
@@ -63,20 +65,21 @@ export const openHttp = (
     if ((cert === undefined) !== (key === undefined)) {
       return yield* failed("setting", "certificate and key belong together, and one of them is missing")
     }
-    if (!settings.tlsVerify && !canSkipVerification) {
+    if (!tlsVerify && !canSkipVerification) {
       const advice = "name the server's authority in ca"
       return yield* failed("setting", `with Deno, a web service is always verified: remove tls_verify, and ${advice}`)
     }
     const own = cert === undefined || key === undefined ? undefined : { cert, key }
     const trusting = yield* Effect.acquireRelease(
       Effect.try({
-        try: () => fetchTrusting(ca, own, settings.tlsVerify),
+        try: () =>
+          dialLimits === undefined ? fetchTrusting(ca, own, tlsVerify) : limitedFetch(dialLimits, ca, own, tlsVerify),
         catch: () => failed("setting", "ca, certificate or key has no valid certificate or key")
       }),
       (opened) => Effect.sync(() => opened.close())
     )
     const exchange = async ({ body, headers, url }: HttpSend, signal: AbortSignal) => {
-      const answer = await fetch(url, {
+      const answer = await trusting.fetch(url, {
         ...trusting.optionsFor(url),
         method: settings.method.toUpperCase(),
         headers: headers.map(([key, value]) => [key, value] as [string, string]),

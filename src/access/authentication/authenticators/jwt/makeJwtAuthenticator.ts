@@ -89,6 +89,7 @@ const remoteKeys = Effect.fnUntraced(function* (settings: AuthJwtSettings, { cou
   const backend = yield* HttpBackend.make({
     name: "auth_jwt.jwks_url",
     ca: yield* readPem("auth_jwt.jwks_ca", settings.jwksCa),
+    dialLimits: settings.dialLimits,
     timeoutMillis: settings.jwksTimeoutMillis,
     connections: 1,
     waiting: 1,

@@ -1,24 +1,13 @@
 // Decides whether the broker may connect to an address that came over the network. Every part that connects for a
 // setting passes the options of `limitedTo` to its socket. config/guard/ attaches the limits to the tables.
 // Invariant: the socket gets only addresses that were checked. So a name cannot resolve to another one in between.
+import { Effect, type Scope } from "effect"
 import { lookup as systemLookup, type LookupAddress } from "node:dns"
 import { isIP, type LookupFunction } from "node:net"
 import { isWithin, networksOf } from "../config/network.ts"
 import { machineAddresses } from "../config/nodeAddresses.ts"
-import type { OutboundSettings } from "../config/sections/outbound.ts"
+import type { DialLimits } from "../config/sections/outbound.ts"
 import { hostPort } from "./hostPort.ts"
-
-export interface DialLimits extends OutboundSettings {
-  /** The ports that the settings give to the HTTP API and the cluster. */
-  readonly ownPorts: ReadonlyArray<number>
-  /** True for the bridges of `ctl bridges start NODE TOPIC`. They may reach a broker at a link-local address. */
-  readonly allowsNeighbours?: true
-}
-
-/** A table of the settings that has an address. Without limits, the address is the operator's own. */
-export interface Dialling {
-  readonly dialLimits?: DialLimits | undefined
-}
 
 export type Destination = { readonly host: string; readonly port: number } | { readonly path: string }
 
@@ -30,7 +19,15 @@ export class DialRefused extends Error {
 }
 
 /** The management ports that this process has open. The settings do not know those that the system has chosen. */
-export const openManagementPorts = new Set<number>()
+const openPorts = new Set<{ readonly port: number }>()
+
+/** Counts the port as a management port until the scope ends. */
+export const markManagementPort = (port: number): Effect.Effect<void, never, Scope.Scope> =>
+  Effect.suspend(() => {
+    const open = { port }
+    openPorts.add(open)
+    return Effect.addFinalizer(() => Effect.sync(() => openPorts.delete(open)))
+  })
 
 const linkLocal = networksOf(["169.254.0.0/16", "fe80::/10"])
 /** The metadata services of AWS, Azure, Google, Oracle and Alibaba. */
@@ -50,7 +47,7 @@ const reached = (address: string): string => {
 }
 
 const isOwnPort = ({ ownPorts }: DialLimits, address: string, port: number): boolean =>
-  (ownPorts.includes(port) || openManagementPorts.has(port)) &&
+  (ownPorts.includes(port) || [...openPorts].some((open) => open.port === port)) &&
   (isWithin(loopback, address) || isWithin(networksOf(machineAddresses()), address))
 
 const reasonAgainst = (limits: DialLimits, address: string, port: number): string | undefined => {
@@ -80,15 +77,20 @@ export type Resolver = (host: string, done: (error: Error | null, found: Readonl
 
 const systemResolver: Resolver = (host, done) => systemLookup(host, { all: true }, done)
 
+/** Options for `connect` of node:net or node:tls. */
+export interface Limited {
+  readonly lookup?: LookupFunction
+}
+
 /**
- * Returns the options for `connect` of node:net or node:tls, or the refusal. A socket with these options uses only the
+ * Returns the options for the socket, or the refusal. A socket with these options uses only the
  * allowed addresses of a name, and fails with `DialRefused` if there is none.
  */
 export const limitedTo = (
   limits: DialLimits | undefined,
   destination: Destination,
   resolve = systemResolver
-): { readonly lookup?: LookupFunction } | DialRefused => {
+): Limited | DialRefused => {
   if (limits === undefined) return {}
   const refusal = refusalOf(limits, destination)
   if (refusal !== undefined || "path" in destination) return refusal ?? {}
