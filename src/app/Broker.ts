@@ -9,11 +9,13 @@ import type { LoginLink } from "../manage/dashboard/api.ts"
 import { Refused } from "../manage/faults.ts"
 import { type HostProgram, noProgram } from "../manage/server/HostProgram.ts"
 import { changedForRestart, withLiveTables } from "../config/changedSettings.ts"
+import { type LoadedSettings, withoutSources } from "../config/loadSettings.ts"
 import { nodeNameOf } from "../config/nodeAddresses.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { TableExpiry } from "../listener/expiring.ts"
 import type { Listeners } from "../listener/Listeners.ts"
+import { sameSettings } from "../listener/sameSettings.ts"
 import type { Overload } from "../listener/Overload.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { TreeNode } from "../otp/ChildSpec.ts"
@@ -22,7 +24,7 @@ import type { Sessions } from "../session/Sessions.ts"
 import { LoginLinks } from "../web/loginLinks.ts"
 import type { Engine, OpenEngine } from "../store/Engine.ts"
 import type { BuiltInAccess } from "./access/loadBuiltInAccess.ts"
-import { clientRecheck, recheckClients } from "./access/recheckClients.ts"
+import { clientRecheck, countRevoked, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
 import { makeLoginLink } from "../manage/dashboard/makeLoginLink.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
@@ -32,8 +34,11 @@ import { type HttpAddress, HttpListeners } from "./http/HttpListeners.ts"
 import { lazySite } from "./http/lazySite.ts"
 import { loadKeysFile } from "./http/loadKeysFile.ts"
 import { NodeHealth } from "./http/NodeHealth.ts"
-import { makeFoundation } from "./makeFoundation.ts"
-import { openListeners } from "./openListeners.ts"
+import { makeFoundation, withSettings } from "./makeFoundation.ts"
+import { makeListeners } from "./makeListeners.ts"
+import { loadStoredSettings, type StoredAtStart } from "./settings/loadStoredSettings.ts"
+import { NodeSettings } from "./settings/NodeSettings.ts"
+import { SettingsPeers } from "./settings/SettingsPeers.ts"
 import { Shutdown } from "./Shutdown.ts"
 import { type Core, startCore } from "./startCore.ts"
 import { startSystemTopics } from "./startSystemTopics.ts"
@@ -70,6 +75,7 @@ interface BrokerParts {
   readonly listeners: Listeners
   readonly run: Effect.Effect<never, IntensityExceeded>
   readonly shutdown: Shutdown
+  readonly stored: StoredAtStart
 }
 
 /** If a cluster node has no name, its name is made from its address. */
@@ -77,6 +83,8 @@ const withNodeName = (settings: Settings): Settings => ({
   ...settings,
   node: { ...settings.node, name: nodeNameOf(settings) }
 })
+
+const listenerOf = ({ listeners }: Settings, name: string) => listeners.find((one) => one.name === name)
 
 /** Failures without an exit code are failures of files in the data directory. */
 const startFailed = ({ exitCode = 74, message }: { readonly message: string; readonly exitCode?: number }) =>
@@ -108,6 +116,9 @@ export class Broker {
   readonly plugins: Extensions["plugins"]
   readonly messageRules: Extensions["messageRules"]
   readonly bridges: Extensions["bridges"]
+  /** The stored settings, and the same on the other nodes. */
+  readonly nodeSettings: NodeSettings
+  readonly settingsPeers: SettingsPeers
   private readonly access: AccessControl
   private readonly root: Supervisor
   /** The settings of the start. */
@@ -128,7 +139,7 @@ export class Broker {
   program: HostProgram = noProgram
 
   private constructor(
-    { access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown }: BrokerParts
+    { access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown, stored }: BrokerParts
   ) {
     this.access = access
     this.extensions = extensions.all
@@ -150,30 +161,46 @@ export class Broker {
     this.shutdown = shutdown.run
     this.shutdownState = shutdown
     this.streams = shutdown.streams
+    this.nodeSettings = new NodeSettings(this, stored)
+    this.settingsPeers = new SettingsPeers(this.nodeSettings, clusteredNode)
   }
 
   /**
    * The broker listens when this returns. `openEngine` replaces the engine of `[store]`. A caller that interrupts the
-   * start has to run the effect that `offerShutdown` has got, before it closes the scope.
+   * start has to run the effect that `offerShutdown` has got, before it closes the scope. Stored settings apply only if
+   * `given` has its sources.
    */
   static readonly start = Effect.fn("Broker.start")(
-    function* (configured: Settings, openEngine?: OpenEngine, offerShutdown?: (shutdown: Effect.Effect<void>) => void) {
-      const settings = withNodeName(configured)
+    function* (
+      given: LoadedSettings | Settings,
+      openEngine?: OpenEngine,
+      offerShutdown?: (shutdown: Effect.Effect<void>) => void
+    ) {
+      const base = "settings" in given ? given : withoutSources(given)
+      const ofFile = withNodeName(base.settings)
       // A second broker on the same data directory fails here.
-      const adminSocket = adminSocketPath(settings)
-      if (adminSocket !== undefined) yield* claimAdminSocket(adminSocket, settings.node.dataDir)
-      const foundation = yield* makeFoundation(settings)
+      const adminSocket = adminSocketPath(ofFile)
+      if (adminSocket !== undefined) yield* claimAdminSocket(adminSocket, ofFile.node.dataDir)
+      const early = yield* makeFoundation(ofFile)
       // Faults in the files of access rules end the start before it touches the store.
-      const rules = yield* readAccessRules(foundation)
+      const rules = yield* readAccessRules(early)
       // Workers of one node share the ports of MQTT. The first one answers over HTTP for all.
-      const hasHttp = settings.node.worker <= 1
-      const keysInFile = hasHttp ? yield* loadKeysFile(settings) : []
+      const hasHttp = ofFile.node.worker <= 1
+      const keysInFile = hasHttp ? yield* loadKeysFile(ofFile) : []
       // Health checks are answered from here on, because the recovery can take minutes.
-      const health = new NodeHealth(foundation.clock.now)
-      const http = hasHttp ? yield* HttpListeners.open(foundation, health) : undefined
+      const health = new NodeHealth(early.clock.now)
+      const http = hasHttp ? yield* HttpListeners.open(early, health) : undefined
 
-      // 1. Store
-      const store = yield* openStore(foundation, openEngine)
+      // 1. Store, and the settings in it
+      const store = yield* openStore(early, openEngine)
+      const stored = yield* loadStoredSettings(early, store, base, http)
+      const hasStored = stored.usable.loaded !== base
+      const foundation = hasStored ? withSettings(early, withNodeName(stored.usable.loaded.settings)) : early
+      const { settings } = foundation
+      if (hasStored) {
+        rules.inForce.authorization = yield* rules.read(settings)
+        if (http !== undefined) yield* http.apply(settings)
+      }
       health.finished("store")
 
       // 2. Core
@@ -191,7 +218,7 @@ export class Broker {
 
       // 4. Cluster
       const sys = startSystemTopics(core, clusteredNode)
-      yield* startCluster(clusteredNode, core, access.builtIn, store.engine)
+      yield* startCluster(clusteredNode, core, { ...access.builtIn, revisions: stored.revisions }, store.engine)
       const shutdown = new Shutdown(core.services, clusteredNode)
       offerShutdown?.(shutdown.run)
       yield* beginSessions
@@ -204,14 +231,18 @@ export class Broker {
       yield* startExtensions(extensions.all, settings, foundation.log)
 
       // 6. Listeners
-      const listeners = yield* openListeners(foundation, core, clusteredNode, shutdown)
+      const listeners = yield* makeListeners(foundation, core, clusteredNode, shutdown)
 
       const run = yield* runTree(core.root)
       const { engine } = store
-      const broker = new Broker({ access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown })
+      const parts = { access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown, stored }
+      const broker = new Broker(parts)
       core.root.startChild(clientRecheck(broker, () => broker.current))
       recordersOf(broker)
-      clusteredNode?.serveApi(lazyApi(broker, "refuse"))
+      clusteredNode?.serveApi(broker.settingsPeers.serve(lazyApi(broker, "refuse")))
+      yield* broker.settingsPeers.catchUp
+      yield* listeners.startAll
+      yield* broker.nodeSettings.follow
       if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, broker)
       const { keys } = access.builtIn
       const site = {
@@ -294,9 +325,28 @@ export class Broker {
    * from now on. No connection or message is lost. Settings that need a restart keep their former values, and the log
    * names them.
    */
-  reload(configured: Settings): Effect.Effect<Reloaded> {
+  reload(settings: Settings): Effect.Effect<Reloaded> {
+    return this.take(withNodeName(settings), "reload")
+  }
+
+  /** Like `reload`, but for stored settings. It leaves out what only the file can set, such as plugins. */
+  change(settings: Settings): Effect.Effect<Reloaded> {
+    return this.take(withNodeName(settings), "stored")
+  }
+
+  countRevoked(next: Settings): Effect.Effect<number> {
+    return this.access.authentication.tryOut(next).pipe(
+      Effect.flatMap((chains) => countRevoked(this, next, chains)),
+      Effect.scoped,
+      // The former chains stay in force then.
+      Effect.catchTag("AuthenticationInvalid", () => Effect.succeed(0))
+    )
+  }
+
+  private take(next: Settings, occasion: "reload" | "stored"): Effect.Effect<Reloaded> {
     return Effect.gen({ self: this }, function* () {
-      const next = withNodeName(configured)
+      const isReload = occasion === "reload"
+      const former = this.current
       const { log } = this.services
       const faults: Array<string> = []
       const unchanged = (what: string, found: ReadonlyArray<string>) =>
@@ -308,10 +358,14 @@ export class Broker {
       this.builtIn.change(next)
       yield* Effect.catch(this.access.authentication.reload(next), ({ faults }) => unchanged("authentication", faults))
       yield* Effect.catch(
-        this.clusteredNode?.reload(next.cluster) ?? Effect.void,
+        isReload && this.clusteredNode !== undefined ? this.clusteredNode.reload(next.cluster) : Effect.void,
         ({ message }) => unchanged("cluster secret and certificates", [message])
       )
-      log.changeLevel(next.log.level)
+      // An administrator may have changed the level for a while.
+      if (isReload || next.log.level !== former.log.level) {
+        log.changeLevel(next.log.level)
+        this.program.changeLogLevel(next.log.level)
+      }
       const needRestart = changedForRestart(this.settings, next)
       for (const key of needRestart) log.answer("warning", "setting changed: needs a restart", { key })
       this.overload.limit(next.limits)
@@ -320,13 +374,17 @@ export class Broker {
       this.clusteredNode?.shareSettings(this.current)
       if (this.http !== undefined) {
         const keys = Effect.map(loadKeysFile(next), (found) => this.builtIn.keys.useFile(found))
-        yield* Effect.catch(keys, ({ message }) => unchanged("API keys", [message]))
+        if (isReload) yield* Effect.catch(keys, ({ message }) => unchanged("API keys", [message]))
         faults.push(...(yield* this.http.apply(this.current)))
       }
-      faults.push(...(yield* reloadExtensions(this.extensions, this.current, log)))
-      const failed = yield* this.listeners.apply(this.current)
+      const extensions = this.extensions.filter((one) => isReload || one !== this.plugins)
+      faults.push(...(yield* reloadExtensions(extensions, this.current, log)))
+      // A listener that could not open before is no fault of a stored change that leaves it alone.
+      const failed = (yield* this.listeners.apply(this.current)).filter((name) =>
+        isReload || !sameSettings(listenerOf(former, name), listenerOf(next, name))
+      )
       yield* recheckClients(this, this.current)
-      log.answer("info", "settings read again", { not_changed: failed.length === 0 ? undefined : failed.join(", ") })
+      if (isReload) log.answer("info", "settings read again", { not_changed: failed.join(", ") || undefined })
       faults.push(...failed.map((name) => `listener ${name} not changed: the log says why`))
       return { faults, need_restart: needRestart }
     })

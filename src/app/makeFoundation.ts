@@ -54,11 +54,20 @@ export const makeFoundation = (settings: Settings): Effect.Effect<Foundation, ne
       scheduler,
       slowActors,
       overload,
-      topics: new TopicTable({ slots: settings.router.topicCache, maximumBytes: 256 }),
+      topics: topicTable(settings),
       onCrash: ({ action, cause, child, restarts, supervisor }) =>
         log.error("crashed", { supervisor, child, action, restarts, cause })
     }
   })
+
+const topicTable = ({ router }: Settings) => new TopicTable({ slots: router.topicCache, maximumBytes: 256 })
+
+/** The foundation is made before the store is open. This gives it the stored settings, before any client connects. */
+export const withSettings = (foundation: Foundation, settings: Settings): Foundation => {
+  foundation.log.changeLevel(settings.log.level)
+  foundation.overload.change(settings)
+  return { ...foundation, settings, topics: topicTable(settings) }
+}
 
 const writers = {
   debug: Effect.logDebug,

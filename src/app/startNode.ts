@@ -1,14 +1,15 @@
 // Starts the broker of a process, and the parts that watch over it: the watchdog, and in a cluster the comparison of
 // settings and the adoption of dead members. The command line uses this. Stand-ins and most tests start only a `Broker`.
 import { Effect } from "effect"
-import type { Settings } from "../config/Settings.ts"
+import type { LoadedSettings } from "../config/loadSettings.ts"
 import { leaseOf } from "../store/shared/HeldLease.ts"
 import { Broker } from "./Broker.ts"
 import { startWatchdog } from "./watchdog/startWatchdog.ts"
 
 export const startNode = Effect.fnUntraced(
-  function* (settings: Settings, offerShutdown: (shutdown: Effect.Effect<void>) => void) {
-    const broker = yield* Broker.start(settings, undefined, offerShutdown)
+  function* (loaded: LoadedSettings, offerShutdown: (shutdown: Effect.Effect<void>) => void) {
+    const { settings } = loaded
+    const broker = yield* Broker.start(loaded, undefined, offerShutdown)
     yield* startWatchdog(broker.services)
     const { clusteredNode, engine } = broker
     if (clusteredNode === undefined) return broker

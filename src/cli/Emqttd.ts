@@ -5,7 +5,7 @@ import * as NodeServices from "@effect/platform-node/NodeServices"
 import { Console, Effect } from "effect"
 import { Argument, CliConfig, CliError, CliOutput, Command, Flag, GlobalFlag } from "effect/cli"
 import packageJson from "../../package.json" with { type: "json" }
-import { type LoadedSettings, loadSettings, type SettingsInvalid } from "../config/loadSettings.ts"
+import { type LoadedSettings, loadSettings, type SettingsInvalid, withoutSources } from "../config/loadSettings.ts"
 import { logFormats, logLevels } from "../config/Settings.ts"
 import type { Assignment } from "../config/SettingsSource.ts"
 import { workerSettings } from "../config/workerSettings.ts"
@@ -61,6 +61,11 @@ const base = Command.make("emqttd").pipe(
       "FILE",
       "Read the secret that all nodes of the cluster share from this file (cluster.secret_file)"
     ),
+    storedSettings: choice(
+      "stored-settings",
+      ["on", "off", "ignore"],
+      "Use the stored settings, switch them off, or start without them to repair them (admin.stored_settings, default on)"
+    ),
     set: requiredFlag(
       "set",
       "KEY=VALUE",
@@ -81,6 +86,7 @@ const shortcuts: ReadonlyArray<
   ["logFormat", "--log-format", "log.format"],
   ["nodeName", "--node-name", "node.name"],
   ["workers", "--workers", "node.workers"],
+  ["storedSettings", "--stored-settings", "admin.stored_settings"],
   ["clusterListen", "--cluster-listen", "cluster.listen"],
   ["clusterSecretFile", "--cluster-secret-file", "cluster.secret_file"]
 ]
@@ -127,9 +133,20 @@ const settingsOf = Effect.fnUntraced(function* (flags: Flags) {
 
 const settings = (flags: Flags) => Effect.catchTag(settingsOf(flags), "SettingsInvalid", tellFaults)
 
+/** Adds the stored settings. If the store cannot be read, the command says so and goes on without them. */
+const allSettings = Effect.gen(function* () {
+  const loaded = yield* settings(yield* base)
+  const { withStoredOnDisk } = yield* Effect.promise(() => import("../app/settings/storedOnDisk.ts"))
+  return yield* Effect.catchTags(withStoredOnDisk(loaded), {
+    SettingsInvalid: tellFaults,
+    StoreFailure: ({ message }) =>
+      Effect.as(Console.error(`warning: the stored settings are left out: ${message}`), loaded)
+  })
+})
+
 const check = Command.make("check", {}, () =>
   Effect.gen(function* () {
-    const loaded = yield* settings(yield* base)
+    const loaded = yield* allSettings
     const { check } = yield* Effect.promise(() => import("./check.ts"))
     yield* check(loaded)
   })).pipe(
@@ -144,12 +161,12 @@ const dump = Command.make("dump", {
   json: switchFlag("json", "Print JSON instead of TOML")
 }, ({ json }) =>
   Effect.gen(function* () {
-    const loaded = yield* settings(yield* base)
+    const loaded = yield* allSettings
     const { renderJson, renderToml } = yield* Effect.promise(() => import("../config/renderSettings.ts"))
     yield* Console.log((json ? renderJson : renderToml)(loaded.settings).trimEnd())
   })).pipe(
     Command.withDescription(
-      "Print all settings with the values that the broker would use, from defaults, file, environment and flags"
+      "Print all settings with the values that the broker would use, from defaults, store, file, environment and flags"
     ),
     Command.withShortDescription("Print all settings with their present values"),
     Command.withExamples([
@@ -177,7 +194,7 @@ const locationOfNode = Effect.fnUntraced(function* (flags: Flags) {
       yield* Console.error(
         "emqttd: the settings have faults (run emqttd check to see them). The running node is asked nevertheless."
       )
-      return { settings, file: undefined, hasContent: false, originOf: () => undefined, warnings: [] }
+      return withoutSources(settings)
     }))
 })
 
@@ -188,7 +205,7 @@ const ctl = ctlCommand(
 const store = storeCommand(Effect.flatMap(base, settings))
 const plugin = pluginCommand(Effect.flatMap(base, settings))
 const copy = copyCommand(Effect.flatMap(base, settings))
-const bridge = bridgeCommand(Effect.flatMap(base, settings))
+const bridge = bridgeCommand(allSettings)
 
 const aclTest = Command.make("test", {
   client: textFlag("client", "ID", "Use this client id (default: none)"),
@@ -208,7 +225,7 @@ const aclTest = Command.make("test", {
   )
 }, (question) =>
   Effect.gen(function* () {
-    const loaded = yield* settings(yield* base)
+    const loaded = yield* allSettings
     const { aclTest } = yield* Effect.promise(() => import("./aclTest.ts"))
     return yield* aclTest(loaded, {
       ...question,

@@ -1,9 +1,8 @@
 // Reads the settings again and applies them to the running broker. start.ts uses it for SIGHUP and `emqttd ctl reload`.
 // Invariant: no failure, not even a crash in this code, stops the broker or prevents the next reload.
 import { Cause, Effect, Queue, Semaphore } from "effect"
-import type { Reloaded } from "../manage/node/api.ts"
-import { type LoadedSettings, lostSettings, type SettingsInvalid } from "../config/loadSettings.ts"
-import type { Settings } from "../config/Settings.ts"
+import type { Reloaded, ReloadPreview } from "../manage/node/api.ts"
+import { type LoadedSettings, lostSettings, SettingsInvalid } from "../config/loadSettings.ts"
 import { onSignals } from "../platform/Signals.ts"
 import type { Systemd } from "./systemd.ts"
 
@@ -25,17 +24,15 @@ export const collectHangUps = Effect.gen(function* () {
  * same sources. Reloads run one after the other.
  */
 export const reloadSettings = <R>(
-  reload: (settings: Settings) => Effect.Effect<Reloaded>,
+  reload: (next: LoadedSettings) => Effect.Effect<Reloaded, SettingsInvalid>,
   manager: Systemd,
   first: LoadedSettings,
   again: Effect.Effect<LoadedSettings, SettingsInvalid, R>
 ): Effect.Effect<Reloaded, never, R> => {
   let inForce = first
   const read = Effect.gen(function* () {
-    const next = yield* again
-    const lost = lostSettings(inForce, next)
-    if (lost !== undefined) return yield* notChanged([lost])
-    const reloaded = yield* reload(next.settings)
+    const next = yield* readAfter(inForce, again)
+    const reloaded = yield* reload(next)
     inForce = next
     return reloaded
   }).pipe(
@@ -52,6 +49,23 @@ export const reloadSettings = <R>(
   const announced = manager.reloading.pipe(Effect.andThen(read), Effect.tap(manager.ready("settings read again")))
   return Semaphore.makeUnsafe(1).withPermits(1)(announced)
 }
+
+/** Says what a reload would do. */
+export const previewReload = <R>(
+  preview: (next: LoadedSettings) => Effect.Effect<ReloadPreview, SettingsInvalid>,
+  inForce: LoadedSettings,
+  again: Effect.Effect<LoadedSettings, SettingsInvalid, R>
+): Effect.Effect<ReloadPreview, never, R> =>
+  Effect.catch(
+    Effect.flatMap(readAfter(inForce, again), preview),
+    ({ faults }) => Effect.succeed({ effects: [], closes: [], disconnects: 0, need_restart: [], faults })
+  )
+
+const readAfter = <R>(inForce: LoadedSettings, again: Effect.Effect<LoadedSettings, SettingsInvalid, R>) =>
+  Effect.tap(again, (next) => {
+    const lost = lostSettings(inForce, next)
+    return lost === undefined ? Effect.void : new SettingsInvalid({ faults: [lost] })
+  })
 
 const notChanged = (faults: ReadonlyArray<string>): Effect.Effect<Reloaded> => {
   const lines = faults.map((fault) => `settings not changed: ${fault}`)

@@ -3,6 +3,7 @@
 // Invariant: SIGINT and SIGTERM always end the process in order, also during the start. That takes at most
 // node.shutdown_timeout. A second SIGINT ends the process at once.
 import { Effect, type Scope } from "effect"
+import type { NodeSettings } from "../app/settings/NodeSettings.ts"
 import type { Reloaded } from "../manage/node/api.ts"
 import type { Refused } from "../manage/faults.ts"
 import type { HostProgram } from "../manage/server/HostProgram.ts"
@@ -18,7 +19,7 @@ import { claimDataDirectory } from "./dataDirectory.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
 import { changeLogLevel, logLayer, logTail } from "./logLayer.ts"
 import { printNotice } from "./printNotice.ts"
-import { reloadSettings } from "./reloadSettings.ts"
+import { previewReload, reloadSettings } from "./reloadSettings.ts"
 import { systemd } from "./systemd.ts"
 import { fitStoresToWorkers } from "./workers/fitStoresToWorkers.ts"
 import { endWithParent, hearOfAllWorkers, tellParent } from "./workers/WorkerProcess.ts"
@@ -37,8 +38,9 @@ export interface RunningBroker {
     readonly address: string
     readonly port: number
   }>
-  /** Applies the settings that can change while the broker runs, and logs those that need a restart. */
-  readonly reload: (settings: Settings) => Effect.Effect<Reloaded>
+  /** The settings in force, with the stored ones. */
+  readonly currentSettings: Settings
+  readonly nodeSettings: Pick<NodeSettings, "inForce" | "loaded" | "previewReload" | "reload">
   /** Makes a link that logs a browser in. Fails if no browser can reach the broker. */
   readonly loginLink: Effect.Effect<{ readonly url: string }, unknown>
   /** Runs when an administrator asks for a reload. start.ts sets it. */
@@ -61,7 +63,7 @@ export interface BrokerFailure {
  * disk. The end of the scope frees the rest.
  */
 export type StartBroker = (
-  settings: Settings,
+  loaded: LoadedSettings,
   offerShutdown: (shutdown: Effect.Effect<void>) => void
 ) => Effect.Effect<RunningBroker, BrokerFailure, Scope.Scope>
 
@@ -81,7 +83,7 @@ interface Launch<R> {
 }
 
 export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, version }: Launch<R>) => {
-  const { file, settings, warnings } = loaded
+  const { settings } = loaded
   const stopMillis = settings.node.shutdownDelayMillis + settings.node.shutdownTimeoutMillis
   let shutdown: Effect.Effect<void> | undefined
   return Effect.gen(function* () {
@@ -90,67 +92,25 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, vers
     if (isWorker) endWithParent()
     const hasAllWorkers = isWorker ? hearOfAllWorkers() : () => true
     const directory = yield* claimDataDirectory(settings.node.dataDir, isWorker)
-    if (!isWorker) yield* fitStoresToWorkers(settings)
-    const broker = yield* startBroker(settings, (offered) => shutdown = offered).pipe(
+    if (!isWorker) yield* fitStoresToWorkers(loaded)
+    const broker = yield* startBroker(loaded, (offered) => shutdown = offered).pipe(
       Effect.catch((error) => exitWith(error.exitCode, [`emqttd: ${error.message}`]))
     )
-    yield* Effect.logInfo(`settings: ${file ?? "defaults, no file"}`)
-    for (const warning of warnings) yield* Effect.logWarning(warning)
-    yield* Effect.logInfo(`data: ${directory}`)
-    const { links } = settings.authentication
-    if (links.join() !== "anonymous") {
-      yield* Effect.logInfo(`authentication: ${links.join(", ")} (authentication.links)`)
-    }
-    yield* Effect.logInfo(
-      links.includes("anonymous")
-        ? `anonymous clients: ${anonymousClients[settings.access.anonymous]} (access.anonymous)`
-        : "anonymous clients: refused (authentication.links)"
-    )
-    for (const { authentication, enabled, name } of settings.listeners) {
-      if (enabled && authentication.length > 0) {
-        yield* Effect.logInfo(`authentication: ${authentication.join(", ")} (listeners.${name}.authentication)`)
-      }
-    }
-    for (const { address, name, port, type } of broker.addresses) {
-      const isWebSocket = type === "ws" || type === "wss"
-      const [path = ""] = isWebSocket ? [settings.listeners.find((one) => one.name === name)?.path ?? ""].flat() : []
-      yield* Effect.logInfo(
-        `listening: ${
-          address.startsWith("unix:") ? `${type} ${address}` : `${type}://${hostPort(address, port)}${path}`
-        } (listeners.${name})`
-      )
-    }
-    for (const { address, isEncrypted, port, setting } of broker.httpAddresses) {
-      const scheme = isEncrypted ? "https" : "http"
-      const url = address.startsWith("unix:") ? `${scheme} ${address}` : `${scheme}://${hostPort(address, port)}`
-      yield* Effect.logInfo(`listening: ${url} (${setting})`)
-    }
-    if (hasSecret(settings.cluster) && !isClustered(settings.cluster)) {
-      yield* Effect.logWarning(
-        "the cluster has a secret, but this node is in no cluster. To use one, set cluster.peers, cluster.listen or cluster.discovery."
-      )
-    }
-    if (broker.addresses.length === 0) yield* Effect.logWarning("no client can connect: no listener is enabled")
+    const { nodeSettings } = broker
+    changeLogLevel(broker.currentSettings.log.level)
+    yield* logStart(broker, directory)
     const manager = yield* systemd(isWorker ? withoutManager : serviceEnvironment())
-    let read = loaded
-    let inForce = loaded
+    const readAgain = Effect.provideContext(again, yield* Effect.context<R>())
     broker.program = {
       changeLogLevel,
       hasAllWorkers,
       logTail,
-      loaded: () => inForce === loaded ? [loaded] : [inForce, loaded]
+      loaded: () => nodeSettings.loaded,
+      previewReload: Effect.suspend(() =>
+        previewReload((next) => nodeSettings.previewReload(next), nodeSettings.inForce.base, readAgain)
+      )
     }
-    const apply = (next: Settings) =>
-      Effect.suspend(() => {
-        changeLogLevel(next.log.level)
-        inForce = read
-        return broker.reload(next)
-      })
-    const readAgain = Effect.tap(again, (next) => Effect.sync(() => void (read = next)))
-    const reload = Effect.provideContext(
-      reloadSettings(apply, manager, loaded, readAgain),
-      yield* Effect.context<R>()
-    )
+    const reload = reloadSettings((next) => nodeSettings.reload(next), manager, loaded, readAgain)
     broker.reloadSettings = reload
     yield* manager.ready(`${nodeNameOf(settings)} listens`)
     yield* Effect.logInfo(`emqttd ${version} is ready`, {
@@ -176,6 +136,50 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, vers
     Effect.provide(logLayer(settings.log))
   )
 }
+
+/** Says where the settings come from, who may connect, and where the broker listens. */
+const logStart = Effect.fnUntraced(function* (broker: RunningBroker, directory: string) {
+  const settings = broker.currentSettings
+  const { loaded: { file, warnings }, revision } = broker.nodeSettings.inForce
+  yield* Effect.logInfo(`settings: ${file ?? "defaults, no file"}`)
+  if (revision.number > 0) yield* Effect.logInfo(`stored settings: revision ${revision.number}`)
+  for (const warning of warnings) yield* Effect.logWarning(warning)
+  yield* Effect.logInfo(`data: ${directory}`)
+  const { links } = settings.authentication
+  if (links.join() !== "anonymous") {
+    yield* Effect.logInfo(`authentication: ${links.join(", ")} (authentication.links)`)
+  }
+  yield* Effect.logInfo(
+    links.includes("anonymous")
+      ? `anonymous clients: ${anonymousClients[settings.access.anonymous]} (access.anonymous)`
+      : "anonymous clients: refused (authentication.links)"
+  )
+  for (const { authentication, enabled, name } of settings.listeners) {
+    if (enabled && authentication.length > 0) {
+      yield* Effect.logInfo(`authentication: ${authentication.join(", ")} (listeners.${name}.authentication)`)
+    }
+  }
+  for (const { address, name, port, type } of broker.addresses) {
+    const isWebSocket = type === "ws" || type === "wss"
+    const [path = ""] = isWebSocket ? [settings.listeners.find((one) => one.name === name)?.path ?? ""].flat() : []
+    yield* Effect.logInfo(
+      `listening: ${
+        address.startsWith("unix:") ? `${type} ${address}` : `${type}://${hostPort(address, port)}${path}`
+      } (listeners.${name})`
+    )
+  }
+  for (const { address, isEncrypted, port, setting } of broker.httpAddresses) {
+    const scheme = isEncrypted ? "https" : "http"
+    const url = address.startsWith("unix:") ? `${scheme} ${address}` : `${scheme}://${hostPort(address, port)}`
+    yield* Effect.logInfo(`listening: ${url} (${setting})`)
+  }
+  if (hasSecret(settings.cluster) && !isClustered(settings.cluster)) {
+    yield* Effect.logWarning(
+      "the cluster has a secret, but this node is in no cluster. To use one, set cluster.peers, cluster.listen or cluster.discovery."
+    )
+  }
+  if (broker.addresses.length === 0) yield* Effect.logWarning("no client can connect: no listener is enabled")
+})
 
 /** A broker that has lost its store has outdated sessions in its memory. Only a restart makes it useful again. */
 const exitWithoutStore = ({ engine }: RunningBroker) =>

@@ -10,10 +10,12 @@ import { otherBroker, otherBrokerNames } from "./otherBrokers.ts"
 import { parseSettings } from "./parseSettings.ts"
 import { readTextFile } from "./readTextFile.ts"
 import type { Settings } from "./Settings.ts"
-import { type Assignment, assignmentSource, type Path } from "./SettingsSource.ts"
+import { type Assignment, assignmentSource, type Path, type SettingsSource } from "./SettingsSource.ts"
 
 export interface LoadedSettings {
   readonly settings: Settings
+  /** The file, the environment and the flags. Later ones take precedence. */
+  readonly sources: ReadonlyArray<SettingsSource>
   /** The file of the settings. Undefined if there is none. */
   readonly file: string | undefined
   /** False if the file is empty or has only comments. */
@@ -23,6 +25,16 @@ export interface LoadedSettings {
   /** One line for each warning. */
   readonly warnings: ReadonlyArray<string>
 }
+
+/** For settings whose sources are not known. */
+export const withoutSources = (settings: Settings): LoadedSettings => ({
+  settings,
+  sources: [],
+  file: undefined,
+  hasContent: false,
+  originOf: () => undefined,
+  warnings: []
+})
 
 /** Each fault is one line for stderr. */
 export class SettingsInvalid extends Data.TaggedError("SettingsInvalid")<{ readonly faults: ReadonlyArray<string> }> {
@@ -68,6 +80,7 @@ export const loadSettings = Effect.fn("loadSettings")(function* (options: {
   }
   const loaded: LoadedSettings = {
     settings: decoded.success,
+    sources,
     file: file?.name,
     hasContent: parsed !== undefined && Object.keys(parsed.success.tree).length > 0,
     originOf: (path) => sources.findLast(({ originOf }) => originOf(path) !== undefined)?.originOf(path),

@@ -30,3 +30,9 @@ export const isWithin = (networks: Networks, address: string): boolean => {
   const ip = Result.getOrUndefined(NetAddress.ipFromString(plain.split("%", 1)[0] ?? ""))
   return ip !== undefined && networks.some((network) => IpNetwork.contains(network, ip))
 }
+
+/** Returns the test of a listener for the address of a client. `deny` takes precedence, and an empty `allow` means all. */
+export const admitsBy = (listener: { readonly allow: ReadonlyArray<string>; readonly deny: ReadonlyArray<string> }) => {
+  const [allow, deny] = [networksOf(listener.allow), networksOf(listener.deny)]
+  return (address: string): boolean => !isWithin(deny, address) && (allow.length === 0 || isWithin(allow, address))
+}

@@ -8,7 +8,7 @@ import { isTree, type Tree } from "./SettingsSource.ts"
 
 const encode = Schema.encodeUnknownSync(SettingsSchema)
 
-const withoutPasswords = (value: unknown): unknown =>
+export const withoutPasswords = (value: unknown): unknown =>
   typeof value === "string"
     ? withoutPassword(value)
     : Array.isArray(value)

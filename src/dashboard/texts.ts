@@ -131,6 +131,7 @@ export const texts = {
       message_rule: "Message rule",
       plugin: "Plugin",
       certificate: "Certificate",
+      settings: "Settings",
       dropped: "Dropped",
       queue: "Long queue",
       reconnecting: "Reconnecting",

@@ -129,11 +129,11 @@ export class Listeners {
     return [...this.running.values()].map(({ listener }) => listener)
   }
 
-  /** Opens all enabled listeners. Stops at the first failure. */
+  /** Opens all enabled listeners that are not open yet. Stops at the first failure. */
   get startAll(): Effect.Effect<void, ListenerFailed> {
     return this.exclusively(
       Effect.forEach(
-        this.bounded(this.settings).filter(({ enabled }) => enabled),
+        this.bounded(this.settings).filter(({ enabled, name }) => enabled && !this.running.has(name)),
         (one) => this.isUnasked(one.name) ? this.beginUnasked(one) : this.begin(one),
         { discard: true }
       )

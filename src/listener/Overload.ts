@@ -72,15 +72,22 @@ export class Overload {
   readonly addressRates = new AddressRates()
   /** The smoothed delay of the event loop, in ms. */
   eventLoopLagMillis = 0
+  private settings: Settings
   private readonly options: OverloadOptions
   private readonly entered = new Map<string, Entered>()
 
   constructor(options: OverloadOptions) {
     this.options = options
+    this.settings = options.settings
     this.limit(options.settings.limits)
   }
 
   /** Takes effect for new sockets. */
+  change(settings: Settings): void {
+    this.settings = settings
+    this.limit(settings.limits)
+  }
+
   limit({ connectionBurstPerAddress, connectionRatePerAddress, trackedAddresses }: LimitsSettings): void {
     this.addressRates.change(connectionRatePerAddress, connectionBurstPerAddress, trackedAddresses)
   }
@@ -120,7 +127,7 @@ export class Overload {
    * the network.
    */
   networkOf(peer: { readonly remoteAddress: string }): string {
-    const wanted = this.options.settings.overload.maxHandshakesPerAddress > 0 || !this.addressRates.isOff
+    const wanted = this.settings.overload.maxHandshakesPerAddress > 0 || !this.addressRates.isOff
     return wanted ? networkKey(peer.remoteAddress) : ""
   }
 
@@ -132,7 +139,7 @@ export class Overload {
 
   /** Called ten times a second. `late` is the delay of the call in ms. */
   tick(now: number, late: number): void {
-    const { maxEventLoopLagMillis } = this.options.settings.overload
+    const { maxEventLoopLagMillis } = this.settings.overload
     // A single long pause or a changed clock is not an overload. So each delay counts only a quarter, and adds at most
     // the limit itself.
     const most = maxEventLoopLagMillis > 0 ? maxEventLoopLagMillis * 4 : Infinity
@@ -161,7 +168,7 @@ export class Overload {
   }
 
   private get hasNoSlot(): boolean {
-    const { maxConnections } = this.options.settings.overload
+    const { maxConnections } = this.settings.overload
     return maxConnections > 0 && this.slots >= maxConnections
   }
 
@@ -170,7 +177,7 @@ export class Overload {
   }
 
   private judgeHandshake(now: number, network: string): Refusal | undefined {
-    const { maxHandshakes, maxHandshakesPerAddress } = this.options.settings.overload
+    const { maxHandshakes, maxHandshakesPerAddress } = this.settings.overload
     const { QuotaExceeded } = ReasonCode
     // This check comes before the limit for all networks. So a flood from one network does not count as an overload of
     // the node.
@@ -204,7 +211,7 @@ export class Overload {
    * because it would be too fast there too.
    */
   private redirected(setting: string, reasonCode: number): number {
-    const { connection, overload } = this.options.settings
+    const { connection, overload } = this.settings
     const isOwnFault = setting === "overload.max_handshakes_per_address" ||
       reasonCode === ReasonCode.ConnectionRateExceeded
     if (isOwnFault || connection.serverReference === "" || overload.redirect === "none") return reasonCode

@@ -12,6 +12,7 @@ import { type Caller, Forbidden } from "./Caller.ts"
 import { ClientsApi } from "./clients/api.ts"
 import { ClusterApi } from "./cluster/api.ts"
 import { alone, type Combining } from "./combining.ts"
+import { ConfigApi } from "./config/api.ts"
 import { DashboardApi } from "./dashboard/api.ts"
 import { combiningOf } from "./endpoint.ts"
 import { EventsApi } from "./events/api.ts"
@@ -43,6 +44,7 @@ const resource = <Group extends HttpApiGroup.Constraint>(
 export const resources = [
   resource(NodeApi, () => import("./node/handlers.ts")),
   resource(OverviewApi, () => import("./overview/handlers.ts")),
+  resource(ConfigApi, () => import("./config/handlers.ts")),
   resource(ListenersApi, () => import("./listeners/handlers.ts")),
   resource(ClientsApi, () => import("./clients/handlers.ts")),
   resource(SessionsApi, () => import("./sessions/handlers.ts")),

@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import { startNode } from "../../src/app/startNode.ts"
 import { chooseExitCode } from "../../src/cli/Exit.ts"
 import { start, type StartBroker } from "../../src/cli/start.ts"
+import { withoutSources } from "../../src/config/loadSettings.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 
 const { http, listeners, node } = defaultSettings
@@ -13,7 +14,7 @@ const settings = {
   http: { ...http, enabled: false },
   listeners: listeners.filter(({ type }) => type === "tcp").map((one) => ({ ...one, address: "127.0.0.1", port: 0 }))
 }
-const loaded = { settings, file: undefined, hasContent: false, originOf: () => undefined, warnings: [] }
+const loaded = withoutSources(settings)
 
 const startBroker: StartBroker = (...args) =>
   Effect.flatMap(

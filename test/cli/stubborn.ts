@@ -3,25 +3,28 @@
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Effect } from "effect"
 import { type RunningBroker, start, type StartBroker } from "../../src/cli/start.ts"
+import { withoutStored } from "../../src/app/settings/usableSettings.ts"
+import { withoutSources } from "../../src/config/loadSettings.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { chooseExitCode } from "../../src/cli/Exit.ts"
 
 const [misbehaviour = "", dataDir = ""] = process.argv.slice(2)
-
-const broker: RunningBroker = {
-  addresses: [],
-  httpAddresses: [],
-  reload: () => Effect.succeed({ faults: [], need_restart: [] }),
-  reloadSettings: Effect.succeed({ faults: [], need_restart: [] }),
-  run: misbehaviour === "crashes" ? Effect.fail("router crashed 11 times in 10 s") : Effect.never
-}
 
 const settings = {
   ...defaultSettings,
   node: { ...defaultSettings.node, dataDir, shutdownTimeoutMillis: misbehaviour === "never-shuts-down" ? 300 : 0 }
 }
 
-const loaded = { settings, file: undefined, hasContent: false, originOf: () => undefined, warnings: [] }
+const loaded = withoutSources(settings)
+
+const broker: RunningBroker = {
+  addresses: [],
+  httpAddresses: [],
+  currentSettings: settings,
+  nodeSettings: { inForce: withoutStored(loaded) },
+  reloadSettings: Effect.succeed({ faults: [], need_restart: [] }),
+  run: misbehaviour === "crashes" ? Effect.fail("router crashed 11 times in 10 s") : Effect.never
+}
 
 const startBroker = Effect.fnUntraced(function* (_: unknown, offerShutdown: Parameters<StartBroker>[1]) {
   if (misbehaviour === "never-ends") yield* Effect.addFinalizer(() => Effect.never)

@@ -1,4 +1,5 @@
 // A broker in this process with the HTTP API, an API key of each role, and the MQTT user ann.
+import type { LoadedSettings } from "../../src/config/loadSettings.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { adminCall } from "./adminCall.ts"
 import { type InnerBroker, startInnerBroker } from "./innerBroker.ts"
@@ -15,7 +16,7 @@ export interface HttpBroker extends InnerBroker {
 }
 
 export const startHttpBroker = async (
-  change: (settings: Settings) => Settings = (same) => same
+  change: (settings: Settings) => Settings | LoadedSettings = (same) => same
 ): Promise<HttpBroker> => {
   const inner = await startInnerBroker((settings) =>
     change({

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { Broker } from "../../src/app/Broker.ts"
+import type { LoadedSettings } from "../../src/config/loadSettings.ts"
 import { defaultListener, defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import type { Connection } from "../../src/connection/Connection.ts"
 import type { Session } from "../../src/session/Session.ts"
@@ -25,7 +26,7 @@ export interface InnerBroker {
 }
 
 export const startInnerBroker = async (
-  change: (settings: Settings) => Settings = (same) => same
+  change: (settings: Settings) => Settings | LoadedSettings = (same) => same
 ): Promise<InnerBroker> => {
   const dataDir = mkdtempSync(join(tmpdir(), "emqttd-test-"))
   const scope = Scope.makeUnsafe()

@@ -2,9 +2,10 @@
 // own subscriptions in its own turn. Clients that are still allowed notice nothing. The clients are checked in batches,
 // with a pause after each, so a large broker keeps serving.
 import { Effect, Queue } from "effect"
-import { chainFor } from "../../access/authentication/Authentication.ts"
+import { type AuthenticationInForce, chainFor } from "../../access/authentication/Authentication.ts"
 import { offersScram } from "../../access/scram/Scram.ts"
 import type { UserDatabase } from "../../access/users/UserDatabase.ts"
+import { admitsBy } from "../../config/network.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Connection } from "../../connection/Connection.ts"
 import type { Listener } from "../../listener/Listener.ts"
@@ -29,9 +30,9 @@ const atATime = 256
  * may stay.
  */
 const reasonToDisconnect = (
-  { builtIn, services }: CheckedBroker,
+  { builtIn, services }: Pick<CheckedBroker, "builtIn"> & { services: Pick<ConnectionServices, "authentication"> },
   settings: Settings,
-  listener: Listener,
+  listener: Pick<Listener, "admits">,
   { socket, subject }: Connection
 ): string | undefined => {
   const { address = "", by, certificateName, clientId, listener: name = "", superuser, userName } = subject
@@ -86,6 +87,29 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
       yield* Effect.sleep(0)
     }
   }
+})
+
+/** Counts the clients that other settings and their chains would disconnect, on the listeners that stay open. */
+export const countRevoked = Effect.fnUntraced(function* (
+  { builtIn, listeners }: CheckedBroker,
+  settings: Settings,
+  authentication: AuthenticationInForce
+): Effect.fn.Return<number> {
+  if (settings.authentication.whenRevoked === "keep") return 0
+  const judges = { builtIn, services: { authentication } }
+  let count = 0
+  for (const listener of listeners.open) {
+    const next = settings.listeners.find(({ enabled, name }) => enabled && name === listener.settings.name)
+    if (next === undefined) continue
+    const admits = admitsBy(next)
+    const isRevoked = (one: Connection) => one.connected && reasonToDisconnect(judges, settings, { admits }, one)
+    const connections = [...listener.connections]
+    for (let at = 0; at < connections.length; at += atATime) {
+      count += connections.slice(at, at + atATime).filter(isRevoked).length
+      yield* Effect.sleep(0)
+    }
+  }
+  return count
 })
 
 /**

@@ -22,6 +22,8 @@ export interface ReloadableAuthentication {
   readonly forget: () => void
   /** If the new settings have a fault, the former chain stays in force. */
   readonly reload: (settings: Settings) => Effect.Effect<void, AuthenticationInvalid>
+  /** Makes the chains of other settings for a dry run. They end with the scope. */
+  readonly tryOut: (settings: Settings) => Effect.Effect<AuthenticationInForce, AuthenticationInvalid, Scope.Scope>
 }
 
 interface Made {
@@ -106,6 +108,7 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
     forget: () => {
       for (const chain of [made.chain, ...made.byListener.values()]) chain.forget()
     },
+    tryOut: (next) => Effect.acquireRelease(make(next), ({ close }) => close),
     reload: (next) =>
       make(next).pipe(
         Effect.tapError(() => Effect.sync(() => refuseOnNewListeners(next))),

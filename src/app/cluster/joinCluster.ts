@@ -13,21 +13,20 @@ import { tcp } from "../../platform/runtimeTcp.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
-import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
 import type { Core } from "../startCore.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
 import { restoreClusterRoutes, sessionKnowledge } from "./makeClusterRoutes.ts"
 import { warnOfProtocol1 } from "./makeClusteredNode.ts"
 import { shareStreams } from "./shareStreams.ts"
-import { startReplication } from "./startReplication.ts"
+import { type ReplicatedParts, startReplication } from "./startReplication.ts"
 import { startTakeover } from "./startTakeover.ts"
 
 /** When the scope ends, the node stops listening and connecting. */
 export const joinCluster = Effect.fn("joinCluster")(function* (
   clusteredNode: ClusteredNode,
   core: Core,
-  builtIn: BuiltInAccess,
+  builtIn: ReplicatedParts,
   engine: Engine | undefined
 ): Effect.fn.Return<void, ClusterFailed | StoreFailure, Scope.Scope> {
   const { cluster, links, membership, routes, transport } = clusteredNode

@@ -5,13 +5,13 @@ import { isClustered } from "../../config/sections/cluster.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { readStoredMember, storedMemberRecord } from "../../store/workers/storedMember.ts"
-import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { Core } from "../startCore.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import type { ClusterFailed } from "./ClusterFailed.ts"
 import { nextEpoch } from "./nextEpoch.ts"
+import type { ReplicatedParts } from "./startReplication.ts"
 
 /**
  * Runs before the core, because the router asks the cluster for routes. Undefined means that this node is in no
@@ -37,7 +37,7 @@ export const prepareCluster = Effect.fnUntraced(function* (
 export const startCluster = (
   clusteredNode: ClusteredNode | undefined,
   core: Core,
-  builtIn: BuiltInAccess,
+  builtIn: ReplicatedParts,
   engine: Engine | undefined
 ): Effect.Effect<void, ClusterFailed | StoreFailure, Scope.Scope> =>
   clusteredNode === undefined ? Effect.void : Effect.flatMap(

@@ -1,6 +1,6 @@
 // Starts the replication of data that is the same on every node of the cluster: retained messages, users, access rules,
-// API keys, uploads, bans and orders for bridges. Their stamps are read from the store before the first link is up. An entry
-// without a stamp counts as older than the entries of other nodes.
+// API keys, stored settings, uploads, bans and orders for bridges. Their stamps are read from the store before the first
+// link is up. An entry without a stamp counts as older than the entries of other nodes.
 import { Effect } from "effect"
 import { banRecords } from "../../access/bans/Bans.ts"
 import { keyKind } from "../../access/keys/ApiKey.ts"
@@ -10,6 +10,7 @@ import { userKind } from "../../access/users/User.ts"
 import { RecordReplica, recordStampKind } from "../../cluster/replicas/RecordReplica.ts"
 import type { Replica } from "../../cluster/replicas/Replica.ts"
 import { RetainedReplica, retainedStampKind } from "../../cluster/replicas/RetainedReplica.ts"
+import { revisionKind } from "../../config/stored/Revision.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import { bridgeRecords, type BridgeRegister } from "../../session/bridges/BridgeRegister.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
@@ -17,11 +18,14 @@ import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { uploadKind } from "../../access/uploads/Upload.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
+import type { Revisions } from "../settings/Revisions.ts"
 import { awaitedKind } from "../../cluster/sessions/reconcile/AwaitedMembers.ts"
 import { factKind } from "../../cluster/sessions/reconcile/ReplicatedFacts.ts"
 import { receiptsKind, StoredReceipts } from "../../session/move/Receipts.ts"
 
 const digestMillis = 10_000
+
+export type ReplicatedParts = BuiltInAccess & { readonly revisions: Revisions }
 
 /** Called once the store has been read. */
 export const startReplication = Effect.fnUntraced(function* (
@@ -30,7 +34,7 @@ export const startReplication = Effect.fnUntraced(function* (
     ConnectionServices,
     "bans" | "journal" | "log" | "retainer" | "scheduler" | "settings" | "topics"
   >,
-  { keys, rules, scram, uploads, users }: BuiltInAccess,
+  { keys, revisions, rules, scram, uploads, users }: ReplicatedParts,
   bridges: BridgeRegister,
   engine: Engine | undefined
 ): Effect.fn.Return<void, StoreFailure> {
@@ -57,6 +61,7 @@ export const startReplication = Effect.fnUntraced(function* (
       [ruleKind, (key, value) => rules.take(key, value)],
       [keyKind, (key, value) => keys.take(key, value)],
       [uploadKind, (key, value) => uploads.take(key, value)],
+      [revisionKind, (key, value) => revisions.take(key, value)],
       [banRecords, (key, value) => bans.take(key, value)],
       [bridgeRecords, (key, value) => bridges.take(key, value)]
     ]),
@@ -74,7 +79,7 @@ export const startReplication = Effect.fnUntraced(function* (
       if (records > 0) log.error("cluster: records in the store cannot be read", { records })
       later.reconciler.restored(receipts)
     }
-    for (const kind of [userKind, scramKind, ruleKind, keyKind, uploadKind, banRecords, bridgeRecords]) {
+    for (const kind of [userKind, scramKind, ruleKind, keyKind, uploadKind, revisionKind, banRecords, bridgeRecords]) {
       yield* eachRecord(engine, kind, ({ key, value }) => records.has(kind, key, value))
     }
   }

@@ -2,7 +2,7 @@
 import { Effect, Scope } from "effect"
 import type { Bans } from "../../access/bans/Bans.ts"
 import { asMqttListener, httpConnections } from "../../config/httpListeners.ts"
-import { isWithin, networksOf } from "../../config/network.ts"
+import { admitsBy } from "../../config/network.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 
 import type { RequestFault } from "../../http/RequestFault.ts"
@@ -32,8 +32,6 @@ const closeMillis = 5_000
 
 export const rulesOf = (listener: NamedHttpListener, settings: Settings): HttpServerRules => {
   const { http } = settings
-  const allow = networksOf(listener.allow)
-  const deny = networksOf(listener.deny)
   return {
     limits: {
       maxConnections: httpConnections(settings, openFileLimit()),
@@ -48,7 +46,7 @@ export const rulesOf = (listener: NamedHttpListener, settings: Settings): HttpSe
     },
     prefix: listener.path,
     trustForwardedFor: listener.trustForwardedFor,
-    admits: (address) => !isWithin(deny, address) && (allow.length === 0 || isWithin(allow, address))
+    admits: admitsBy(listener)
   }
 }
 

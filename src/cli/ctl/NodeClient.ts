@@ -121,7 +121,7 @@ const noBytes = new Uint8Array(0)
 /** Ends the command for every error but missing workers. */
 const explain = (error: unknown, address: string): Effect.Effect<never, ExitWith | WorkersMissing> => {
   if (error instanceof Invalid || error instanceof NotFound || error instanceof Refused) {
-    return exitWith(ExitCode.Refused, [`emqttd: ${error.message}`], error._tag)
+    return exitWith(ExitCode.Refused, error.message.split("\n").map((line) => `emqttd: ${line}`), error._tag)
   }
   const cause = error instanceof HttpClientError.HttpClientError && error.reason._tag === "TransportError"
     ? error.reason.cause

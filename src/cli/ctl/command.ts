@@ -10,6 +10,7 @@ import { bansCommand } from "../../manage/bans/ctl.ts"
 import { bridgesCommand } from "../../manage/bridges/ctl.ts"
 import { clientsCommand } from "../../manage/clients/ctl.ts"
 import { clusterCommand } from "../../manage/cluster/ctl.ts"
+import { configCommand } from "../../manage/config/ctl.ts"
 import { dashboardCommand } from "../../manage/dashboard/ctl.ts"
 import { eventsCommand } from "../../manage/events/ctl.ts"
 import { keysCommand } from "../../manage/keys/ctl.ts"
@@ -35,6 +36,7 @@ const subcommands = [
   statusCommand,
   loadCommand,
   attentionCommand,
+  configCommand,
   reloadCommand,
   treeCommand,
   listenersCommand,

@@ -3,6 +3,7 @@
 // Invariant: no client can connect to this node before that has ended. After a kill, the next start goes on with it.
 import { Effect } from "effect"
 import type { Regrouping, StoreOwner } from "../../app/workers/Regrouping.ts"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { isOnNetwork, nameAsWorker, nodeOfWorker } from "../../config/workerSettings.ts"
@@ -14,7 +15,8 @@ import { ExitCode, exitWith } from "../Exit.ts"
 
 /** Returns the workers that have data afterwards. */
 export const fitStoresToWorkers = Effect.fnUntraced(
-  function* (settings: Settings) {
+  function* (loaded: LoadedSettings) {
+    const { settings } = loaded
     // If the database owns the sessions, the other members adopt the store of a missing worker.
     if (keepsNothing(settings) || settings.cluster.ownership === "database") return []
     const { workers } = settings.node
@@ -23,13 +25,13 @@ export const fitStoresToWorkers = Effect.fnUntraced(
     if (first?.worker === 1 && isOnNetwork(settings.cluster) && differsByWorker(first.name, nameAtStart(settings, 1))) {
       // Other nodes keep messages for the former name. So that member leaves, and the first store begins anew.
       const keeps = (worker: number) => worker >= 2 && worker <= Math.max(2, workers)
-      yield* regroup(settings, groupsOf(settings, stores, keeps))
+      yield* regroup(loaded, groupsOf(settings, stores, keeps))
       stores = yield* storesWithData(settings)
     }
     const hasSurplus = stores.some(({ worker }) => worker > workers)
     const isRenamed = stores.some(({ name, worker }) => worker > 1 && name !== nameAtStart(settings, worker))
     if (hasSurplus || (isRenamed && !isOnNetwork(settings.cluster))) {
-      yield* regroup(settings, groupsOf(settings, stores, (worker) => worker <= workers))
+      yield* regroup(loaded, groupsOf(settings, stores, (worker) => worker <= workers))
     }
     return stores.map(({ worker }) => worker).filter((worker) => worker <= workers)
   },
@@ -38,11 +40,12 @@ export const fitStoresToWorkers = Effect.fnUntraced(
   )
 )
 
-const regroup = (settings: Settings, groups: Regrouping) =>
-  Effect.flatMap(
-    Effect.promise(() => import("../../app/workers/regroupStores.ts")),
-    ({ regroupStores }) => regroupStores(settings, groups)
-  )
+/** The stores may have messages of stored bridges and message rules. */
+const regroup = Effect.fnUntraced(function* (base: LoadedSettings, groups: Regrouping) {
+  const { regroupStores } = yield* Effect.promise(() => import("../../app/workers/regroupStores.ts"))
+  const { workingOnDisk } = yield* Effect.promise(() => import("../../app/settings/storedOnDisk.ts"))
+  yield* regroupStores(yield* workingOnDisk(base), groups)
+})
 
 const nameAtStart = (settings: Settings, worker: number): string =>
   settings.node.workers === 1 && worker === 1 ? nodeNameOf(settings) : nameAsWorker(settings, worker)

@@ -26,13 +26,14 @@ interface Ending {
 }
 
 /** `hangUp` waits for a SIGHUP. */
-export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<string>, hangUp: Effect.Effect<void>) =>
+export const runWorkers = (loaded: LoadedSettings, args: ReadonlyArray<string>, hangUp: Effect.Effect<void>) =>
   Effect.gen(function* () {
+    const { settings } = loaded
     const { dataDir, shutdownDelayMillis, shutdownTimeoutMillis, workers } = settings.node
     const fault = workersFault(settings)
     if (fault !== undefined) return yield* exitWith(ExitCode.Configuration, [`emqttd: ${fault}`])
     yield* claimDataDirectory(dataDir)
-    const withData = yield* fitStoresToWorkers(settings)
+    const withData = yield* fitStoresToWorkers(loaded)
     // A new worker does not know that the others have sessions. It would not wait until they have read their stores.
     const numbers = Array.from({ length: workers }, (_, index) => index + 1)
     const newWorkers = withData.length === 0 ? [] : numbers.filter((worker) => !withData.includes(worker))
@@ -123,4 +124,4 @@ export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<str
       yield* Effect.logInfo("all workers are ready", { workers, milliseconds: Math.round(performance.now()) })
       return yield* Effect.forever(Effect.flatMap(Queue.take(endings), onEnding))
     }).pipe(Effect.onInterrupt(() => stop))
-  }).pipe(Effect.scoped, Effect.provide(logLayer(settings.log)))
+  }).pipe(Effect.scoped, Effect.provide(logLayer(loaded.settings.log)))

@@ -3,6 +3,8 @@ import { integer, size } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
 export const history = section({
+  // The log keeps the events, and it begins before the store is open.
+  isFileOnly: true,
   explanation: `
     The broker keeps the latest events of each client in memory: why it was refused or disconnected, what it subscribed
     to, what was denied or dropped. \`emqttd ctl events ID\` shows them. A restart forgets them. Beyond each of these

@@ -12,10 +12,10 @@ export const log = section({
     level: setting("level", choice(logLevels), "info", "live")`
       trace, debug, info, warning or error. Less important messages are not logged. "debug" includes a line for every
       connection. A reload changes this setting.`,
-    format: setting("format", choice(logFormats), "auto")`
+    format: setting("format", choice(logFormats), "auto", "fileOnly")`
       auto, pretty, logfmt or json. The log always goes to stderr. "auto" is pretty on a terminal and logfmt otherwise.
       Use json for Loki, Vector or jq.`,
-    repeatIntervalMillis: setting("repeat_interval", duration("0s", "1h"), "10s")`
+    repeatIntervalMillis: setting("repeat_interval", duration("0s", "1h"), "10s", "fileOnly")`
       The log has at most one line about the same limit in this time, with the number of events since the last line.
       {range}. "0s" logs every event, and then a client in a loop can fill the disk.`
   }

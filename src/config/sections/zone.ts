@@ -10,11 +10,18 @@ import { session } from "./session.ts"
 // The number of sessions is a limit of the whole node.
 const { maxSessions: _, ...sessionOfZone } = session.fields
 
+export const zoneTables = {
+  limits: clientLimits,
+  connection: connection.fields,
+  session: sessionOfZone,
+  queue: sessionQueue
+}
+
 const zone = Schema.Struct({
-  limits: partialTableSchema(clientLimits),
-  connection: partialTableSchema(connection.fields),
-  session: partialTableSchema(sessionOfZone),
-  queue: partialTableSchema(sessionQueue)
+  limits: partialTableSchema(zoneTables.limits),
+  connection: partialTableSchema(zoneTables.connection),
+  session: partialTableSchema(zoneTables.session),
+  queue: partialTableSchema(zoneTables.queue)
 })
 
 export const zones = namedSection({

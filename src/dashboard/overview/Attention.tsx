@@ -16,6 +16,7 @@ const partOfKind: Readonly<Record<Concern["kind"], PartName>> = {
   store: "log",
   limit: "settings",
   member: "cluster",
+  settings: "settings",
   bridge: "bridges",
   message_rule: "rules",
   plugin: "plugins",

@@ -6,6 +6,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { alone, merged, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../faults.ts"
+import { Foreseen } from "../node/api.ts"
 
 const Lines = Schema.Array(Schema.String)
 
@@ -52,6 +53,8 @@ export interface SettingDeclaration {
   readonly maximum?: number | undefined
   /** A value that is allowed although it is outside the range. */
   readonly also?: string | undefined
+  /** The broker opens this file, connects or listens there, or runs it. A "pem" file can be an upload. */
+  readonly use?: "pem" | "input" | "output" | "dial" | "listen" | "command" | undefined
   /** One text for each paragraph. */
   readonly explanation: ReadonlyArray<string>
   /** As in the file. For a required setting it is only an example. */
@@ -75,6 +78,7 @@ export const SettingDeclaration: Schema.Codec<SettingDeclaration> = Schema.Struc
   minimum: Schema.optional(Schema.Finite),
   maximum: Schema.optional(Schema.Finite),
   also: Schema.optional(Schema.String),
+  use: Schema.optional(Schema.Literals(["pem", "input", "output", "dial", "listen", "command"])),
   explanation: Lines,
   default: Schema.Json,
   required: Schema.Boolean,
@@ -102,7 +106,7 @@ const RevisionName = Schema.Union([Schema.Int, Schema.String])
 export const ConfigChange = Schema.Struct({
   /** The revision that the caller has seen. If there is a later one, the answer is 409. */
   revision: Schema.optional(RevisionName),
-  /** Begins with the stored settings of this earlier revision. */
+  /** Returns to the stored settings of this revision. It cannot go together with `set` or `unset`. */
   restore: Schema.optional(RevisionName),
   /** Keys, or whole tables such as "bridges.cloud". They are removed before `set` applies. */
   unset: Schema.optional(Lines),
@@ -123,9 +127,7 @@ export const NodeOutcome = Schema.Struct({
   node: Schema.String,
   /** "pending": the node has not answered, and takes the revision when it can. "ignored": it uses no stored settings. */
   state: Schema.Literals(["applied", "would_apply", "failed", "pending", "ignored"]),
-  /** Such as "closes listener ws, disconnects 12 clients". */
-  effects: Lines,
-  need_restart: Lines,
+  ...Foreseen.fields,
   /** The reasons for the states "failed", "pending" and "ignored". */
   faults: Lines
 })
@@ -135,6 +137,7 @@ export const ConfigChanged = Schema.Struct({
   revision: Schema.Int,
   dry_run: Schema.Boolean,
   difference: Schema.Array(Difference),
+  /** Empty if nothing differs, unless it is a dry run. */
   nodes: Schema.Array(NodeOutcome),
   warnings: Lines
 })

@@ -83,6 +83,28 @@ export const Reloaded = Schema.Struct({
 })
 export type Reloaded = typeof Reloaded.Type
 
+/** The effects that other settings have on a node, or would have. */
+export const Foreseen = Schema.Struct({
+  /** Such as "closes listener ws, disconnects 12 clients". */
+  effects: Schema.Array(Schema.String),
+  /** The names of the listeners that close. */
+  closes: Schema.Array(Schema.String),
+  /** The number of clients that lose their connection. */
+  disconnects: Schema.Int,
+  need_restart: Reloaded.fields.need_restart
+})
+export type Foreseen = typeof Foreseen.Type
+
+export const ReloadPreview = Schema.Struct({ ...Foreseen.fields, faults: Reloaded.fields.faults })
+export type ReloadPreview = typeof ReloadPreview.Type
+
+/** `nodes` has an entry for each worker of the node. */
+export const ReloadPreviews = Schema.Struct({
+  nodes: Schema.Array(Schema.Struct({ node: Schema.String, ...ReloadPreview.fields })),
+  missing
+})
+export type ReloadPreviews = typeof ReloadPreviews.Type
+
 /** The figures are added up. A value that is the same on all nodes comes from the first answer. */
 export const combinedStatus = (all: All<Status>): Status => ({
   ...all[0],
@@ -157,5 +179,12 @@ export const NodeApi = group("node", {
     description:
       "Reads settings, access rules and certificates from their files, like SIGHUP. A part with a fault keeps its former settings.",
     combining: merged("workers", combinedReloads)
+  }),
+  // A node of an earlier release would ignore a parameter on its socket, and reload.
+  endpoint(HttpApiEndpoint.post("previewReload", "/reload/dry-run", { success: ReloadPreviews, error: Refused }), {
+    summary: "Say what a reload would do",
+    description:
+      "Reads the files and changes nothing. Answers with their faults, the listeners that would close, and the clients that would be disconnected.",
+    combining: merged<ReloadPreviews>("workers", (all) => ({ nodes: all.flatMap(({ nodes }) => nodes) }))
   })
 ])

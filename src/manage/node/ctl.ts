@@ -2,12 +2,12 @@
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
 import type { MissingWorker } from "../../cli/ctl/askWorkers.ts"
-import { numberFlag } from "../../cli/flags.ts"
+import { numberFlag, switchFlag } from "../../cli/flags.ts"
 import { aligned, bytesText, plain, spanText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { listenerLines } from "../listeners/ctl.ts"
-import type { Counts, Status, TreePart } from "./api.ts"
+import type { Counts, ReloadPreviews, Status, TreePart } from "./api.ts"
 
 const statusLines = (status: Status): ReadonlyArray<string> => {
   const { memory, overload, retained, store } = status
@@ -134,8 +134,27 @@ export const countersCommand = Command.make(
   }])
 )
 
-export const reloadCommand = Command.make("reload", {}, () =>
+const previewLines = ({ nodes }: ReloadPreviews): ReadonlyArray<string> => [
+  "dry run: nothing was changed",
+  ...nodes.flatMap(({ effects, faults, need_restart, node }) => {
+    const lines = [...effects, ...need_restart.map((key) => `needs a restart: ${key}`)]
+    const shown = lines.length === 0 && faults.length === 0 ? ["reads its files again; no setting differs"] : lines
+    return shown.map((line) => plain(`${node}: ${line}`))
+  })
+]
+
+const previewReload = Effect.gen(function* () {
+  const previews = yield* ask((api) => api.node.previewReload())
+  yield* print(previews, previewLines)
+  const faults = [...new Set(previews.nodes.flatMap(({ faults }) => faults))]
+  if (faults.length > 0) return yield* exitWith(ExitCode.Refused, faults.map((fault) => `emqttd: ${fault}`))
+})
+
+export const reloadCommand = Command.make("reload", {
+  isDryRun: switchFlag("dry-run", "Only say what would happen")
+}, ({ isDryRun }) =>
   Effect.gen(function* () {
+    if (isDryRun) return yield* previewReload
     const { faults, need_restart } = yield* ask((api) => api.node.reload())
     yield* print({ faults, need_restart }, () => [
       ...(faults.length === 0 ? ["settings read again"] : []),
@@ -147,5 +166,8 @@ export const reloadCommand = Command.make("reload", {}, () =>
       "Read settings, access rules and certificates again, like SIGHUP. The command prints all faults, and then exits with 1."
     ),
     Command.withShortDescription("Read settings, access rules and certificates again, like SIGHUP"),
-    Command.withExamples([{ command: "emqttd ctl reload", description: "Apply changes of the configuration file" }])
+    Command.withExamples([
+      { command: "emqttd ctl reload", description: "Apply changes of the configuration file" },
+      { command: "emqttd ctl reload --dry-run", description: "See which listeners and clients that would affect" }
+    ])
   )

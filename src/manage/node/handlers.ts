@@ -6,7 +6,7 @@ import { runtimeName } from "../../platform/runtimeName.ts"
 import { listListeners } from "../listeners/handlers.ts"
 import { withinLimit } from "../pages.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { recordersOf } from "../server/recorders.ts"
 import type { NodeApi, Status } from "./api.ts"
 
@@ -16,7 +16,9 @@ export const handlers: Handlers<typeof NodeApi> = (node) => ({
   status: () => Effect.succeed(nodeStatus(node)),
   tree: ({ query }) => Effect.succeed(node.tree(withinLimit(query.limit, defaultTreeLimit))),
   counters: () => Effect.succeed({ ...node.services.counters.snapshot() }),
-  reload: () => Effect.andThen(logChange(node, "reload of the settings requested"), node.reloadSettings)
+  reload: () => Effect.andThen(logChange(node, "reload of the settings requested"), node.reloadSettings),
+  previewReload: () =>
+    Effect.map(node.program.previewReload, (preview) => ({ nodes: [{ node: nodeName(node), ...preview }] }))
 })
 
 export const nodeStatus = (node: ManagedNode): Status => {

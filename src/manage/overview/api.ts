@@ -33,6 +33,7 @@ export const concernKinds = [
   "store",
   "limit",
   "member",
+  "settings",
   "bridge",
   "message_rule",
   "plugin",
@@ -114,7 +115,7 @@ export const OverviewApi = group("overview", {
   endpoint(HttpApiEndpoint.get("attention", "/attention", { success: Attention }), {
     summary: "List what needs attention",
     description:
-      "Answers with reached limits, faults of the store, members, bridges, rules and plugins, certificates that expire within 30 days, dropped messages, long queues, clients that keep reconnecting, and refused addresses. Each node names at most five of a kind.",
+      "Answers with reached limits, faults of the store, members, stored settings, bridges, rules and plugins, certificates that expire within 30 days, dropped messages, long queues, clients that keep reconnecting, and refused addresses. Each node names at most five of a kind.",
     combining: merged("members", combinedAttention)
   })
 ])

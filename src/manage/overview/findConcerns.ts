@@ -6,6 +6,7 @@ import type { Work } from "../../otp/inSlices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { listBridges } from "../bridges/handlers.ts"
 import { clusterStatus } from "../cluster/handlers.ts"
+import { settingsConcerns } from "../config/settingsConcerns.ts"
 import type { ListedMessageRule } from "../messageRules/api.ts"
 import { listMessageRules } from "../messageRules/handlers.ts"
 import { expiriesOf } from "../metrics/processMetrics.ts"
@@ -30,6 +31,7 @@ const nearlyFull = 0.9
 export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
   const found: ReadonlyArray<Found> = [
     ...ofNode(node),
+    ...settingsConcerns(node),
     ...yield* ofExtensions(node),
     ...ofDrops(node),
     ...ofRemoved(node),

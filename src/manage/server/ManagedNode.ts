@@ -7,6 +7,8 @@ import type { BuiltInAccess } from "../../app/access/loadBuiltInAccess.ts"
 import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
 import type { Extensions } from "../../app/extensions.ts"
 import type { HttpAddress } from "../../app/http/HttpListeners.ts"
+import type { NodeSettings } from "../../app/settings/NodeSettings.ts"
+import type { SettingsPeers } from "../../app/settings/SettingsPeers.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { TableExpiry } from "../../listener/expiring.ts"
@@ -42,6 +44,9 @@ export interface ManagedNode {
   readonly program: HostProgram
   /** The settings in force, including the changes of reloads. */
   readonly currentSettings: Settings
+  /** The stored settings, and the same on the other nodes. */
+  readonly nodeSettings: NodeSettings
+  readonly settingsPeers: SettingsPeers
   readonly httpAddresses: ReadonlyArray<HttpAddress>
   /** The expiry of the certificates and revocation lists of the HTTP listeners. */
   readonly httpExpiries: ReadonlyArray<TableExpiry>

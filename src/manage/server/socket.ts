@@ -56,13 +56,13 @@ const serveAdmin = (
 const asOwner = (node: ManagedNode) => {
   const api = lazyApi(node, "ignore")
   return (request: Request) =>
-    api(request, owner).catch((defect: unknown) =>
+    api(request, socketCaller).catch((defect: unknown) =>
       Response.json({ _tag: "Failed", message: `the node failed to answer: ${String(defect)}` }, { status: 500 })
     )
 }
 
 /** Only root and the broker's user can open the socket. */
-const owner: CallerFacts = {
+export const socketCaller: CallerFacts = {
   name: "ctl",
   role: "administrator",
   subject: { ...nobodyKnown("emqttd-ctl"), superuser: true },

@@ -87,7 +87,7 @@ const settingsOfStandIn = ({ host, members, name }: StandInOptions): Settings =>
   return {
     ...settings,
     node: { ...settings.node, name, dataDir, worker: 0, shutdownDelayMillis: 0 },
-    admin: { socket: "" },
+    admin: { ...settings.admin, socket: "" },
     http: { ...settings.http, enabled: false },
     http_listeners: [],
     listeners: settings.listeners.map((listener) => ({ ...listener, enabled: false })),

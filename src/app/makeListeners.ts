@@ -1,4 +1,4 @@
-// The last phase of a start: opens the listeners, so clients can connect from here on.
+// Makes the listeners for the last phase of a start. Clients can connect once the broker has opened them.
 import { Effect, type Scope } from "effect"
 import type { Ban } from "../access/bans/Ban.ts"
 import { BanList } from "../access/bans/BanList.ts"
@@ -6,7 +6,6 @@ import { enabledHttpListeners, httpConnections } from "../config/httpListeners.t
 import type { Settings } from "../config/Settings.ts"
 import type { Refusal } from "../connection/Refusal.ts"
 import { Listeners } from "../listener/Listeners.ts"
-import type { ListenerFailed } from "../listener/transport.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { openFileLimit } from "../platform/openFileLimit.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
@@ -18,12 +17,12 @@ import type { Core } from "./startCore.ts"
 const connectionsOverHttp = (settings: Settings): number =>
   settings.node.worker > 1 ? 0 : httpConnections(settings, openFileLimit()) * enabledHttpListeners(settings).length
 
-export const openListeners = Effect.fn("openListeners")(function* (
+export const makeListeners = Effect.fn("makeListeners")(function* (
   { onCrash, settings }: Foundation,
   { overload, root, services, sessions }: Core,
   clusteredNode: ClusteredNode | undefined,
   shutdown: Shutdown
-): Effect.fn.Return<Listeners, ListenerFailed, Scope.Scope> {
+): Effect.fn.Return<Listeners, never, Scope.Scope> {
   const unavailable = (reason: string): Refusal => ({ reasonCode: ReasonCode.ServerUnavailable, reason })
   const closedBecause = (): Refusal | undefined => {
     if (shutdown.hasBegun) return unavailable("the server is shutting down")
@@ -49,7 +48,6 @@ export const openListeners = Effect.fn("openListeners")(function* (
   }
   services.bans.onBanned = (ban) => disconnectBanned(listeners, ban)
   shutdown.listeners = listeners
-  yield* listeners.startAll
   return listeners
 })
 

@@ -1,0 +1,256 @@
+// Keeps the settings of a running node in step with their sources: it applies a reload of the file, a change that is
+// made here, and the revisions that other nodes have made. One of these runs at a time.
+// Invariant: a revision is in force completely or not at all. It is checked before any part gets it, and if a part
+// refuses it nevertheless, all parts get the former settings back.
+import { Cause, Effect, Queue, Result, type Scope, Semaphore } from "effect"
+import { changedForRestart } from "../../config/changedSettings.ts"
+import type { KeyFault } from "../../config/guard/tablesOf.ts"
+import { type LoadedSettings, SettingsInvalid } from "../../config/loadSettings.ts"
+import { noRevision, type Revision, type StoredValues } from "../../config/stored/Revision.ts"
+import { faultLine, fixedAt, storedSettingsMode, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
+import type { NodeOutcome } from "../../manage/config/api.ts"
+import type { Foreseen, Reloaded, ReloadPreview } from "../../manage/node/api.ts"
+import { writeApplied } from "./appliedFile.ts"
+import type { StoredAtStart } from "./loadStoredSettings.ts"
+import type { Revisions } from "./Revisions.ts"
+import type { SettingsHost } from "./SettingsHost.ts"
+import { type Check, checkedSettings, insteadOfLatest, type SettingsInForce, usableSettings } from "./usableSettings.ts"
+
+/** The last revision that the node has tried to apply. */
+interface Attempt {
+  readonly revision: Revision
+  readonly foreseen: Foreseen
+  /** Empty if the revision is in force. */
+  readonly faults: ReadonlyArray<string>
+  /** True if the node had to take the revision back. That may disturb clients, so only a reload tries it again. */
+  readonly wasUndone: boolean
+}
+
+export const nothingForeseen: Foreseen = { effects: [], closes: [], disconnects: 0, need_restart: [] }
+
+/** A missing file may appear, and a port may become free. In ms. */
+const retryMillis = 5_000
+
+// Most nodes never change a setting, so this code is loaded when it is needed.
+const faultsCode = Effect.promise(() => import("./nodeFaults.ts"))
+const effectsCode = Effect.promise(() => import("./foreseeEffects.ts"))
+
+export class NodeSettings {
+  readonly revisions: Revisions
+  readonly mode: "on" | "ignore" | "off"
+  inForce: SettingsInForce
+  private readonly atStart: LoadedSettings
+  private readonly host: SettingsHost
+  private readonly turn = Semaphore.makeUnsafe(1)
+  private readonly wakeUps = Effect.runSync(Queue.sliding<void>(1))
+  private attempt: Attempt
+
+  constructor(host: SettingsHost, { revisions, usable }: StoredAtStart) {
+    this.host = host
+    this.revisions = revisions
+    this.inForce = usable
+    this.atStart = usable.loaded
+    this.mode = storedSettingsMode(usable.base)
+    const faults = usable.faults.map(faultLine)
+    this.attempt = { revision: revisions.latest, foreseen: nothingForeseen, faults, wasUndone: false }
+    revisions.onLatest = this.wake
+    host.builtIn.uploads.follow(this.wake)
+  }
+
+  /** The settings as they were read last, then those of the start. */
+  get loaded(): ReadonlyArray<LoadedSettings> {
+    return this.inForce.loaded === this.atStart ? [this.atStart] : [this.inForce.loaded, this.atStart]
+  }
+
+  /** The reasons why the latest revision is not in force. */
+  get faults(): ReadonlyArray<string> {
+    if (this.mode === "on") return this.attempt.faults
+    const isIgnored = valuesInEffect(this.inForce.base, this.revisions.latest.values).size > 0
+    return isIgnored ? [this.whyIgnored] : []
+  }
+
+  get needRestart(): ReadonlyArray<string> {
+    return changedForRestart(this.atStart.settings, this.inForce.loaded.settings)
+  }
+
+  private get whyIgnored(): string {
+    return `admin.stored_settings is "${this.mode}" on this node`
+  }
+
+  /** Makes the node look at the latest revision soon. */
+  private readonly wake = (): void => void Queue.offerUnsafe(this.wakeUps, undefined)
+
+  /** Logs how the node has started. Until the scope ends, it then applies the revisions of other nodes. */
+  get follow(): Effect.Effect<void, never, Scope.Scope> {
+    const next = Effect.suspend(() =>
+      this.faults.length > 0 ? Effect.timeoutOption(Queue.take(this.wakeUps), retryMillis) : Queue.take(this.wakeUps)
+    )
+    return Effect.gen({ self: this }, function* () {
+      if (this.faults.length > 0) this.logFaults()
+      if (this.mode !== "on") return
+      yield* this.noteApplied
+      yield* Effect.forkScoped(Effect.forever(Effect.andThen(next, this.applyLatest)))
+    })
+  }
+
+  /** Does nothing if the latest revision is in force. */
+  get applyLatest(): Effect.Effect<void> {
+    return this.exclusively(Effect.gen({ self: this }, function* () {
+      const { latest } = this.revisions
+      const former = this.attempt
+      const isOver = former.revision.id === latest.id && (former.faults.length === 0 || former.wasUndone)
+      if (this.mode !== "on" || this.host.isClosing || isOver) return
+      const applied = yield* Effect.result(this.apply(latest))
+      if (Result.isSuccess(applied)) return yield* this.noteApplied
+      const faults = applied.failure.faults.map(faultLine)
+      this.attempt = { revision: latest, foreseen: nothingForeseen, faults, wasUndone: applied.failure.wasUndone }
+      if (former.revision.id !== latest.id || former.faults.join() !== faults.join()) this.logFaults()
+    }))
+  }
+
+  /** Applies a revision that is made on this node, and stores it if that works. Returns the batch of the journal. */
+  commit(revision: Revision): Effect.Effect<number, ReadonlyArray<KeyFault>> {
+    return this.exclusively(Effect.gen({ self: this }, function* () {
+      if (this.mode === "on") yield* Effect.mapError(this.apply(revision), ({ faults }) => faults)
+      const batch = this.revisions.add(revision)
+      yield* this.noteApplied
+      // A revision of another node may have won meanwhile.
+      this.wake()
+      return batch
+    }))
+  }
+
+  /** Fails with the reasons why this node could not apply the values. */
+  check(values: StoredValues): Effect.Effect<LoadedSettings, ReadonlyArray<KeyFault>> {
+    return checkedSettings(this.inForce.base, values, this.faultsOf)
+  }
+
+  /** Says what the values would do to this node. */
+  preview(values: StoredValues): Effect.Effect<NodeOutcome> {
+    if (this.mode !== "on") return Effect.succeed(this.outcome)
+    return Effect.match(Effect.flatMap(this.check(values), (loaded) => this.foresee(loaded, values)), {
+      onSuccess: (foreseen) => this.outcomeOf("would_apply", foreseen, []),
+      onFailure: (faults) => this.outcomeOf("failed", nothingForeseen, faults.map(faultLine))
+    })
+  }
+
+  /** True once the node has tried the latest revision that it knows. */
+  get hasTriedLatest(): boolean {
+    return this.mode !== "on" || this.attempt.revision.id === this.revisions.latest.id
+  }
+
+  /** The result of the last attempt. */
+  get outcome(): NodeOutcome {
+    if (this.mode !== "on") return this.outcomeOf("ignored", nothingForeseen, [this.whyIgnored])
+    const { faults, foreseen } = this.attempt
+    return this.outcomeOf(faults.length === 0 ? "applied" : "failed", foreseen, faults)
+  }
+
+  /** Takes the file, the environment and the flags as they were read again. The stored settings stay beneath them. */
+  reload(base: LoadedSettings): Effect.Effect<Reloaded, SettingsInvalid> {
+    return this.exclusively(Effect.gen({ self: this }, function* () {
+      this.inForce = yield* this.rebased(base)
+      const reloaded = yield* this.host.reload(this.inForce.loaded.settings)
+      this.attempt = { ...this.attempt, wasUndone: false }
+      this.wake()
+      return reloaded
+    }))
+  }
+
+  /** Says what `reload` would do. */
+  previewReload(base: LoadedSettings): Effect.Effect<ReloadPreview, SettingsInvalid> {
+    return Effect.gen({ self: this }, function* () {
+      const { loaded } = yield* this.rebased(base)
+      const faults = (yield* this.faultsOf(loaded.settings)).map(faultLine)
+      return { ...yield* this.foresee(loaded, this.inForce.revision.values), faults }
+    })
+  }
+
+  private rebased(base: LoadedSettings): Effect.Effect<SettingsInForce, SettingsInvalid> {
+    const { leftOut, revision } = this.inForce
+    if (leftOut.length > 0) return usableSettings(base, [this.revisions.latest], this.faultsOf)
+    return Effect.mapBoth(Effect.fromResult(withStored(base, revision.values)), {
+      onSuccess: (loaded) => ({ base, loaded, revision, leftOut }),
+      onFailure: (faults) =>
+        new SettingsInvalid({ faults: faults.map((one) => `with the stored settings: ${faultLine(one)}`) })
+    })
+  }
+
+  private readonly apply = Effect.fnUntraced({ self: this }, function* (this: NodeSettings, revision: Revision) {
+    const former = this.inForce
+    const loaded = yield* Effect.mapError(this.check(revision.values), (faults) => ({ faults, wasUndone: false }))
+    const foreseen = yield* this.foresee(loaded, revision.values)
+    const refusals = yield* this.give(loaded)
+    if (refusals.length > 0) {
+      yield* this.give(former.loaded)
+      return yield* Effect.fail({ faults: refusals.map((message) => ({ key: "", message })), wasUndone: true })
+    }
+    this.inForce = { base: former.base, loaded, revision, leftOut: [] }
+    this.attempt = { revision, foreseen, faults: [], wasUndone: false }
+    this.host.services.log.answer("info", "stored settings applied", { revision: revision.number })
+  })
+
+  /** Returns the faults of the parts that have refused the settings. */
+  private give({ settings }: LoadedSettings): Effect.Effect<ReadonlyArray<string>> {
+    return Effect.matchCause(this.host.change(settings), {
+      onSuccess: ({ faults }) => faults,
+      onFailure: (cause) => [`applying the settings failed: ${String(Cause.squash(cause))}`]
+    })
+  }
+
+  private readonly faultsOf: Check = (settings) =>
+    Effect.flatMap(faultsCode, ({ nodeFaults }) => {
+      const { httpAddresses, listeners } = this.host
+      const mqtt = listeners.list().flatMap(({ port, status }) => status === "running" ? [port] : [])
+      const missing = this.host.builtIn.uploads.missingIn(settings)
+      if (missing.length > 0) return Effect.succeed(missing)
+      return nodeFaults(settings, { mqtt, http: httpAddresses.map(({ port }) => port) })
+    }).pipe(
+      Effect.catchDefect((defect) => Effect.succeed([{ key: "", message: `the check failed: ${String(defect)}` }]))
+    )
+
+  /** The effects also name the changed keys that this node takes from its own file, environment or flags. */
+  private foresee(loaded: LoadedSettings, values: StoredValues): Effect.Effect<Foreseen> {
+    return Effect.gen({ self: this }, function* () {
+      const { base, revision } = this.inForce
+      const foreseen = yield* (yield* effectsCode).foreseeEffects(this.host, loaded.settings)
+      const overridden = [...values].flatMap(([key, value]) => {
+        const origin = JSON.stringify(revision.values.get(key)) === JSON.stringify(value)
+          ? undefined
+          : fixedAt(base, key)
+        return origin === undefined ? [] : [`keeps ${key} of ${origin}`]
+      })
+      return { ...foreseen, effects: [...foreseen.effects, ...overridden] }
+    })
+  }
+
+  private outcomeOf(state: NodeOutcome["state"], foreseen: Foreseen, faults: ReadonlyArray<string>): NodeOutcome {
+    return { node: this.host.services.settings.node.name, state, ...foreseen, faults }
+  }
+
+  private get noteApplied(): Effect.Effect<void> {
+    const { engine, services: { settings } } = this.host
+    const { revision } = this.inForce
+    return engine === undefined || revision === noRevision
+      ? Effect.void
+      : writeApplied(settings.node.dataDir, revision.id)
+  }
+
+  private logFaults(): void {
+    const { log } = this.host.services
+    const fields = { revision: this.revisions.latest.number, reason: this.faults.join("; ") }
+    if (this.mode !== "on") {
+      const effect = "Stored authentication and access rules are not in force either."
+      return log.warning("stored settings ignored", { ...fields, effect })
+    }
+    log.error("stored settings not applied", {
+      ...fields,
+      effect: insteadOfLatest(this.inForce),
+      remedy: "remove the cause, or remove the setting with: emqttd ctl config unset KEY"
+    })
+  }
+
+  private exclusively<A, E>(effect: Effect.Effect<A, E>): Effect.Effect<A, E> {
+    return this.turn.withPermit(Effect.uninterruptible(effect))
+  }
+}

@@ -1,0 +1,24 @@
+// The parts of the broker that the files of this folder use. app/Broker.ts has these fields.
+import type { Effect } from "effect"
+import type { Uploads } from "../../access/uploads/Uploads.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import type { Listeners } from "../../listener/Listeners.ts"
+import type { Reloaded } from "../../manage/node/api.ts"
+import type { Engine } from "../../store/Engine.ts"
+
+export interface SettingsHost {
+  readonly services: ConnectionServices
+  readonly listeners: Listeners
+  readonly builtIn: { readonly uploads: Uploads }
+  readonly engine: Engine | undefined
+  readonly currentSettings: Settings
+  readonly httpAddresses: ReadonlyArray<{ readonly port: number }>
+  readonly isClosing: boolean
+  /** Applies settings, and reads all files again. */
+  readonly reload: (settings: Settings) => Effect.Effect<Reloaded>
+  /** Applies only those parts that stored settings can change. */
+  readonly change: (settings: Settings) => Effect.Effect<Reloaded>
+  /** Counts the clients that these settings would disconnect, although their listener stays open. */
+  readonly countRevoked: (settings: Settings) => Effect.Effect<number>
+}

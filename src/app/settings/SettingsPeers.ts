@@ -1,0 +1,199 @@
+// The questions that nodes ask each other about stored settings. The revisions themselves travel as replicated records.
+// The questions have a path outside the management API, so only a member of the cluster can ask them.
+// Invariant: of the nodes that reach each other, only one at a time may make the next revision. The member with the first
+// name among them decides which one.
+import { Effect, Schema } from "effect"
+import { type Revision, type StoredValues, ValuePairs } from "../../config/stored/Revision.ts"
+import type { ApiHandler } from "../../manage/Caller.ts"
+import type { NodeOutcome } from "../../manage/config/api.ts"
+import { jsonOf, whyRefused } from "../../manage/server/OtherNodes.ts"
+import { readJsonBody } from "../../manage/server/readJsonBody.ts"
+import { monotonicMillis } from "../../otp/monotonicMillis.ts"
+import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
+import { type NodeSettings, nothingForeseen } from "./NodeSettings.ts"
+
+const path = "/between-nodes/settings"
+
+const Question = Schema.Union([
+  Schema.Struct({ asks: Schema.Literal("latest") }),
+  Schema.Struct({ asks: Schema.Literal("preview"), values: ValuePairs }),
+  Schema.Struct({ asks: Schema.Literal("outcome"), id: Schema.String }),
+  Schema.Struct({ asks: Schema.Literal("claim"), id: Schema.String, number: Schema.Int }),
+  Schema.Struct({ asks: Schema.Literal("release"), id: Schema.String })
+])
+type Question = typeof Question.Type
+
+interface Answers {
+  /** The id of the latest revision. */
+  readonly latest: string
+  readonly preview: NodeOutcome
+  /** Null if the node has not tried the revision yet. */
+  readonly outcome: NodeOutcome | null
+  readonly claim: boolean
+  readonly release: null
+}
+
+type Reply<A> = { readonly answer: A } | { readonly reason: string; readonly isOldRelease: boolean }
+
+/** A claim ends after this time, because its node may have died. In ms, as the other times. */
+const claimMillis = 15_000
+/** A node waits this long before it answers that it has not tried a revision. The asking node waits for two seconds. */
+const outcomeMillis = 1_500
+/** A node that starts waits this long for the revisions of the others. */
+const catchUpMillis = 2_000
+
+const until = (holds: () => boolean): Effect.Effect<void> =>
+  Effect.whileLoop({ while: () => !holds(), body: () => Effect.sleep(10), step: () => {} })
+
+export class SettingsPeers {
+  private readonly own: NodeSettings
+  private readonly cluster: ClusteredNode | undefined
+  /** The revision that some node is making with the consent of this one. */
+  private claimed: { readonly id: string; readonly number: number; readonly until: number } | undefined
+
+  constructor(own: NodeSettings, cluster: ClusteredNode | undefined) {
+    this.own = own
+    this.cluster = cluster
+  }
+
+  /** Answers the questions of other nodes, and leaves their other requests to `api`. */
+  serve(api: ApiHandler): ApiHandler {
+    return async (request, caller) => {
+      if (new URL(request.url).pathname !== path) return api(request, caller)
+      const question = await readJsonBody(request)
+      return Schema.is(Question)(question)
+        ? Response.json(await Effect.runPromise(this.answer(question)))
+        : Response.json({ message: "its release does not know this request" }, { status: 400 })
+    }
+  }
+
+  /** Runs before the listeners open. So a node that is new or was away does not let clients in by outdated settings. */
+  get catchUp(): Effect.Effect<void> {
+    const { cluster, own } = this
+    if (cluster === undefined || own.mode !== "on") return Effect.void
+    const { links: { dialer, peers }, otherNodes: { self } } = cluster
+    const waitsForDns = own.inForce.base.settings.cluster.discovery !== ""
+    const hasTriedAll = () => {
+      const seeds = [...dialer.targets].filter(({ isMember }) => !isMember)
+      return (seeds.length > 0 || !waitsForDns) &&
+        seeds.every(({ failures, name = "" }) => failures > 0 || name === self || peers.has(name))
+    }
+    const latestOf = (node: string) =>
+      Effect.flatMap(
+        this.ask(node, { asks: "latest" }),
+        (reply) => until(() => !("answer" in reply) || own.revisions.get(reply.answer) !== undefined)
+      )
+    return until(hasTriedAll).pipe(
+      Effect.timeoutOption(catchUpMillis / 2),
+      Effect.andThen(() => Effect.forEach([...peers.keys()], latestOf, { concurrency: "unbounded" })),
+      Effect.timeoutOption(catchUpMillis),
+      Effect.andThen(own.applyLatest)
+    )
+  }
+
+  /** Runs `make` if no other revision with this number exists or is being made. Returns undefined otherwise. */
+  withClaim<A, E>({ id, number }: Revision, make: Effect.Effect<A, E>): Effect.Effect<A | undefined, E> {
+    return Effect.gen({ self: this }, function* () {
+      for (const node of [this.self, ...this.others].sort()) {
+        const reply = yield* this.ask(node, { asks: "claim", id, number })
+        if (!("answer" in reply)) continue
+        return reply.answer ? yield* Effect.onError(make, () => this.ask(node, { asks: "release", id })) : undefined
+      }
+      return undefined
+    })
+  }
+
+  /** Asks all nodes what the values would do. This node comes first. */
+  previews(values: StoredValues): Effect.Effect<ReadonlyArray<NodeOutcome>> {
+    return this.askAll((node) => this.ask(node, { asks: "preview", values: [...values] }))
+  }
+
+  /** Asks all nodes what they have made of a revision. A slow node is asked twice. */
+  outcomes({ id }: Revision): Effect.Effect<ReadonlyArray<NodeOutcome>> {
+    return this.askAll((node) => {
+      const asked = this.ask(node, { asks: "outcome", id })
+      return Effect.flatMap(
+        asked,
+        (reply) => "answer" in reply && reply.answer === null ? asked : Effect.succeed(reply)
+      )
+    })
+  }
+
+  private get self(): string {
+    return this.own.outcome.node
+  }
+
+  private get others(): ReadonlyArray<string> {
+    const nodes = this.cluster?.otherNodes
+    return nodes === undefined ? [] : [...new Set([...nodes.workers, ...nodes.members()])].sort()
+  }
+
+  private askAll(ask: (node: string) => Effect.Effect<Reply<NodeOutcome | null>>) {
+    return Effect.forEach([this.self, ...this.others], (node) =>
+      Effect.map(ask(node), (reply): NodeOutcome => {
+        if ("answer" in reply && reply.answer !== null) return reply.answer
+        const { isOldRelease, reason } = "reason" in reply
+          ? reply
+          : { isOldRelease: false, reason: "it is still at work" }
+        return { node, state: isOldRelease ? "ignored" : "pending", ...nothingForeseen, faults: [reason] }
+      }), { concurrency: "unbounded" })
+  }
+
+  private ask<Q extends Question>(node: string, question: Q): Effect.Effect<Reply<Answers[Q["asks"]]>> {
+    // `answer` gives the type of the question, here and on the other node.
+    const typed = (answer: unknown) => ({ answer: answer as Answers[Q["asks"]] })
+    const nodes = this.cluster?.otherNodes
+    if (nodes === undefined || node === this.self) return Effect.map(this.answer(question), typed)
+    const body = Buffer.from(JSON.stringify(question))
+    const request = {
+      method: "POST",
+      path,
+      contentType: "",
+      accept: "",
+      body,
+      caller: this.self,
+      role: "administrator"
+    }
+    return Effect.map(Effect.promise(() => nodes.ask(node, request)), (reply) => {
+      if ("reason" in reply) return { reason: reply.reason, isOldRelease: false }
+      if (reply.status === 200) return typed(jsonOf(reply))
+      const isOldRelease = reply.status === 404
+      return { reason: isOldRelease ? "its release has no stored settings" : whyRefused(reply), isOldRelease }
+    })
+  }
+
+  private answer(question: Question): Effect.Effect<Answers[keyof Answers]> {
+    const { own } = this
+    switch (question.asks) {
+      case "latest":
+        return Effect.sync(() => own.revisions.latest.id)
+      case "preview":
+        return own.preview(new Map(question.values))
+      case "outcome":
+        return Effect.timeoutOrElse(
+          Effect.map(
+            until(() => own.revisions.get(question.id) !== undefined && own.hasTriedLatest),
+            () => own.outcome
+          ),
+          { duration: outcomeMillis, orElse: () => Effect.succeed(null) }
+        )
+      case "claim":
+        return Effect.map(monotonicMillis, (now) => this.grant(question, now))
+      case "release":
+        return Effect.sync(() => {
+          if (this.claimed?.id === question.id) this.claimed = undefined
+          return null
+        })
+      default:
+        return question satisfies never
+    }
+  }
+
+  private grant({ id, number }: Pick<Revision, "id" | "number">, now: number): boolean {
+    const { claimed } = this
+    const isTaken = claimed !== undefined && claimed.number >= number && now < claimed.until
+    if (isTaken || this.own.revisions.latest.number >= number) return false
+    this.claimed = { id, number, until: now + claimMillis }
+    return true
+  }
+}

@@ -1,0 +1,81 @@
+// Finds the faults that decoding cannot see: in the files that settings name, and in the SQL of message rules. It starts
+// nothing and opens no connection. `emqttd check` uses it, and so does a node before it takes stored settings.
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import { Clock, Effect } from "effect"
+import { checkAuthenticators } from "../../access/authentication/makeAuthenticators.ts"
+import { checkBridges } from "../../bridge/checkBridges.ts"
+import type { KeyFault } from "../../config/guard/tablesOf.ts"
+import { asMqttListener, enabledHttpListeners } from "../../config/httpListeners.ts"
+import type { ListenerSettings, Settings } from "../../config/Settings.ts"
+import { readCertificates } from "../../listener/certificateFiles.ts"
+import { expiring } from "../../listener/expiring.ts"
+import { tlsContexts } from "../../platform/TlsContext.ts"
+import { makeRulesReaderWith } from "../access/makeRulesReader.ts"
+
+/** `onWarning` gets the warnings about access rules. */
+export const accessFaults = Effect.fnUntraced(
+  function* (settings: Settings, onWarning: (line: string) => void = () => {}) {
+    const readRules = yield* makeRulesReaderWith((_, message, fields) =>
+      onWarning([message, ...Object.entries(fields).map(([name, value]) => `${name}=${value}`)].join(" "))
+    )
+    return [
+      ...yield* faultsOf("authorization.sources", readRules(settings)),
+      ...yield* faultsOf("authentication.links", checkAuthenticators(settings))
+    ]
+  },
+  Effect.scoped,
+  Effect.provide(NodeFileSystem.layer)
+)
+
+const faultsOf = <A, R>(
+  key: string,
+  checked: Effect.Effect<A, { readonly faults: ReadonlyArray<string> }, R>
+): Effect.Effect<ReadonlyArray<KeyFault>, never, R> =>
+  Effect.match(checked, { onFailure: ({ faults }) => faults.map((message) => ({ key, message })), onSuccess: () => [] })
+
+/** The enabled listeners with TLS, for MQTT and for HTTP. */
+const encryptedListeners = (settings: Settings): ReadonlyArray<readonly [table: string, ListenerSettings]> =>
+  [
+    ...settings.listeners.map((one) => [`listeners.${one.name}`, one] as const),
+    ...enabledHttpListeners(settings).map(asMqttListener).map((one) => [one.name, one] as const)
+  ].filter(([, { enabled, type }]) => enabled && (type === "tls" || type === "wss"))
+
+/** Uses the messages that a start of the broker would end with. */
+export const certificateFaults = (settings: Settings): Effect.Effect<ReadonlyArray<KeyFault>> =>
+  Effect.map(
+    Effect.forEach(encryptedListeners(settings), ([table, listener]) => {
+      const { ciphers, clientCertificate, name, tlsVersions: versions } = listener
+      return readCertificates(listener).pipe(
+        Effect.flatMap((certificates) => tlsContexts(certificates, { ciphers, clientCertificate, versions })),
+        Effect.match({
+          onFailure: ({ message }) => [{ key: `${table}.certificate`, message: `listener ${name}: ${message}` }],
+          onSuccess: () => []
+        })
+      )
+    }),
+    (faults) => faults.flat()
+  )
+
+/** Their code is loaded only if the settings have a message rule. */
+const ruleChecks = Effect.promise(() => import("../../messageRules/checkRules.ts"))
+
+/** Each line begins with the key of its setting. */
+export const messageRuleFaults = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
+  settings.message_rules.length === 0
+    ? Effect.succeed([])
+    : Effect.flatMap(ruleChecks, ({ checkRules }) => checkRules(settings, { dataDir: settings.node.dataDir }))
+
+/** Warns of certificates that expire soon, of the files of bridges, and of mistakes in message rules. */
+export const fileWarnings = Effect.fnUntraced(function* (settings: Settings) {
+  const now = yield* Clock.currentTimeMillis
+  const ending = yield* Effect.forEach(
+    encryptedListeners(settings),
+    ([, listener]) =>
+      Effect.match(readCertificates(listener), {
+        onFailure: () => [],
+        onSuccess: (certificates) => expiring(listener, certificates, now)
+      })
+  )
+  const mistakes = settings.message_rules.length === 0 ? [] : yield* (yield* ruleChecks).checkMistakes(settings)
+  return [...ending.flat(), ...yield* checkBridges(settings.bridges), ...mistakes]
+})

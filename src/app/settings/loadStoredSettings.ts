@@ -1,0 +1,58 @@
+// The phase of a start that follows the store: reads the revisions, and decides with which settings the node starts.
+import { Effect } from "effect"
+import * as path from "node:path"
+import { Uploads } from "../../access/uploads/Uploads.ts"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import { noRevision, type Revision } from "../../config/stored/Revision.ts"
+import { storedSettingsMode } from "../../config/stored/withStored.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import type { HttpListeners } from "../http/HttpListeners.ts"
+import type { Foundation } from "../makeFoundation.ts"
+import type { DurableStore } from "../store/openStore.ts"
+import { readApplied } from "./appliedFile.ts"
+import { readRevisions, Revisions } from "./Revisions.ts"
+import { type Check, type UsableSettings, usableSettings, withoutStored } from "./usableSettings.ts"
+
+export interface StoredAtStart {
+  readonly revisions: Revisions
+  readonly usable: UsableSettings
+}
+
+export const loadStoredSettings = Effect.fnUntraced(function* (
+  { log, settings }: Foundation,
+  { engine, journal }: DurableStore,
+  base: LoadedSettings,
+  http: HttpListeners | undefined
+): Effect.fn.Return<StoredAtStart, StoreFailure> {
+  const read = engine === undefined ? { revisions: [], unreadable: [] } : yield* readRevisions(engine)
+  for (const id of read.unreadable) {
+    log.error("stored settings: a revision cannot be read, so an older one may be in force", { id })
+  }
+  const revisions = new Revisions(journal, read.revisions)
+  if (storedSettingsMode(base) !== "on") return { revisions, usable: withoutStored(base) }
+  if (revisions.latest === noRevision && settings.node.worker > 1) {
+    const ofNode = yield* latestOfFirstWorker(base)
+    if (ofNode !== noRevision) revisions.add(ofNode)
+  }
+  // A store that comes from a backup has the uploads, but its folder does not have their files yet.
+  if (revisions.latest !== noRevision) yield* Uploads.load(settings, { engine, journal }, log)
+  const open = { mqtt: [], http: http?.addresses.map(({ port }) => port) ?? [] }
+  const check: Check = (next) =>
+    Effect.flatMap(Effect.promise(() => import("./nodeFaults.ts")), ({ nodeFaults }) => nodeFaults(next, open))
+  const applied = revisions.get((yield* readApplied(settings.node.dataDir)) ?? "")
+  return { revisions, usable: yield* usableSettings(base, [revisions.latest, applied], check) }
+})
+
+/** The cluster brings a new worker the revisions too, but too late for settings that apply only at a start. */
+const latestOfFirstWorker = Effect.fnUntraced(function* (base: LoadedSettings): Effect.fn.Return<Revision> {
+  if ((yield* readApplied(path.dirname(base.settings.node.dataDir))) === undefined) return noRevision
+  const { latestOnDisk } = yield* Effect.promise(() => import("./storedOnDisk.ts"))
+  return yield* Effect.catch(
+    latestOnDisk(base),
+    ({ message }) =>
+      Effect.as(
+        Effect.logWarning("stored settings: those of the first worker cannot be read", { reason: message }),
+        noRevision
+      )
+  )
+})

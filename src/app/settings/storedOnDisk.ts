@@ -1,0 +1,68 @@
+// Reads and writes the stored settings without a broker, for commands such as `emqttd check` and `emqttd init`.
+import { Clock, Effect, Result } from "effect"
+import * as fs from "node:fs"
+import { decodeSettings } from "../../config/decodeSettings.ts"
+import type { KeyFault } from "../../config/guard/tablesOf.ts"
+import { type LoadedSettings, SettingsInvalid } from "../../config/loadSettings.ts"
+import { nodeNameOf } from "../../config/nodeAddresses.ts"
+import { type Change, changeValues } from "../../config/stored/changeValues.ts"
+import { noRevision, recordOf, revisionAfter, revisionKind } from "../../config/stored/Revision.ts"
+import { faultLine, storedOrigin, withStored } from "../../config/stored/withStored.ts"
+import { settingsOfWorker } from "../../config/workerSettings.ts"
+import { type Engine, noChanges, type StoreFailure } from "../../store/Engine.ts"
+import { memberStore } from "../../store/workers/WorkerStore.ts"
+import { keepsNothing, openReader } from "../../store/workers/workerStores.ts"
+import { readApplied, writeApplied } from "./appliedFile.ts"
+import { nodeFaults } from "./nodeFaults.ts"
+import { readRevisions } from "./Revisions.ts"
+import { usableSettings } from "./usableSettings.ts"
+
+/**
+ * Reads the latest revision from the store of the node, or of its first worker. The node may be running. A database is
+ * asked only if the data directory shows that this node has had stored settings.
+ */
+export const latestOnDisk = Effect.fnUntraced(function* (base: LoadedSettings) {
+  // The settings of a worker name its own store.
+  const settings = Result.getOrElse(decodeSettings(base.sources), () => base.settings)
+  const { admin, node, store } = settings
+  if (admin.storedSettings !== "on" || keepsNothing(settings)) return noRevision
+  if (store.engine === "postgres" && (yield* readApplied(node.dataDir)) === undefined) return noRevision
+  const first = yield* memberStore(node.workers > 1 ? settingsOfWorker(settings, 1) : settings)
+  if (store.engine === "sqlite" && !fs.existsSync(first.file)) return noRevision
+  return (yield* readRevisions(yield* openReader(first))).revisions[0] ?? noRevision
+}, Effect.scoped)
+
+const invalid = (faults: ReadonlyArray<KeyFault>) =>
+  new SettingsInvalid({ faults: faults.map((fault) => `${storedOrigin}: ${faultLine(fault)}`) })
+
+/** Adds the stored settings to `base`. Fails if they have faults, or if the store cannot be read. */
+export const withStoredOnDisk = Effect.fnUntraced(function* (
+  base: LoadedSettings
+): Effect.fn.Return<LoadedSettings, SettingsInvalid | StoreFailure> {
+  const { values } = yield* latestOnDisk(base)
+  return yield* Effect.mapError(Effect.fromResult(withStored(base, values)), invalid)
+})
+
+/** Returns the settings with those stored ones that work on this machine. */
+export const workingOnDisk = Effect.fnUntraced(function* (base: LoadedSettings) {
+  const latest = yield* latestOnDisk(base)
+  const { loaded } = yield* usableSettings(base, [latest], (next) => nodeFaults(next, { mqtt: [], http: [] }))
+  return loaded.settings
+})
+
+/** Writes a revision into the store of a node that does not run. Returns the settings that the node will have. */
+export const storeSettings = Effect.fnUntraced(function* (
+  engine: Engine,
+  base: LoadedSettings,
+  { author, ...change }: Change & { readonly author: string }
+): Effect.fn.Return<LoadedSettings, SettingsInvalid | StoreFailure> {
+  const [parent = noRevision] = (yield* readRevisions(engine)).revisions
+  const { values } = yield* Effect.mapError(Effect.fromResult(changeValues(parent.values, change)), invalid)
+  const loaded = yield* Effect.mapError(Effect.fromResult(withStored(base, values)), invalid)
+  const time = yield* Clock.currentTimeMillis
+  const revision = revisionAfter(parent, { author, node: nodeNameOf(base.settings), time, settles: [], values })
+  const records = [{ kind: revisionKind, key: revision.id, value: recordOf(revision) }]
+  yield* engine.commit({ ...noChanges, records }, engine.highest.committedAt)
+  yield* writeApplied(base.settings.node.dataDir, revision.id)
+  return loaded
+})

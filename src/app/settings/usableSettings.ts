@@ -1,0 +1,111 @@
+// Decides which stored settings a node starts with: the latest revision, or else the one that it had applied before, or
+// else those tables of the latest revision that work.
+// Invariants: stored settings never keep a node from starting. If a table that limits access is left out, the listeners
+// that it guards stay closed.
+import { Effect, Result } from "effect"
+import type { KeyFault } from "../../config/guard/tablesOf.ts"
+import { httpTable } from "../../config/httpListeners.ts"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { tableOf } from "../../config/stored/keys.ts"
+import { noRevision, type Revision, type StoredValues } from "../../config/stored/Revision.ts"
+import { faultLine, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
+
+export type Check = (settings: Settings) => Effect.Effect<ReadonlyArray<KeyFault>>
+
+export interface SettingsInForce {
+  /** The file, the environment and the flags. */
+  readonly base: LoadedSettings
+  /** The same with the stored settings. */
+  readonly loaded: LoadedSettings
+  readonly revision: Revision
+  /** If the node has only a part of the stored settings: the tables that it lacks. `revision` is `noRevision` then. */
+  readonly leftOut: ReadonlyArray<string>
+}
+
+export interface UsableSettings extends SettingsInForce {
+  /** The reasons why the latest revision is not in force. */
+  readonly faults: ReadonlyArray<KeyFault>
+}
+
+export const withoutStored = (base: LoadedSettings): UsableSettings => ({
+  base,
+  loaded: base,
+  revision: noRevision,
+  leftOut: [],
+  faults: []
+})
+
+/** Fails with the faults of the values, or else with those that `check` finds. */
+export const checkedSettings = Effect.fnUntraced(function* (base: LoadedSettings, values: StoredValues, check: Check) {
+  const loaded = yield* Effect.fromResult(withStored(base, values))
+  const faults = yield* check(loaded.settings)
+  return faults.length === 0 ? loaded : yield* Effect.fail(faults)
+})
+
+export const usableSettings = Effect.fnUntraced(function* (
+  base: LoadedSettings,
+  [latest, applied]: readonly [latest: Revision, applied?: Revision | undefined],
+  check: Check
+): Effect.fn.Return<UsableSettings> {
+  const values = valuesInEffect(base, latest.values)
+  if (values.size === 0) return { ...withoutStored(base), revision: latest }
+  const whole = yield* Effect.result(checkedSettings(base, values, check))
+  if (Result.isSuccess(whole)) return { base, loaded: whole.success, revision: latest, leftOut: [], faults: [] }
+  const faults = whole.failure
+  if (applied !== undefined && applied !== latest) {
+    const former = yield* Effect.result(checkedSettings(base, applied.values, check))
+    if (Result.isSuccess(former)) return { base, loaded: former.success, revision: applied, leftOut: [], faults }
+  }
+  const { leftOut, loaded } = yield* workingTables(base, values, check)
+  // The faults are those of the file then, and the start reports them as usual.
+  if (leftOut.length === 0) return { base, loaded, revision: latest, leftOut, faults: [] }
+  const settings = withoutUnguarded(loaded.settings, leftOut)
+  return { base, loaded: { ...loaded, settings }, revision: noRevision, leftOut, faults }
+})
+
+/** Adds as many tables as possible to `base`. It halves a group that adds a fault, so few checks are needed. */
+const workingTables = Effect.fnUntraced(function* (base: LoadedSettings, values: StoredValues, check: Check) {
+  const ofBase = new Set((yield* check(base.settings)).map(faultLine))
+  const added: Check = (next) => Effect.map(check(next), (all) => all.filter((one) => !ofBase.has(faultLine(one))))
+  let leftOut = [...new Set([...values.keys()].map(tableOf))]
+  let loaded = base
+  const add = (tables: ReadonlyArray<string>): Effect.Effect<void> =>
+    Effect.suspend(() => {
+      const others = leftOut.filter((table) => !tables.includes(table))
+      const tried = new Map([...values].filter(([key]) => !others.includes(tableOf(key))))
+      const half = tables.length >> 1
+      return Effect.matchEffect(checkedSettings(base, tried, added), {
+        onSuccess: (working) => Effect.sync(() => void ([loaded, leftOut] = [working, others])),
+        onFailure: () => half === 0 ? Effect.void : Effect.andThen(add(tables.slice(0, half)), add(tables.slice(half)))
+      })
+    })
+  // A table may need another one that comes later, as a message rule needs its sink.
+  for (let before = Infinity; leftOut.length > 0 && leftOut.length < before;) {
+    before = leftOut.length
+    yield* add(leftOut)
+  }
+  return { leftOut, loaded }
+})
+
+const guardsAllClients = (table: string): boolean => /^(?:access$|auth)/.test(table)
+
+const withoutUnguarded = (settings: Settings, leftOut: ReadonlyArray<string>): Settings => {
+  const closesAll = leftOut.some(guardsAllClients)
+  const closedIf = <A extends object>(isClosed: boolean, one: A): A => isClosed ? { ...one, enabled: false } : one
+  const { http, http_listeners, listeners } = settings
+  const closesUsers = closesAll || leftOut.includes(`listeners.${http.usersOf}`)
+  return {
+    ...settings,
+    listeners: listeners.map((one) => closedIf(closesAll || leftOut.includes(`listeners.${one.name}`), one)),
+    http: closedIf(leftOut.includes("http"), closesUsers ? { ...http, usersOf: "" } : http),
+    http_listeners: http_listeners.map((one) => closedIf(leftOut.includes(httpTable(one)), one))
+  }
+}
+
+/** Says what the node does instead of applying the latest revision. */
+export const insteadOfLatest = ({ leftOut, revision }: SettingsInForce): string => {
+  if (leftOut.length === 0) return `It keeps revision ${revision.number}, which may let other clients in.`
+  const closed = leftOut.some(guardsAllClients) ? ", and keeps all MQTT listeners closed" : ""
+  return `It runs without the stored settings of ${leftOut.join(", ")}${closed}.`
+}

@@ -1,0 +1,97 @@
+// Applies `set` and `unset` to the stored values. It checks the keys and the size. withStored.ts checks the values. Pure.
+import { Result, Schema } from "effect"
+import { isDeepStrictEqual } from "node:util"
+import { JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { suggestionFor } from "../decodeSettings.ts"
+import type { KeyFault } from "../guard/tablesOf.ts"
+import { parseToml } from "../parseToml.ts"
+import { isTree } from "../SettingsSource.ts"
+import { isWithinTable, leavesOf, sectionOf, settingAt, tableOf } from "./keys.ts"
+import type { StoredValues } from "./Revision.ts"
+import { hasHiddenPart, shownValue, writtenValue } from "./shownValues.ts"
+
+export interface Change {
+  /** Keys or whole tables. They are removed first. */
+  readonly unset?: ReadonlyArray<string> | undefined
+  readonly set?: Readonly<Record<string, unknown>> | undefined
+}
+
+export interface ChangedValues {
+  readonly values: StoredValues
+  /** The keys that the change sets. A secret that came back as ******** is not among them. */
+  readonly setKeys: ReadonlyArray<string>
+}
+
+/** The limit for all values together, as JSON. A revision must fit into a request to another node. */
+const mostBytes = 128 * 1024
+const mostKeys = 4_000
+const tooLarge: KeyFault = {
+  key: "",
+  message: "the stored settings may have at most 128 KiB and 4,000 keys. Move some into the settings file"
+}
+
+const isJson = Schema.is(Schema.Json)
+
+export const changeValues = (
+  former: StoredValues,
+  { set = {}, unset = [] }: Change
+): Result.Result<ChangedValues, ReadonlyArray<KeyFault>> => {
+  if (JSON.stringify([set, unset]).length > 2 * mostBytes) return Result.fail([tooLarge])
+  const given = [...leavesOf(Object.fromEntries(Object.entries(set).map(([key, one]) => [key, parsed(key, one)])))]
+  if (given.length + unset.length > mostKeys) return Result.fail([tooLarge])
+  const formerKeys = [...former.keys()]
+  // A stored key can always be removed, even if this release does not know it.
+  const unknown = [
+    ...given.map(([key]) => key).filter((key) => !isWellFormed(key) || settingAt(key) === undefined),
+    ...unset.filter((key) => !isKnown(key) && !formerKeys.some((one) => isWithinTable(one, key)))
+  ]
+  if (unknown.length > 0) return Result.fail(unknown.slice(0, 20).map(unknownKey))
+
+  const values = new Map([...former].filter(([key]) => !unset.some((table) => isWithinTable(key, table))))
+  const setKeys: Array<string> = []
+  for (const [key, value] of given) {
+    const present = former.get(key)
+    const isSentBack = present !== undefined && isJson(value) && hasHiddenPart(value) &&
+      isDeepStrictEqual(value, shownValue(key, present))
+    values.set(key, isSentBack ? present : normalized(key, parsed(key, value)))
+    if (!isSentBack) setKeys.push(key)
+  }
+  const isTooLarge = values.size > mostKeys || Buffer.byteLength(JSON.stringify([...values])) > mostBytes
+  return isTooLarge ? Result.fail([tooLarge]) : Result.succeed({ values, setKeys })
+}
+
+const isWellFormed = (key: string): boolean =>
+  key.split(".").every((level) => /^[\w-]{1,64}$/.test(level) && level !== "__proto__")
+
+/** True for a setting, a table, or a kind of tables such as "bridges". */
+const isKnown = (key: string): boolean =>
+  isWellFormed(key) && sectionOf(key) !== undefined && (key === tableOf(key) || settingAt(key) !== undefined)
+
+const unknownKey = (whole: string): KeyFault => {
+  const key = whole.length > 200 ? `${whole.slice(0, 200)}…` : whole
+  if (!isWellFormed(key)) {
+    return { key, message: "expected names of up to 64 letters, digits, - and _, with dots between them" }
+  }
+  if (isKnown(key)) return { key, message: "this is a table; name one of its keys" }
+  const suggestion = suggestionFor(key.split("."))
+  return { key, message: suggestion === undefined ? "unknown key" : `unknown key; did you mean ${suggestion}?` }
+}
+
+/** A command line has only texts. So lists and tables may come as JSON or TOML in a text. */
+const parsed = (key: string, value: unknown): unknown => {
+  const kind = settingAt(key)?.codec.shape.kind
+  if (typeof value !== "string" || kind === "text" || kind === "path" || !/^\s*[[{]/.test(value)) return value
+  const json = readJson(value, 8)
+  if (isJson(json) && !(json instanceof JsonFault)) return json
+  return Result.getOrUndefined(parseToml(`value = ${value}`))?.tree["value"] ?? value
+}
+
+/** Turns "5" into 5, and "a, b" into a list. Secrets and invalid values stay as they are. */
+const normalized = (key: string, value: unknown): Schema.Json => {
+  const setting = settingAt(key)
+  const isList = setting?.codec.shape.kind === "tables"
+  const written = setting?.codec.isSecret === false && !isList ? writtenValue(setting, value) : undefined
+  // The tables of the TOML parser have no prototype, unlike those that come back from the store.
+  const plain = readJson(JSON.stringify(written ?? (isList && isTree(value) ? [value] : value)))
+  return isJson(plain) ? plain : null
+}

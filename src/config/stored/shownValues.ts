@@ -1,0 +1,44 @@
+// The form in which stored values leave the broker: in answers, in the history and in an export. Pure.
+// Invariant: a secret is hidden. So is each value whose key or form this release does not know.
+import { Option, Schema } from "effect"
+import { isDeepStrictEqual } from "node:util"
+import { withoutPasswords } from "../renderSettings.ts"
+import { hidden } from "../shownAddress.ts"
+import type { Setting } from "../table.ts"
+import { settingAt } from "./keys.ts"
+import type { StoredValues } from "./Revision.ts"
+
+const isJson = Schema.is(Schema.Json)
+
+/** Returns the value as `config dump` writes it, so without secrets. Undefined if the setting refuses the value. */
+export const writtenValue = ({ codec }: Setting, value: unknown): Schema.Json | undefined => {
+  const schema = codec.schema()
+  const read = Schema.decodeUnknownOption(schema)(value)
+  const written = Option.getOrUndefined(Option.flatMap(read, Schema.encodeUnknownOption(schema)))
+  return isJson(written) ? written : undefined
+}
+
+export const shownValue = (key: string, value: Schema.Json): Schema.Json => {
+  const setting = settingAt(key)
+  const shown = withoutPasswords(setting?.codec.isSecret === false ? value : setting && writtenValue(setting, value))
+  return isJson(shown) ? shown : hidden
+}
+
+export const hasHiddenPart = (shown: Schema.Json): boolean => JSON.stringify(shown).includes(hidden)
+
+export interface ValueDifference {
+  readonly key: string
+  readonly before?: Schema.Json
+  readonly after?: Schema.Json
+}
+
+/** A changed secret is listed, although it looks the same on both sides. */
+export const differenceOf = (before: StoredValues, after: StoredValues): ReadonlyArray<ValueDifference> =>
+  [...new Set([...before.keys(), ...after.keys()])].sort().flatMap((key) => {
+    const [former, next] = [before.get(key), after.get(key)]
+    return isDeepStrictEqual(former, next) ? [] : [{
+      key,
+      ...(former !== undefined && { before: shownValue(key, former) }),
+      ...(next !== undefined && { after: shownValue(key, next) })
+    }]
+  })

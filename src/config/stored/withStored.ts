@@ -1,0 +1,67 @@
+// Puts stored values beneath the file, the environment and the flags, and checks them together like a file.
+// Invariant: a key of the file, the environment or a flag always wins over a stored one.
+import { Result } from "effect"
+import { bridgeWarnings } from "../bridgeWarnings.ts"
+import { decodeSettings } from "../decodeSettings.ts"
+import { confineStored } from "../guard/confineStored.ts"
+import type { KeyFault } from "../guard/tablesOf.ts"
+import { namesListeners } from "../listenerDefaults.ts"
+import type { LoadedSettings } from "../loadSettings.ts"
+import { defaultWebSocketListener, type Settings } from "../Settings.ts"
+import { assignmentSource, type SettingsSource } from "../SettingsSource.ts"
+import { workerSettings } from "../workerSettings.ts"
+import { isWithinTable } from "./keys.ts"
+import type { StoredValues } from "./Revision.ts"
+
+/** The origin of a stored value, as `emqttd ctl settings` shows it. */
+export const storedOrigin = "stored"
+
+/** A broker that does not know the sources of its settings, such as a stand-in, only keeps and passes on revisions. */
+export const storedSettingsMode = ({ settings, sources }: LoadedSettings): Settings["admin"]["storedSettings"] =>
+  sources.length === 0 ? "off" : settings.admin.storedSettings
+
+/** Returns the place in the file, the environment or the flags that sets this key. */
+export const fixedAt = (base: LoadedSettings, key: string): string | undefined => base.originOf(key.split("."))
+
+/** Returns the values whose keys are set nowhere else. */
+export const valuesInEffect = (base: LoadedSettings, values: StoredValues): StoredValues =>
+  new Map([...values].filter(([key]) => fixedAt(base, key) === undefined))
+
+export const storedSource = (values: StoredValues): SettingsSource =>
+  assignmentSource([...values].map(([key, value]) => ({ path: key.split("."), value, origin: storedOrigin })))
+
+/** True if the default WebSocket listener exists, although stored values name listeners. In a file they would close it. */
+export const keepsWebSocket = (base: LoadedSettings, values: StoredValues): boolean =>
+  [...values.keys()].some((key) => isWithinTable(key, "listeners")) &&
+  !base.sources.some(({ tree }) => namesListeners(tree))
+
+const webSocketSource: SettingsSource = { tree: { listeners: { ws: {} } }, originOf: () => undefined }
+
+/** `base` has the file, the environment and the flags. A worker gets its own settings. */
+export const withStored = (
+  base: LoadedSettings,
+  all: StoredValues
+): Result.Result<LoadedSettings, ReadonlyArray<KeyFault>> => {
+  const values = valuesInEffect(base, all)
+  if (values.size === 0) return Result.succeed(base)
+  const stored = storedSource(values)
+  const sources = [...(keepsWebSocket(base, values) ? [webSocketSource] : []), stored, ...base.sources]
+  const originOf: LoadedSettings["originOf"] = (path) => base.originOf(path) ?? stored.originOf(path)
+  return decodeSettings(sources).pipe(
+    Result.mapError((faults) => faults.map(({ message, path }): KeyFault => ({ key: path, message }))),
+    Result.flatMap((decoded) => confineStored(decoded, values.keys())),
+    Result.map((confined) => {
+      const settings = workerSettings(originOf(["listeners", "ws"]) === undefined ? withUnasked(confined) : confined)
+      return { ...base, settings, originOf, warnings: [...new Set([...base.warnings, ...bridgeWarnings(settings)])] }
+    })
+  )
+}
+
+/** Listeners.ts knows the default WebSocket listener by this object, and goes on without it if its port is in use. */
+const withUnasked = (settings: Settings): Settings => ({
+  ...settings,
+  listeners: settings.listeners.map((one) => one.name === "ws" ? defaultWebSocketListener : one)
+})
+
+/** One line, such as "listeners.tls.port: expected …". */
+export const faultLine = ({ key, message }: KeyFault): string => key === "" ? message : `${key}: ${message}`

@@ -1,0 +1,103 @@
+// Makes one revision from a request, and collects its effect on each node.
+// Invariant: a refused change leaves the store and all nodes as they were. A revision is stored only after this node has
+// applied it, and the answer comes when it is on disk.
+import { Clock, Effect } from "effect"
+import { fileWarnings } from "../../app/settings/fileFaults.ts"
+import { type Revision, revisionAfter } from "../../config/stored/Revision.ts"
+import { differenceOf } from "../../config/stored/shownValues.ts"
+import { Caller } from "../Caller.ts"
+import { Invalid, NotFound, Refused } from "../faults.ts"
+import { awaitDisk, logChange, orNotFound } from "../server/Handlers.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { socketCaller } from "../server/socket.ts"
+import type { ConfigChange, ConfigChanged } from "./api.ts"
+import { type Draft, draftChange, invalid, refused } from "./draftChange.ts"
+import { lockOutFaults } from "./lockOut.ts"
+
+/** A change that names no revision waits for changes that run at the same time, and begins again. */
+const retries = { times: 40, pauseMillis: 100 }
+
+export const revisionNamed = (node: ManagedNode, name: number | string): Effect.Effect<Revision, NotFound> =>
+  orNotFound(
+    node.nodeSettings.revisions.find(name),
+    `there is no revision ${String(name).slice(0, 40)}. emqttd ctl config history lists them.`
+  )
+
+export const changeSettings = Effect.fnUntraced(function* (
+  node: ManagedNode,
+  change: ConfigChange
+): Effect.fn.Return<ConfigChanged, Invalid | NotFound | Refused, Caller> {
+  if (change.restore !== undefined && (change.set !== undefined || change.unset !== undefined)) {
+    return yield* new Invalid({ message: "a request with restore cannot have set or unset" })
+  }
+  for (let left = retries.times; left > 0; left--) {
+    const changed = yield* attempt(node, change)
+    if (changed !== undefined) return changed
+    if (change.revision !== undefined) break
+    yield* Effect.sleep(retries.pauseMillis)
+  }
+  const message = "Another change has come first. Look at the settings again, and repeat your change."
+  return yield* new Refused({ message, code: "outdated" })
+})
+
+/** Returns undefined if another change has come first. */
+const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigChange) {
+  const { nodeSettings, services: { journal }, settingsPeers } = node
+  const { revisions } = nodeSettings
+  const restored = change.restore === undefined ? undefined : yield* revisionNamed(node, change.restore)
+  if (change.revision !== undefined && revisions.find(change.revision) !== revisions.latest) {
+    return yield* outdated(change.revision, revisions.latest)
+  }
+  const draft = yield* draftChange(node, change, restored?.values)
+  const { after, before, parent, values } = draft
+  const caller = yield* Caller
+  if (caller !== socketCaller) {
+    const faults = lockOutFaults(before.settings, after.settings, caller.subject.address ?? "")
+    if (faults.length > 0) return yield* refused("lock_out", faults)
+  }
+  yield* Effect.mapError(nodeSettings.check(values), invalid)
+
+  const difference = differenceOf(parent.values, values)
+  const dry_run = change.dry_run === true
+  const answer = { revision: parent.number, dry_run, difference, warnings: yield* warningsOf(node, draft) }
+  const settles = revisions.unsettled.map(({ id }) => id)
+  if (dry_run) return { ...answer, nodes: yield* settingsPeers.previews(values) }
+  if (difference.length === 0 && (restored === undefined || settles.length === 0)) return { ...answer, nodes: [] }
+  if (journal.failing !== null) {
+    return yield* new Refused({
+      message: `the store takes no changes: ${journal.failing.message}`,
+      code: "cannot_apply"
+    })
+  }
+
+  const time = yield* Clock.currentTimeMillis
+  const revision = revisionAfter(parent, { author: caller.name, node: nodeName(node), time, settles, values })
+  const commit = Effect.tap(
+    Effect.mapError(nodeSettings.commit(revision), (faults) => refused("cannot_apply", faults)),
+    logChange(node, "stored settings changed", {
+      revision: revision.number,
+      keys: difference.slice(0, 50).map(({ key }) => key).join(", ")
+    })
+  )
+  // The caller may hang up, but the claim has to be used or given back.
+  const batch = yield* Effect.uninterruptible(settingsPeers.withClaim(revision, commit))
+  if (batch === undefined) return undefined
+  yield* awaitDisk(node, batch)
+  return { ...answer, revision: revision.number, nodes: yield* settingsPeers.outcomes(revision) }
+})
+
+const outdated = (seen: number | string, { author, number }: Revision): Refused =>
+  new Refused({
+    message: `The change is for revision ${String(seen).slice(0, 40)}, but the latest one is ${number}` +
+      `${author === "" ? "" : `, by ${author}`}. Look at the settings again, and repeat your change.`,
+    code: "outdated"
+  })
+
+/** Leaves out the warnings that the former settings had too. */
+const warningsOf = Effect.fnUntraced(function* ({ engine }: ManagedNode, { after, before }: Draft) {
+  const former = new Set([...before.warnings, ...yield* fileWarnings(before.settings)])
+  return [
+    ...[...after.warnings, ...yield* fileWarnings(after.settings)].filter((line) => !former.has(line)),
+    ...(engine === undefined ? ["This node writes nothing to disk, so it forgets the settings when it stops."] : [])
+  ]
+})

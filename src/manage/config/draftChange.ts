@@ -1,0 +1,82 @@
+// Works out the settings that a change would give, and refuses the change if they are wrong or forbidden. It stores and
+// applies nothing. A change begins with this, and so does the test of a draft.
+import { Effect } from "effect"
+import { changeFaults } from "../../config/guard/changeFaults.ts"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import { type Change, type ChangedValues, changeValues } from "../../config/stored/changeValues.ts"
+import { isWithinTable, tableOf } from "../../config/stored/keys.ts"
+import type { Revision, StoredValues } from "../../config/stored/Revision.ts"
+import { hasHiddenPart, shownValue } from "../../config/stored/shownValues.ts"
+import { faultLine, fixedAt, withStored } from "../../config/stored/withStored.ts"
+import { usableSettings } from "../../app/settings/usableSettings.ts"
+import { Invalid, type KeyFault, Refused } from "../faults.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
+
+export interface Draft extends ChangedValues {
+  /** The revision that the change begins with. */
+  readonly parent: Revision
+  readonly before: LoadedSettings
+  readonly after: LoadedSettings
+}
+
+/** The message has one line for each fault. */
+const withLines = (all: ReadonlyArray<KeyFault>) => {
+  const faults = all.slice(0, 100)
+  return { message: faults.map(faultLine).join("\n"), faults }
+}
+
+export const invalid = (faults: ReadonlyArray<KeyFault>): Invalid => new Invalid(withLines(faults))
+
+export const refused = (code: NonNullable<Refused["code"]>, faults: ReadonlyArray<KeyFault>): Refused =>
+  new Refused({ ...withLines(faults), code })
+
+/** Returns the reason if this node takes no changes. */
+export const readOnlyBecause = ({ nodeSettings: { inForce, mode } }: ManagedNode): string | undefined => {
+  if (mode !== "off") return undefined
+  const origin = fixedAt(inForce.base, "admin.stored_settings")
+  return `Stored settings are switched off (${origin ?? "admin.stored_settings"}). Change the settings file.`
+}
+
+/** `restored` replaces all stored values, before `change` applies. */
+export const draftChange = Effect.fnUntraced(function* (
+  node: ManagedNode,
+  change: Change,
+  restored?: StoredValues
+): Effect.fn.Return<Draft, Invalid | Refused> {
+  const message = readOnlyBecause(node)
+  if (message !== undefined) return yield* new Refused({ message, code: "switched_off" })
+  const { inForce: { base }, revisions: { latest: parent } } = node.nodeSettings
+  const changed = yield* Effect.mapError(Effect.fromResult(changeValues(restored ?? parent.values, change)), invalid)
+  const fixed = fixedFaults(base, changed.setKeys, change.unset ?? [], parent.values)
+  if (fixed.length > 0) return yield* refused("set_elsewhere", fixed)
+  const after = yield* Effect.mapError(Effect.fromResult(withStored(base, changed.values)), invalid)
+
+  // The latest revision counts here, even if this node could not apply it.
+  const { leftOut, loaded: before } = yield* usableSettings(base, [parent], () => Effect.succeed([]))
+  const setKeys = restored === undefined ? changed.setKeys : [...restored.keys()]
+  const faults = [...changeFaults(before.settings, after.settings, setKeys), ...keptSecrets(changed, setKeys, leftOut)]
+  return faults.length > 0 ? yield* invalid(faults) : { values: changed.values, setKeys, parent, before, after }
+})
+
+/** A stored key can be removed even if another place overrides it. */
+const fixedFaults = (
+  base: LoadedSettings,
+  set: ReadonlyArray<string>,
+  unset: ReadonlyArray<string>,
+  stored: StoredValues
+): ReadonlyArray<KeyFault> =>
+  [...set, ...unset.filter((table) => ![...stored.keys()].some((key) => isWithinTable(key, table)))].flatMap((key) => {
+    const origin = fixedAt(base, key)
+    return origin === undefined ? [] : [{ key, message: `it is set by ${origin}. Change it there, or remove it there` }]
+  })
+
+/** `changeFaults` cannot compare the address of a table that has faults. So a repair must write its secrets again. */
+const keptSecrets = (
+  { values }: ChangedValues,
+  setKeys: ReadonlyArray<string>,
+  faultyTables: ReadonlyArray<string>
+): ReadonlyArray<KeyFault> =>
+  [...values]
+    .filter(([key]) => faultyTables.includes(tableOf(key)) && !setKeys.includes(key))
+    .filter(([key, value]) => hasHiddenPart(shownValue(key, value)))
+    .map(([key]) => ({ key, message: "its table had a fault, so write this secret again" }))

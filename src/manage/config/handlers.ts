@@ -1,0 +1,64 @@
+// Shows and changes the stored settings.
+import { Effect } from "effect"
+import { HttpServerResponse } from "effect/http"
+import { mostRevisions } from "../../app/settings/Revisions.ts"
+import { listSettings } from "../../config/listSettings.ts"
+import { differenceOf, shownValue } from "../../config/stored/shownValues.ts"
+import { fixedAt } from "../../config/stored/withStored.ts"
+import type { Handlers } from "../server/Handlers.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import type { Config, ConfigApi, RevisionEntry } from "./api.ts"
+import { changeSettings, revisionNamed } from "./changeSettings.ts"
+import { describeSettings } from "./describeSettings.ts"
+import { readOnlyBecause } from "./draftChange.ts"
+import { exportToml } from "./exportToml.ts"
+
+export const handlers: Handlers<typeof ConfigApi> = (node) => {
+  const { nodeSettings } = node
+  const { revisions } = nodeSettings
+  return {
+    change: ({ payload }) => changeSettings(node, payload),
+    // These two answers bypass their schema, which would write null for each missing field.
+    show: () => Effect.succeed(HttpServerResponse.jsonUnsafe(configOf(node))),
+    schema: ({ query }) =>
+      Effect.succeed(HttpServerResponse.jsonUnsafe({ tables: describeSettings(query.table?.split(",")) })),
+    history: () => Effect.succeed({ revisions: historyOf(node) }),
+    diff: Effect.fnUntraced(function* ({ query }) {
+      const to = yield* revisionNamed(node, query.to ?? revisions.latest.id)
+      const from = yield* revisionNamed(node, query.from ?? (to.parent || to.id))
+      return { from: from.number, to: to.number, difference: differenceOf(from.values, to.values) }
+    }),
+    export: () =>
+      Effect.succeed({
+        revision: revisions.latest.number,
+        toml: exportToml(nodeSettings.inForce.base, revisions.latest)
+      })
+  }
+}
+
+const configOf = (node: ManagedNode): Config => {
+  const { faults, inForce: { base, loaded, revision }, needRestart, revisions: { latest } } = node.nodeSettings
+  const reason = readOnlyBecause(node)
+  return {
+    revision: latest.number,
+    writable: reason === undefined,
+    read_only_because: reason,
+    stored: [...latest.values].sort(([one], [other]) => one < other ? -1 : 1)
+      .map(([key, value]) => ({ key, value: shownValue(key, value), overridden_by: fixedAt(base, key) })),
+    fixed: listSettings(loaded.settings, [loaded]).filter(({ key }) => fixedAt(base, key) !== undefined),
+    nodes: [{ node: nodeName(node), revision: revision.number, faults, need_restart: needRestart }]
+  }
+}
+
+const historyOf = ({ nodeSettings: { revisions } }: ManagedNode): ReadonlyArray<RevisionEntry> => {
+  const { all, latest, lost } = revisions
+  return all.slice(0, mostRevisions).map((one) => ({
+    revision: one.number,
+    id: one.id,
+    author: one.author,
+    node: one.node,
+    time: one.time,
+    state: one === latest ? "current" : lost.includes(one) ? "lost" : "earlier",
+    difference: differenceOf(revisions.get(one.parent)?.values ?? new Map(), one.values)
+  }))
+}

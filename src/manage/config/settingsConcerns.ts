@@ -1,0 +1,49 @@
+// Finds what needs a look in the stored settings of this node. overview/findConcerns.ts lists it.
+import { insteadOfLatest } from "../../app/settings/usableSettings.ts"
+import { fixedAt } from "../../config/stored/withStored.ts"
+import { differenceOf } from "../../config/stored/shownValues.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+
+interface SettingsConcern {
+  readonly kind: "settings"
+  readonly subject: string
+  readonly message: string
+  readonly since?: number
+}
+
+const someOf = (keys: ReadonlyArray<string>): string =>
+  keys.slice(0, 5).join(", ") + (keys.length > 5 ? ` and ${keys.length - 5} more` : "")
+
+export function* settingsConcerns(node: ManagedNode): Iterable<SettingsConcern> {
+  const { faults, inForce, mode, needRestart, revisions } = node.nodeSettings
+  const { latest } = revisions
+  const kind = "settings"
+  if (faults.length > 0) {
+    const instead = mode === "on" ? ` ${insteadOfLatest(inForce)}` : ""
+    const message = `It has not applied revision ${latest.number}: ${faults.slice(0, 3).join("; ")}.${instead}`
+    yield { kind, subject: nodeName(node), message }
+  }
+  for (const { author, id, node: maker, time, values } of revisions.unsettled) {
+    const keys = someOf(differenceOf(latest.values, values).map(({ key }) => key))
+    const message = `${author} made it on ${maker} while the cluster was split, and another revision has won. ` +
+      `They differ in ${keys}. Choose one with: emqttd ctl config restore ${id} (or ${latest.number})`
+    yield { kind, subject: `revision ${id}`, message, since: time }
+  }
+  if (needRestart.length > 0) {
+    yield {
+      kind,
+      subject: `restart of ${nodeName(node)}`,
+      message: `These changes wait for it: ${someOf(needRestart)}.`
+    }
+  }
+  const overridden = [...latest.values.keys()].flatMap((key) => {
+    const origin = fixedAt(inForce.base, key)
+    return origin === undefined ? [] : [`${key} (${origin})`]
+  })
+  if (overridden.length > 0 && mode === "on") {
+    const message = `These keys are stored, but the node sets them itself: ${
+      someOf(overridden)
+    }. Remove one of the two.`
+    yield { kind, subject: `overridden on ${nodeName(node)}`, message }
+  }
+}
