@@ -17,6 +17,7 @@ import { DashboardApi } from "./dashboard/api.ts"
 import { combiningOf } from "./endpoint.ts"
 import { EventsApi } from "./events/api.ts"
 import { Invalid } from "./faults.ts"
+import { FilesApi } from "./files/api.ts"
 import { KeysApi } from "./keys/api.ts"
 import { ListenersApi } from "./listeners/api.ts"
 import { MessageRulesApi } from "./messageRules/api.ts"
@@ -56,6 +57,7 @@ export const resources = [
   resource(UsersApi, () => import("./users/handlers.ts")),
   resource(RulesApi, () => import("./accessRules/handlers.ts")),
   resource(KeysApi, () => import("./keys/handlers.ts")),
+  resource(FilesApi, () => import("./files/handlers.ts")),
   resource(MetricsApi, () => import("./metrics/handlers.ts")),
   resource(MessagesApi, () => import("./messages/handlers.ts")),
   resource(ClusterApi, () => import("./cluster/handlers.ts")),

@@ -63,9 +63,13 @@ export interface Writer {
   readonly fitting?: (results: number) => number
   /** If this is defined, a long run of refusals counts as trouble, and this text says where to look. */
   readonly adviceIfAllRefused?: string
+  /** Lets the target check the template without writing. Returns the finding, or undefined if it cannot check it. */
+  readonly check?: Effect.Effect<string | undefined, SinkFailed>
 }
 
 export interface Sink {
+  /** Reaches the target without writing a result. Returns the finding in words. */
+  readonly probe: Effect.Effect<string, SinkFailed>
   /** The template "" stands for the default of this type. */
   readonly writer: (template: string) => Parsed<Writer>
 }

@@ -1,9 +1,7 @@
 // `emqttd bridge test`: connects to each address of a bridge step by step, and says which step fails and what to do.
 // Invariant: exit code 0 means that the bridge works with all of its addresses.
 import { Console, Effect } from "effect"
-import { randomBytes } from "node:crypto"
 import { savedIdentity } from "../../app/bridgeIdentity.ts"
-import { peerAccess } from "../../bridge/peerAccess.ts"
 import { peerClientId } from "../../config/bridgeNames.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
@@ -12,10 +10,11 @@ import { nearest } from "../../config/suggest.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { plain } from "../ctl/render.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
-import { adviceFor } from "./advice.ts"
-import type { StepName } from "./Step.ts"
-import { certificateJson, certificateText, stepJson, stepText } from "./stepText.ts"
-import { type PeerTrial, StepFailed, tryPeer } from "./tryPeer.ts"
+import { adviceFor } from "../../bridge/trial/advice.ts"
+import type { StepName } from "../../bridge/trial/Step.ts"
+import { certificateJson, certificateText, stepJson, stepText } from "../../bridge/trial/stepText.ts"
+import { type AddressTrial, trialClientId, tryAddress } from "../../bridge/trial/tryAddress.ts"
+import type { StepFailed } from "../../bridge/trial/tryPeer.ts"
 
 export interface BridgeTest {
   readonly name: string
@@ -23,8 +22,6 @@ export interface BridgeTest {
   readonly sameId: boolean
   readonly json: boolean
 }
-
-type Trial = Omit<PeerTrial, "access">
 
 export const bridgeTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings, asked: BridgeTest) {
   const bridge = settings.bridges.find(({ name }) => name === asked.name)
@@ -44,7 +41,7 @@ export const bridgeTest = Effect.fnUntraced(function* ({ settings }: LoadedSetti
   for (const address of bridge.addresses) {
     const steps: Array<object> = []
     if (!asked.json) yield* Console.log(shownAddress(address))
-    const trial: Trial = {
+    const trial: AddressTrial = {
       settings: bridge,
       address,
       clientId,
@@ -57,7 +54,7 @@ export const bridgeTest = Effect.fnUntraced(function* ({ settings }: LoadedSetti
         else console.log(line("ok", step.step, stepText(step)))
       }
     }
-    const failure = yield* failureOf(trial)
+    const failure = yield* tryAddress(trial)
     if (failure !== undefined) {
       const advice = adviceFor(failure, trial)
       if (asked.json) steps.push(failureJson(failure, advice))
@@ -69,15 +66,6 @@ export const bridgeTest = Effect.fnUntraced(function* ({ settings }: LoadedSetti
   if (asked.json) yield* Console.log(JSON.stringify({ bridge: bridge.name, ok: isOk, addresses: results }, null, 2))
   if (!isOk) return yield* exitWith(ExitCode.Unavailable, [])
 })
-
-const failureOf = (trial: Trial) =>
-  Effect.mapError(
-    peerAccess(trial.settings),
-    ({ message }) => new StepFailed({ step: "settings", code: "", reason: message })
-  ).pipe(
-    Effect.flatMap((access) => tryPeer({ ...trial, access })),
-    Effect.match({ onFailure: (failure) => failure, onSuccess: () => undefined })
-  )
 
 const line = (verdict: "ok" | "FAILED", step: StepName, text: string): string =>
   `  ${verdict.padEnd(6)}  ${step.padEnd(9)}  ${plain(text)}`
@@ -117,9 +105,8 @@ const identityIn = (dataDir: string): string | undefined => {
 }
 
 /** Returns undefined if the test needs the client id of the bridge and cannot know it. */
-const clientIdOf = ({ node }: Settings, { clientId, name }: BridgeSettings, sameId: boolean): string | undefined => {
-  if (clientId !== "") return sameId ? clientId : `${clientId}-test`
+const clientIdOf = ({ node }: Settings, bridge: BridgeSettings, sameId: boolean): string | undefined => {
   const identity = identityIn(node.dataDir)
-  if (sameId) return identity === undefined ? undefined : peerClientId(identity, name)
-  return `${peerClientId(identity ?? randomBytes(4).toString("hex"), name)}-test`
+  if (!sameId) return trialClientId(bridge, identity)
+  return bridge.clientId || (identity === undefined ? undefined : peerClientId(identity, bridge.name))
 }

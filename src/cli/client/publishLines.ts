@@ -1,9 +1,9 @@
 // Publishes lines as they arrive, perhaps for days. `emqttd pub -l` uses it.
 // Invariant: after a lost connection it reconnects, and sends every line again that has no acknowledgement yet.
-import { BrokerClient } from "./BrokerClient.ts"
-import { BrokerFailed } from "./BrokerFailed.ts"
-import type { BrokerAccess } from "./BrokerAccess.ts"
-import type { ClientSession } from "./BrokerClient.ts"
+import { BrokerClient } from "../../bridge/client/BrokerClient.ts"
+import { BrokerFailed } from "../../bridge/client/BrokerFailed.ts"
+import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
+import type { ClientSession } from "../../bridge/client/BrokerClient.ts"
 import { reconnect } from "./reconnecting.ts"
 
 export interface LinesRequest {

@@ -1,7 +1,7 @@
 // Reconnects once a second after a lost connection, as the mosquitto clients do.
-import { BrokerClient, type ClientSession, type ClientWatch } from "./BrokerClient.ts"
-import { BrokerFailed } from "./BrokerFailed.ts"
-import type { BrokerAccess } from "./BrokerAccess.ts"
+import { BrokerClient, type ClientSession, type ClientWatch } from "../../bridge/client/BrokerClient.ts"
+import { BrokerFailed } from "../../bridge/client/BrokerFailed.ts"
+import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
 
 const pauseMillis = 1_000
 

@@ -2,7 +2,7 @@
 // Invariant: each failure prints one line on stderr. Exit code 2 means wrong usage; the others are those of the
 // mosquitto clients.
 import { errorMessage } from "../../platform/errors.ts"
-import { BrokerFailed, type Failure } from "./BrokerFailed.ts"
+import { BrokerFailed, type Failure } from "../../bridge/client/BrokerFailed.ts"
 import { ClientArguments, UsageFault } from "./ClientArguments.ts"
 import { printError, type Warn } from "./printError.ts"
 import { benchOptions, type ClientCommandName, type ClientOption, pubOptions, subOptions } from "./options.ts"

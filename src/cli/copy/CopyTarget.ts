@@ -14,9 +14,9 @@ import { contentOf } from "../../store/storedMessage.ts"
 import { NodeClient } from "../ctl/NodeClient.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
-import { BrokerClient } from "../client/BrokerClient.ts"
-import { reasonText } from "../client/BrokerFailed.ts"
-import type { BrokerAccess } from "../client/BrokerAccess.ts"
+import { BrokerClient } from "../../bridge/client/BrokerClient.ts"
+import { reasonText } from "../../bridge/client/BrokerFailed.ts"
+import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
 import { findRetained } from "./collectRetained.ts"
 
 export interface Refusal {

@@ -9,8 +9,8 @@ import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
 import { Message } from "../../mqtt/Message.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
 import { publishPropertiesOf } from "../../mqtt/propertyList.ts"
-import type { BrokerClient } from "../client/BrokerClient.ts"
-import { BrokerFailed, reasonText } from "../client/BrokerFailed.ts"
+import type { BrokerClient } from "../../bridge/client/BrokerClient.ts"
+import { BrokerFailed, reasonText } from "../../bridge/client/BrokerFailed.ts"
 
 /** The keys are topics. */
 export type RetainedMessages = ReadonlyMap<string, Message>

@@ -8,7 +8,7 @@ import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { hostPort } from "../../platform/Tcp.ts"
 import { plain } from "../ctl/render.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
-import type { BrokerAccess } from "../client/BrokerAccess.ts"
+import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
 import { findRetained, withOwnQoS } from "./collectRetained.ts"
 import { connected, ownListener, runningNode, stoppedNode, talking } from "./CopyTarget.ts"
 

@@ -13,6 +13,7 @@ import { clusterCommand } from "../../manage/cluster/ctl.ts"
 import { configCommand } from "../../manage/config/ctl.ts"
 import { dashboardCommand } from "../../manage/dashboard/ctl.ts"
 import { eventsCommand } from "../../manage/events/ctl.ts"
+import { filesCommand } from "../../manage/files/ctl.ts"
 import { keysCommand } from "../../manage/keys/ctl.ts"
 import { listenersCommand } from "../../manage/listeners/ctl.ts"
 import { messageRulesCommand } from "../../manage/messageRules/ctl.ts"
@@ -54,6 +55,7 @@ const subcommands = [
   usersCommand,
   aclCommand,
   keysCommand,
+  filesCommand,
   publishCommand,
   clusterCommand,
   bridgesCommand,

@@ -1,6 +1,8 @@
 // Formats values and tables as text, for the verbs of `emqttd ctl` and other commands. Plain functions.
 // Invariant: text from clients, such as a client id, cannot control the terminal.
 
+export { bytesText } from "../../platform/bytesText.ts"
+
 /** Escapes control characters. */
 export const plain = (text: string): string =>
   text.replace(/\p{Cc}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`)
@@ -9,13 +11,6 @@ export const plain = (text: string): string =>
 export const aligned = (rows: ReadonlyArray<ReadonlyArray<string>>): ReadonlyArray<string> => {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)))
   return rows.map((row) => row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join("  ").trimEnd())
-}
-
-export const bytesText = (count: number): string => {
-  const units = ["bytes", "KiB", "MiB", "GiB", "TiB"]
-  const power = Math.min(units.length - 1, count < 1 ? 0 : Math.floor(Math.log2(count) / 10))
-  const value = count / 1024 ** power
-  return `${power > 0 && value < 10 ? value.toFixed(1) : Math.round(value)} ${units[power] ?? ""}`
 }
 
 export const spanText = (seconds: number): string => {

@@ -3,7 +3,7 @@
 // Invariant: a trial stores nothing, and has the same limits as a stored change.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { alone } from "../combining.ts"
+import { type All, alone, merged } from "../combining.ts"
 import { ConfigChange } from "../config/api.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../faults.ts"
@@ -45,9 +45,7 @@ export const RuleDraft = Schema.Struct({
   sql: Schema.String,
   template: Schema.optional(Schema.String),
   /** Messages to try before the recent ones. */
-  messages: Schema.optional(Schema.Array(Example)),
-  /** The number of recent messages, from 0 to 50. It is 10 by default. */
-  limit: Schema.optional(Schema.Int)
+  messages: Schema.optional(Schema.Array(Example))
 })
 
 export const RuleRemark = Schema.Struct({
@@ -59,6 +57,7 @@ export const RuleRemark = Schema.Struct({
 
 export const TriedMessage = Schema.Struct({
   source: Schema.Literals(["given", "stream", "latest", "retained"]),
+  at: Schema.Finite,
   topic: Schema.String,
   /** The beginning of the payload. Bytes that are not UTF-8 are in base64. */
   payload: Schema.String,
@@ -107,6 +106,34 @@ export type RuleTrial = typeof RuleTrial.Type
 export type TableDraft = typeof TableDraft.Type
 export type ProposedTable = typeof ProposedTable.Type
 
+export const mostTriedMessages = 10
+
+/** Keeps the first of the messages with the same topic and payload, and at most `mostTriedMessages`. */
+export const distinctMessages = <A>(
+  messages: ReadonlyArray<A>,
+  contentOf: (message: A) => readonly [topic: string, payload: string]
+): ReadonlyArray<A> => {
+  const byContent = new Map<string, A>()
+  for (const message of messages) {
+    if (byContent.size === mostTriedMessages) break
+    const content = contentOf(message).join("\0")
+    if (!byContent.has(content)) byContent.set(content, message)
+  }
+  return [...byContent.values()]
+}
+
+/** The topic tree of a node has only the messages that were published there. */
+const combinedRuleTrial = (all: All<RuleTrial>): RuleTrial => {
+  const given = all[0].messages.filter(({ source }) => source === "given")
+  const recent = all.flatMap(({ messages }) => messages).toSorted((one, other) => other.at - one.at)
+  return { ...all[0], messages: distinctMessages([...given, ...recent], ({ payload, topic }) => [topic, payload]) }
+}
+
+const knownColumns = ({ columns }: ProposedTable): number => columns.filter(({ guessed }) => !guessed).length
+
+const bestTable = (all: All<ProposedTable>): ProposedTable =>
+  all.reduce((best, one) => knownColumns(one) > knownColumns(best) ? one : best)
+
 const error = [Invalid, NotFound, Refused] as const
 
 export const TrialsApi = group("trials", {
@@ -129,11 +156,11 @@ export const TrialsApi = group("trials", {
     summary: "Run a message rule on recent messages",
     description:
       "Takes the messages from streams, the topic tree and the retained messages. Nothing is published or written. A fault in the SQL is part of the answer.",
-    combining: alone
+    combining: merged("members", combinedRuleTrial, { addsMissing: false })
   }),
   endpoint(HttpApiEndpoint.post("table", "/table", { payload: TableDraft, success: ProposedTable, error }), {
     summary: "Propose a table for the results of a message rule",
     description: "Answers with CREATE TABLE and the matching INSERT. The types follow from recent messages.",
-    combining: alone
+    combining: merged("members", bestTable, { addsMissing: false })
   })
 ])

@@ -1,7 +1,8 @@
 // Writes results into a file: a line of JSON or CSV for each, or a line of the message rule's template. Invariant: a
 // line is on disk before its result leaves the broker.
 import { Effect, Result } from "effect"
-import { resolve } from "node:path"
+import { access, constants, stat } from "node:fs/promises"
+import { dirname, resolve } from "node:path"
 import type { SinkSettings } from "../../config/Settings.ts"
 import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed, type Writer } from "../Sink.ts"
@@ -40,6 +41,14 @@ const appendRows = async (file: RotatingFile, rows: ReadonlyArray<ReadonlyMap<st
   return fits.flatMap((isFit, index) => isFit ? [] : [index])
 }
 
+/** Rejects if the file cannot be written or made. It makes nothing. */
+const checkWritable = async (path: string, isFolder = false): Promise<void> => {
+  const found = await stat(path).catch((error) => codeOf(error) === "ENOENT" ? undefined : Promise.reject(error))
+  if (found === undefined) return checkWritable(dirname(path), true)
+  if (found.isDirectory() && !isFolder) throw Object.assign(new Error("a directory"), { code: "EISDIR" })
+  await access(path, constants.W_OK)
+}
+
 export const openSink: OpenSink = (settings, { dataDir }) =>
   Effect.gen(function* () {
     const name = `sinks.${settings.name}`
@@ -67,6 +76,7 @@ export const openSink: OpenSink = (settings, { dataDir }) =>
           return refused.size === 0 ? Effect.void : Effect.fail(new SinkFailed({ trouble: "data", message, refused }))
         }))
     return {
+      probe: Effect.as(inTurn(() => checkWritable(path)), `the broker may write ${path}`),
       writer: (template) =>
         Result.map(parseTemplate(template), (parsed) => {
           if (template === "" && settings.format === "csv") return { write: table }

@@ -10,7 +10,7 @@ import { plainOrJson } from "./formats/filledRaw.ts"
 import { asOneField, bodyWriter, filledHeader, filledUrl, isForm } from "./formats/webPlaces.ts"
 import { webJudge } from "./judgeAnswer.ts"
 import { needsUrl } from "./reach.ts"
-import { headersOf, type HttpSend, openHttp } from "./sendHttp.ts"
+import { headersOf, type HttpSend, openHttp, probeHttp } from "./sendHttp.ts"
 import { writeFitting } from "./writeFitting.ts"
 
 const partsOf = (text: string, where: string): Effect.Effect<Template, SinkFailed> =>
@@ -43,7 +43,13 @@ export const openSink: OpenSink = (settings) =>
       webJudge({ inUrl: url.paths.length > 0, inHeaders: headers.some(([, value]) => isOwn(value)) })
     )
     const contentType = headers.find(([name]) => name.toLowerCase() === "content-type")?.[1].texts.join("")
+    const empty: HttpSend = {
+      url: url.texts.join("test"),
+      headers: headers.map(([name, { texts }]) => [name, texts.join("test")])
+    }
     return {
+      // A service that takes only POST may refuse HEAD with any other status.
+      probe: probeHttp(settings, empty, (status) => status === 401 && !hasPlaceholders),
       writer: (template) =>
         Result.map(parseTemplate(template), (body) => {
           const isWhole = template === "" || template.trim() === "${.}"

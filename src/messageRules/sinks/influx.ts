@@ -9,7 +9,7 @@ import { PointClashes, type PointOfResult } from "./influx/PointClashes.ts"
 import { precisionOf } from "./influx/pointTime.ts"
 import { judgeInflux } from "./judgeAnswer.ts"
 import { needsUrl, reach } from "./reach.ts"
-import { headersOf, openHttp } from "./sendHttp.ts"
+import { headersOf, type HttpSend, openHttp, probeHttp } from "./sendHttp.ts"
 import { writeFitting } from "./writeFitting.ts"
 
 let lastStamp = 0n
@@ -36,13 +36,29 @@ export const openSink: OpenSink = (settings) =>
     const send = yield* openHttp(settings, judgeInflux)
     const headers = headersOf(settings)
     const hasCredentials = headers.some(([key]) => key.toLowerCase() === "authorization")
+    const requestOf = (url: string, body: string) =>
+      Effect.map(reach(settings), ({ password }): HttpSend => ({
+        url,
+        headers: [
+          ["content-type", "text/plain; charset=utf-8"],
+          ...(password === "" || hasCredentials ? [] : [["authorization", `Token ${password}`] as const]),
+          ...headers
+        ],
+        body
+      }))
     return {
+      // The server checks token and bucket first. Then some versions answer 400, because there is no line.
+      probe: Effect.flatMap(
+        requestOf(settings.url, ""),
+        (empty) => probeHttp(settings, empty, (status) => status > 400)
+      ),
       writer: (template) =>
         Result.map(parseLine(template), (line) => {
           const precision = precisionOf(settings.url, line.time !== undefined)
           if (precision === undefined) {
             const message = `${name}: precision in url must be ns, us, ms or s`
-            return { write: () => Effect.fail(new SinkFailed({ trouble: "setting", message })) }
+            const failure = Effect.fail(new SinkFailed({ trouble: "setting", message }))
+            return { write: () => failure, check: failure }
           }
           const clashes = new PointClashes()
           const remembers = brokerTimes.has(line.time?.paths[0]?.join(".") ?? "")
@@ -51,16 +67,7 @@ export const openSink: OpenSink = (settings) =>
             return { ...point, id: result.id, time: point.time ?? stampOf(result) / precision.nanoseconds }
           }
           const post = Effect.fnUntraced(function* (points: ReadonlyArray<PointOfResult>) {
-            const { password } = yield* reach(settings)
-            yield* send({
-              url: precision.url,
-              headers: [
-                ["content-type", "text/plain; charset=utf-8"],
-                ...(password === "" || hasCredentials ? [] : [["authorization", `Token ${password}`] as const]),
-                ...headers
-              ],
-              body: points.map(lineOf).join("\n")
-            })
+            yield* send(yield* requestOf(precision.url, points.map(lineOf).join("\n")))
             if (remembers) clashes.remember(points)
           })
           return {

@@ -60,7 +60,11 @@ export const openSink: OpenSink = (settings) =>
         (destination) => Effect.mapError(openRedis(name, destination), databaseFailure(name, judge(true)))
       )
     )
+    const ping = connections.use(({ command }) =>
+      Effect.mapError(command(["PING"]), databaseFailure(name, judge(true)))
+    )
     return {
+      probe: Effect.as(ping, "the server accepts the user"),
       writer: (template) =>
         Result.map(wordsOf(template), (words) => {
           const failureOf = databaseFailure(

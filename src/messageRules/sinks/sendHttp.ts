@@ -14,7 +14,8 @@ import type { JudgeAnswer } from "./judgeAnswer.ts"
 export interface HttpSend {
   readonly url: string
   readonly headers: ReadonlyArray<readonly [name: string, value: string]>
-  readonly body: string | Buffer
+  /** Without a body the method is HEAD. */
+  readonly body?: string | Buffer
 }
 
 /** Retry-After has seconds or a date. */
@@ -81,9 +82,9 @@ export const openHttp = (
     const exchange = async ({ body, headers, url }: HttpSend, signal: AbortSignal) => {
       const answer = await trusting.fetch(url, {
         ...trusting.optionsFor(url),
-        method: settings.method.toUpperCase(),
+        method: body === undefined ? "HEAD" : settings.method.toUpperCase(),
         headers: headers.map(([key, value]) => [key, value] as [string, string]),
-        body: typeof body === "string" ? body : new Uint8Array(body),
+        body: typeof body === "object" ? new Uint8Array(body) : body ?? null,
         redirect: "manual",
         signal: AbortSignal.any([signal, AbortSignal.timeout(settings.timeoutMillis)])
       })
@@ -113,6 +114,22 @@ export const openHttp = (
         })
       })
   })
+
+/** Sends a request without results. Fails if there is no answer, or if `isRefusal` accepts its status. */
+export const probeHttp = Effect.fnUntraced(function* (
+  settings: SinkSettings,
+  request: HttpSend,
+  isRefusal: (status: number) => boolean
+) {
+  let answered = 0
+  const send = yield* openHttp(settings, ({ status }) => {
+    answered = status
+    // The sink does not follow a redirect.
+    return isRefusal(status) || (status >= 300 && status < 400) ? "setting" : undefined
+  })
+  yield* send(request)
+  return `the service answers a request without results (status ${answered})`
+}, Effect.scoped)
 
 /** "name: value", as the settings have them. */
 export const headersOf = ({ headers }: SinkSettings): ReadonlyArray<readonly [name: string, value: string]> =>

@@ -5,9 +5,9 @@ import { performance } from "node:perf_hooks"
 import type { Delivery } from "../../../mqtt/Delivery.ts"
 import { Message } from "../../../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../../../mqtt/Packet.ts"
-import { BrokerClient } from "../BrokerClient.ts"
-import { BrokerFailed, reasonText } from "../BrokerFailed.ts"
-import type { BrokerAccess } from "../BrokerAccess.ts"
+import { BrokerClient } from "../../../bridge/client/BrokerClient.ts"
+import { BrokerFailed, reasonText } from "../../../bridge/client/BrokerFailed.ts"
+import type { BrokerAccess } from "../../../bridge/client/BrokerAccess.ts"
 import { Latencies } from "./Latencies.ts"
 
 export interface LoadRequest {

@@ -47,6 +47,9 @@ export interface SqlDialect<Connection, Parameter> {
 /** Statements for this many different numbers of rows are remembered. */
 const rememberedTexts = 32
 
+/** EXPLAIN checks tables, columns and rights of these statements, and does not run them. */
+const canExplain = /^\s*(?:insert|update|delete|replace|merge)\s/i
+
 const parametersOf = <Parameter>(slots: ReadonlyArray<Slot<Parameter>>, row: ReadonlyArray<Value>) =>
   slots.map(({ parameterOf, title }, index) => {
     const value = row[index] ?? null
@@ -66,11 +69,13 @@ export const openSqlSink = <Connection extends KeptConnection, Parameter>(
     const name = `sinks.${settings.name}`
     const connections = yield* KeptConnections.make(settings, Effect.flatMap(reach(settings), open))
     return {
+      probe: connections.use(() => Effect.succeed("the database accepts the user")),
       writer: (template) =>
         Result.map(parseStatement(template), (statement) => {
           if (statement.places.some(({ isQuoted }) => isQuoted)) {
             const message = `${name}: a placeholder must not stand in quotes, because its value is a parameter`
-            return { write: () => Effect.fail(new SinkFailed({ trouble: "setting", message })) }
+            const failure = Effect.fail(new SinkFailed({ trouble: "setting", message }))
+            return { write: () => failure, check: failure }
           }
           const atOnce = resultsAtOnce(statement)
           const texts = new Map<number, string>()
@@ -80,7 +85,13 @@ export const openSqlSink = <Connection extends KeptConnection, Parameter>(
             texts.set(rows, sql)
             return sql
           }
+          const explain = Effect.fnUntraced(function* (connection: Connection) {
+            const { run, slots } = yield* plan(connection, statement, [])
+            yield* run(connection, `EXPLAIN ${sqlOf(1)}`, slots.map(() => null))
+            return "the database accepts the statement"
+          })
           return {
+            check: canExplain.test(template) ? connections.use(explain) : Effect.undefined,
             // The server prepares and keeps a statement for each number of rows, so only a few numbers are used.
             fitting: (results) => {
               if (atOnce === 1) return results

@@ -2,6 +2,7 @@
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { certificateRequired } from "../../platform/dialFailure.ts"
 import { authorityUnknown } from "../../platform/dialTls.ts"
+import { dialRefusedCode } from "../../platform/limitedTo.ts"
 import type { PeerTrial, StepFailed } from "./tryPeer.ts"
 
 type Tried = Pick<PeerTrial, "clientId" | "isBridgesOwn" | "settings">
@@ -45,6 +46,7 @@ export const adviceFor = (failure: StepFailed, trial: Tried): string => {
   if (code === reasonName(ReasonCode.PacketTooLarge)) {
     return "Raise connection.max_packet_size here, or the limit of the peer. The bridge drops larger messages."
   }
+  if (code === dialRefusedCode) return `Check ${table}.addresses, or ask the operator of this broker about [outbound].`
   switch (step) {
     case "settings":
       return `Check the settings of ${table}, and run this command as the user of the broker.`

@@ -2,7 +2,7 @@
 import { noMaximumPacketSize } from "../../mqtt/Packet.ts"
 import type { ReceivedConnack } from "../../mqtt/decodeConnack.ts"
 import { dayOf, listedNames, type SeenCertificate } from "../../platform/dialTls.ts"
-import { bytesText } from "../ctl/render.ts"
+import { bytesText } from "../../platform/bytesText.ts"
 import type { Step } from "./Step.ts"
 
 export const certificateText = ({ issuer, names, validTo }: SeenCertificate): string =>

@@ -1,0 +1,59 @@
+// `emqttd ctl files`.
+import { Effect } from "effect"
+import { Command } from "effect/cli"
+import { readFile } from "node:fs/promises"
+import { basename } from "node:path"
+import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
+import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
+import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { fileErrorReason } from "../../cli/fileErrorReason.ts"
+import { namedArgument } from "../../cli/flags.ts"
+
+const name = namedArgument("name", "The name of the upload, as the list shows it")
+
+const list = Command.make("list", {}, () =>
+  askAndPrint((api) => api.files.list(), ({ files }) =>
+    aligned([
+      ["NAME", "CONTAINS", "FOR", "EXPIRES", "USED BY"],
+      ...files.map(({ certificate, contains, name, used_by }) => [
+        name,
+        contains.join(","),
+        plain(certificate?.names.join(",") ?? ""),
+        certificate === undefined ? "" : timeText(certificate.expires_at),
+        plain(used_by.join(" "))
+      ])
+    ]))).pipe(Command.withDescription("List the uploaded files, and the settings that use them"))
+
+const add = Command.make("add", {
+  file: namedArgument("file", "A file on this machine with certificates, a key or revocation lists")
+}, ({ file }) =>
+  Effect.gen(function* () {
+    const bytes = yield* Effect.tryPromise({ try: () => readFile(file), catch: fileErrorReason }).pipe(
+      Effect.catch((reason) => exitWith(ExitCode.InputOutput, [`emqttd: ${plain(file)}: ${reason}`]))
+    )
+    const payload = { name: basename(file), content: bytes.toString("base64"), encoding: "base64" } as const
+    yield* askAndPrint((api) => api.files.add({ payload }), (added) => [added.name])
+  })).pipe(
+    Command.withDescription("Upload a file to all nodes, and print the name by which stored settings use it."),
+    Command.withShortDescription("Upload a certificate, a key or a revocation list"),
+    Command.withExamples([
+      { command: `emqttd ctl config set bridges.cloud.ca="$(emqttd ctl files add authority.pem)"` }
+    ])
+  )
+
+const show = Command.make(
+  "show",
+  { name },
+  (params) => askAndPrint((api) => api.files.show({ params }), ({ content }) => [content.trimEnd()])
+).pipe(Command.withDescription("Print an uploaded file, unless it has a private key"))
+
+const remove = Command.make("delete", { name }, (params) =>
+  Effect.gen(function* () {
+    yield* ask((api) => api.files.remove({ params }))
+    yield* print({ deleted: params.name }, () => [`deleted: ${plain(params.name)}`])
+  })).pipe(Command.withDescription("Delete an uploaded file that no setting uses"))
+
+export const filesCommand = Command.make("files").pipe(
+  Command.withDescription("Manage the certificates and keys of the stored settings"),
+  Command.withSubcommands([list, add, show, remove])
+)

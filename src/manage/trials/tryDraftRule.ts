@@ -1,0 +1,159 @@
+// Runs the SQL of a message rule that is not stored yet on recent messages, and proposes a table for its results.
+import { Effect, Result } from "effect"
+import { eventFault } from "../../messageRules/eventSources.ts"
+import { MessageColumns } from "../../messageRules/MessageColumns.ts"
+import { newMessageId } from "../../messageRules/RunningRule.ts"
+import { isTableName, proposeTable } from "../../messageRules/sinks/sql/proposeTable.ts"
+import { type ParsedRule, parseRule } from "../../messageRules/sql/parseRule.ts"
+import { jsonOf, textOf } from "../../messageRules/sql/Value.ts"
+import { parseTemplate, type Template } from "../../messageRules/template.ts"
+import { templateMistakes } from "../../messageRules/templateMistakes.ts"
+import { bridgeFault, topicFiltersOf } from "../../messageRules/topicSources.ts"
+import { type TriedRule, tryRule } from "../../messageRules/tryRule.ts"
+import { Message } from "../../mqtt/Message.ts"
+import { matches, validateTopicName } from "../../mqtt/Topic.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import { Invalid } from "../faults.ts"
+import { type ManagedNode, nodeName, runInSlices } from "../server/ManagedNode.ts"
+import {
+  distinctMessages,
+  mostTriedMessages,
+  type RuleDraft,
+  type RuleRemark,
+  type RuleTrial,
+  type TableDraft,
+  type TriedMessage
+} from "./api.ts"
+import { type RecentMessage, recentMessages } from "./recentMessages.ts"
+
+/** An answer has this many results of a message, and this many characters of each text. */
+const mostResults = 20
+const longestText = 2_000
+/** A rule reads about this many bytes of a payload in one step (otp/inSlices.ts). */
+const bytesPerStep = 64
+
+interface Tried extends RecentMessage {
+  readonly at: number
+  /** Undefined if the rule is not about the topic. */
+  readonly outcome: TriedRule | undefined
+}
+
+const readSql = ({ currentSettings }: ManagedNode, sql: string): ParsedRule | RuleRemark => {
+  const rule = parseRule(sql)
+  if ("message" in rule) return { key: "sql", message: rule.message, line: rule.line, column: rule.column }
+  const message = eventFault(rule.sources) ?? bridgeFault(rule.sources, currentSettings.bridges)
+  return message === undefined ? rule : { key: "sql", message }
+}
+
+const givenMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, examples: RuleDraft["messages"] = []) {
+  if (examples.length > mostTriedMessages) {
+    return yield* new Invalid({ message: `messages: at most ${mostTriedMessages} messages` })
+  }
+  if (examples.some(({ topic }) => !validateTopicName(topic))) {
+    return yield* new Invalid({ message: "messages: expected topics without + and #" })
+  }
+  const rest = {
+    qos: 0,
+    retain: false,
+    publisher: "example",
+    properties: null,
+    now: services.scheduler.refresh()
+  } as const
+  return examples.map((example): RecentMessage => ({ source: "given", message: Message.make({ ...example, ...rest }) }))
+})
+
+const tryOnMessages = Effect.fnUntraced(
+  function* (node: ManagedNode, rule: ParsedRule, examples: RuleDraft["messages"]) {
+    const { scheduler } = node.services
+    const filters = topicFiltersOf(rule.sources, node.currentSettings.bridges)
+    const messages = distinctMessages(
+      [...yield* givenMessages(node, examples), ...yield* recentMessages(node, filters)],
+      ({ message }) => [message.topic, Buffer.from(message.payload).toString("latin1")]
+    )
+    const tried = yield* runInSlices(node, function* (): Work<ReadonlyArray<Tried>> {
+      const all: Array<Tried> = []
+      for (const { message, source } of messages) {
+        const at = Math.round(scheduler.clock.toSystemTime(message.receivedAt))
+        const columns = new MessageColumns(message, { id: newMessageId(), node: nodeName(node), timestamp: at })
+        const isAbout = filters.some((filter) => matches(filter, message.topic))
+        all.push({ source, message, at, outcome: isAbout ? yield* tryRule(rule, columns) : undefined })
+        yield message.payloadLength / bytesPerStep
+      }
+      return all
+    })
+    return { filters, tried }
+  }
+)
+
+const problemOf = (outcome: TriedRule | undefined): string | undefined => {
+  if (outcome === undefined) return "the rule is not about this topic"
+  return outcome.limit === undefined ? outcome.warnings()[0] : `the broker would drop this message: ${outcome.limit}`
+}
+
+function* shown({ at, message, outcome, source }: Tried, template: Template | undefined): Work<TriedMessage> {
+  const total = outcome?.results.length ?? 0
+  let shortened = total > mostResults
+  const short = (text: string): string => {
+    shortened ||= text.length > longestText
+    return text.slice(0, longestText).toWellFormed()
+  }
+  const results: Array<TriedMessage["results"][number]> = []
+  for (const result of outcome?.results.slice(0, mostResults) ?? []) {
+    const json = jsonOf(result)
+    const filled = template === undefined ? undefined : outcome?.fill(template, result)
+    results.push({ json: short(json), ...(filled === undefined ? {} : { filled: short(filled) }) })
+    yield (json.length + (filled?.length ?? 0)) / bytesPerStep
+  }
+  const payload = short(textOf(message.payload))
+  const problem = problemOf(outcome)
+  const { topic } = message
+  return {
+    source,
+    at,
+    topic,
+    payload,
+    results,
+    total_results: total,
+    shortened,
+    ...(problem === undefined ? {} : { problem })
+  }
+}
+
+export const tryDraftRule = Effect.fnUntraced(function* (
+  node: ManagedNode,
+  draft: RuleDraft
+): Effect.fn.Return<RuleTrial, Invalid> {
+  const faulty = (fault: RuleRemark): RuleTrial => ({ faults: [fault], warnings: [], topic_filters: [], messages: [] })
+  const rule = readSql(node, draft.sql)
+  if ("key" in rule) return faulty(rule)
+  const parsed = parseTemplate(draft.template ?? "")
+  if (Result.isFailure(parsed)) return faulty({ key: "template", message: parsed.failure.message })
+  const template = draft.template ? parsed.success : undefined
+  const { filters, tried } = yield* tryOnMessages(node, rule, draft.messages)
+  return {
+    faults: [],
+    warnings: [
+      ...rule.mistakes.map(({ column, line, message }): RuleRemark => ({ key: "sql", message, line, column })),
+      ...templateMistakes(parsed.success, rule.statement).map((message): RuleRemark => ({ key: "template", message }))
+    ],
+    topic_filters: filters,
+    messages: yield* Effect.forEach(tried, (one) => runInSlices(node, () => shown(one, template)))
+  }
+})
+
+export const proposeDraftTable = Effect.fnUntraced(function* (node: ManagedNode, draft: TableDraft) {
+  if (!isTableName(draft.table)) {
+    return yield* new Invalid({
+      message: "table: expected a name of letters, digits, - and _, with or without a schema"
+    })
+  }
+  const rule = readSql(node, draft.sql)
+  if ("key" in rule) return yield* new Invalid({ message: `sql: ${rule.message}` })
+  const { tried } = yield* tryOnMessages(node, rule, draft.messages)
+  const results = tried.flatMap(({ outcome }) => outcome?.results.slice(0, mostResults) ?? [])
+  const proposal = proposeTable(draft.type, draft.table, rule.statement, results)
+  if (proposal === undefined) {
+    return yield* new Invalid({ message: "sql: the columns are not known. Name them after DO, or give a message" })
+  }
+  return { create_table: proposal.createTable, template: proposal.template, columns: proposal.columns }
+})

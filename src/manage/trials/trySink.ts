@@ -1,0 +1,38 @@
+// Tries a sink step by step: its settings, the way to its target, and the template of a message rule.
+// Invariant: no result is written.
+import { Effect } from "effect"
+import type { SinkSettings } from "../../config/Settings.ts"
+import { openSink } from "../../messageRules/openSink.ts"
+import { fullReason, type SinkFailed, type SinkHost } from "../../messageRules/Sink.ts"
+import type { TemplateInvalid } from "../../messageRules/template.ts"
+import type { SinkTrial, TrialStep } from "./api.ts"
+
+export const trySink = Effect.fnUntraced(function* (
+  settings: SinkSettings,
+  host: SinkHost,
+  template: string | undefined
+): Effect.fn.Return<SinkTrial> {
+  const steps: Array<TrialStep> = []
+  const step = <A, R>(
+    name: string,
+    work: Effect.Effect<A, SinkFailed | TemplateInvalid, R>,
+    textOf: (found: A) => string
+  ) =>
+    work.pipe(
+      Effect.tap((found) => Effect.sync(() => steps.push({ step: name, ok: true, text: textOf(found) }))),
+      Effect.mapError((failure): TrialStep => ({
+        step: name,
+        ok: false,
+        text: failure._tag === "SinkFailed" ? fullReason(failure) : failure.message
+      }))
+    )
+  const all = Effect.gen(function* () {
+    const sink = yield* step("settings", openSink(settings, host), () => "the settings are complete")
+    yield* step("connect", sink.probe, (finding) => finding)
+    if (template === undefined) return
+    const checked = Effect.flatMap(Effect.fromResult(sink.writer(template)), ({ check }) => check ?? Effect.undefined)
+    yield* step("template", checked, (finding) => finding ?? "the template is valid")
+  })
+  yield* Effect.catch(Effect.scoped(all), (failed) => Effect.sync(() => steps.push(failed)))
+  return { ok: steps.every(({ ok }) => ok), steps }
+})

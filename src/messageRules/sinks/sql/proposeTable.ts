@@ -1,0 +1,150 @@
+// Proposes a table for the results of a message rule, and the INSERT that fills it. Pure.
+// Invariants: a type also takes the values that will probably follow, such as 21.5 after 21. Keys come from payloads,
+// so a name in a statement has only letters, digits and _, and stands in quotes.
+import { fieldsOf, type Kind } from "../../sql/fields.ts"
+import { isNumeric } from "../../sql/numbers.ts"
+import type { Statement } from "../../sql/Syntax.ts"
+import { isList, isMap, type Step, type Value, type ValueMap } from "../../sql/Value.ts"
+import { valueAt } from "../../template.ts"
+
+type ColumnKind = "float" | "exact" | "boolean" | "json" | "text" | "time"
+
+interface Dialect {
+  readonly types: { readonly [Kind in ColumnKind]: string }
+  readonly quote: string
+  /** Converts milliseconds since 1970. */
+  readonly time: (placeholder: string) => string
+}
+
+const dialects = {
+  postgres: {
+    types: {
+      float: "double precision",
+      exact: "numeric",
+      boolean: "boolean",
+      json: "jsonb",
+      text: "text",
+      time: "timestamptz"
+    },
+    quote: `"`,
+    time: (placeholder) => `to_timestamp(${placeholder}::bigint / 1000.0)`
+  },
+  mysql: {
+    types: {
+      float: "double",
+      exact: "decimal(65, 30)",
+      boolean: "boolean",
+      json: "json",
+      text: "longtext",
+      time: "datetime(3)"
+    },
+    quote: "`",
+    time: (placeholder) => `FROM_UNIXTIME(CAST(${placeholder} AS DECIMAL(20)) / 1000)`
+  }
+} satisfies { readonly [type: string]: Dialect }
+
+/** The place of a value in the results. `field` is the field of the message that it repeats, if it is one. */
+interface Source {
+  readonly path: ReadonlyArray<Step>
+  readonly field?: string | undefined
+}
+
+const mostColumns = 100
+/** PostgreSQL cuts a name after 63 bytes, and a number may follow. */
+const longestName = 59
+
+const sourcesOf = (
+  { each, selections, sources }: Statement,
+  results: ReadonlyArray<ValueMap>
+): ReadonlyArray<Source> => {
+  // Without DO the results are the elements of the list, which can have any keys.
+  if (each?.selections.length === 0) return [...new Set(results.flatMap(Object.keys))].map((key) => ({ path: [key] }))
+  return (each?.selections ?? selections).flatMap((one): ReadonlyArray<Source> =>
+    one === "*"
+      ? [...fieldsOf(sources.map(({ text }) => text)).keys()].map((field) => ({ path: [field], field }))
+      : [{ path: one.path, field: one.expression.kind === "name" ? one.expression.name : undefined }]
+  )
+}
+
+const kindOfValue = (value: Value): ColumnKind => {
+  if (typeof value === "boolean") return "boolean"
+  if (isNumeric(value)) return typeof value === "number" ? "float" : "exact"
+  return isList(value) || isMap(value) ? "json" : "text"
+}
+
+const kindsOfFields: { readonly [Field in Kind]?: ColumnKind } = {
+  number: "float",
+  text: "text",
+  boolean: "boolean",
+  list: "json",
+  map: "json"
+}
+
+/** A text column takes every value. Undefined: nothing is known about the values. */
+const kindOf = (field: Kind | undefined, values: ReadonlyArray<Value>): ColumnKind | undefined => {
+  const kinds = new Set(values.filter((value) => value !== null).map(kindOfValue))
+  if (kinds.has("exact")) kinds.delete("float")
+  return kinds.size > 1 ? "text" : [...kinds][0] ?? kindsOfFields[field ?? "any"]
+}
+
+/** Undefined if no placeholder can name the path. */
+const placeholderOf = (path: ReadonlyArray<Step>): string | undefined => {
+  if (path.some((step) => /["'`{}\\\p{Cc}]/u.test(String(step)))) return undefined
+  const steps = path.map((step) =>
+    typeof step === "number" ? `[${step}]` : /^\w+$/.test(step) ? `.${step}` : `."${step}"`
+  )
+  return `\${${steps.join("").slice(1)}}`
+}
+
+/** `payload.temp` becomes "temp". */
+const nameOf = (path: ReadonlyArray<Step>, taken: ReadonlySet<string>): string => {
+  const words = (path.length > 1 && path[0] === "payload" ? path.slice(1) : path).join("_").toLowerCase()
+  const stem = words.replace(/[^a-z0-9_]+/g, "_").replace(/^_+|_+$/g, "").slice(0, longestName) || "value"
+  let name = stem
+  for (let number = 2; taken.has(name); number++) name = `${stem}_${number}`
+  return name
+}
+
+export interface TableProposal {
+  readonly createTable: string
+  readonly template: string
+  readonly columns: ReadonlyArray<{ readonly name: string; readonly type: string; readonly guessed: boolean }>
+}
+
+export const isTableName = (table: string): boolean => /^(?:[\w-]{1,63}\.)?[\w-]{1,63}$/.test(table)
+
+/** `table` has passed `isTableName`. Returns undefined if the rule and its results give no column. */
+export const proposeTable = (
+  type: keyof typeof dialects,
+  table: string,
+  statement: Statement,
+  results: ReadonlyArray<ValueMap>
+): TableProposal | undefined => {
+  const { quote, time, types }: Dialect = dialects[type]
+  const quoted = (name: string) => quote + name + quote
+  const fields = fieldsOf(statement.sources.map(({ text }) => text))
+  const names = new Set<string>()
+  const columns = sourcesOf(statement, results).slice(0, mostColumns).flatMap(({ field = "", path }) => {
+    const placeholder = placeholderOf(path)
+    if (placeholder === undefined) return []
+    const name = nameOf(path, names)
+    names.add(name)
+    const isTime = fields.has(field) && (field === "timestamp" || field.endsWith("_at"))
+    const kind = isTime ? "time" : kindOf(fields.get(field), results.map((result) => valueAt(result, path)))
+    return [{
+      name,
+      type: types[kind ?? "text"],
+      guessed: kind === undefined,
+      value: isTime ? time(placeholder) : placeholder
+    }]
+  })
+  if (columns.length === 0) return undefined
+  const target = table.split(".").map(quoted).join(".")
+  const list = (textOf: (column: (typeof columns)[number]) => string, separator = ", ") =>
+    columns.map(textOf).join(separator)
+  return {
+    createTable: `CREATE TABLE ${target} (\n  ${list(({ name, type }) => `${quoted(name)} ${type}`, ",\n  ")}\n);`,
+    template: `INSERT INTO ${target} (${list(({ name }) => quoted(name))}) VALUES (${list(({ value }) => value)})`,
+    columns: columns.map(({ guessed, name, type }) => ({ name, type, guessed }))
+  }
+}
