@@ -2,7 +2,6 @@
 import { Result } from "effect"
 import { isIP } from "node:net"
 import { hostname, networkInterfaces } from "node:os"
-import { domainToASCII } from "node:url"
 
 /** A certificate is sent in each handshake, so it has to stay small. */
 const mostHosts = 100
@@ -14,9 +13,9 @@ const domainName = new RegExp(`^(?:\\*\\.)?(?:${label}\\.)*${label}$`)
 const hostOf = (text: string): string | undefined => {
   const given = text.trim().replace(/^\[(.*)\]$/, "$1")
   if (isIP(given) !== 0) return given.includes("%") ? undefined : given.toLowerCase()
-  // The conversion would cut a URL short, and would read "10.1" as an address.
-  if (/[/?#\\%\s]|(?:^|\.)\d+\.?$/.test(given)) return undefined
-  const name = domainToASCII(given.replace(/\.$/, ""))
+  if (/[/?#:@\\%\s]/.test(given)) return undefined
+  // A URL has the name in ASCII and in lower case. It also reads "10.1" as an address, which nobody means.
+  const name = URL.parse(`http://${given.replace(/\.$/, "")}`)?.hostname ?? ""
   return name.length <= 253 && domainName.test(name) && isIP(name) === 0 ? name : undefined
 }
 
