@@ -9,6 +9,7 @@ import { BackupsApi } from "./backups/api.ts"
 import { BansApi } from "./bans/api.ts"
 import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
+import { CertificatesApi } from "./certificates/api.ts"
 import { ClientsApi } from "./clients/api.ts"
 import { ClusterApi } from "./cluster/api.ts"
 import { alone, type Combining } from "./combining.ts"
@@ -47,6 +48,7 @@ export const resources = [
   resource(OverviewApi, () => import("./overview/handlers.ts")),
   resource(ConfigApi, () => import("./config/handlers.ts")),
   resource(ListenersApi, () => import("./listeners/handlers.ts")),
+  resource(CertificatesApi, () => import("./certificates/handlers.ts")),
   resource(ClientsApi, () => import("./clients/handlers.ts")),
   resource(SessionsApi, () => import("./sessions/handlers.ts")),
   resource(SubscriptionsApi, () => import("./subscriptions/handlers.ts")),

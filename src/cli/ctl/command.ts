@@ -8,6 +8,7 @@ import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { aclCommand } from "../../manage/accessRules/ctl.ts"
 import { bansCommand } from "../../manage/bans/ctl.ts"
 import { bridgesCommand } from "../../manage/bridges/ctl.ts"
+import { certificatesCommand } from "../../manage/certificates/ctl.ts"
 import { clientsCommand } from "../../manage/clients/ctl.ts"
 import { clusterCommand } from "../../manage/cluster/ctl.ts"
 import { configCommand } from "../../manage/config/ctl.ts"
@@ -41,6 +42,7 @@ const subcommands = [
   reloadCommand,
   treeCommand,
   listenersCommand,
+  certificatesCommand,
   clientsCommand,
   sessionsCommand,
   subscriptionsCommand,

@@ -1,7 +1,7 @@
 // Makes an authority, and certificates for servers that it signs (RFC 5280). `emqttd init` and the API use it. The
 // runtime makes the keys and signatures: ECDSA on the curve P-256, which small devices support too.
 // Invariant: the certificates have all extensions that strict clients demand, such as Python from 3.13 on.
-import { createHash, generateKeyPairSync, randomBytes, sign } from "node:crypto"
+import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign, X509Certificate } from "node:crypto"
 import { isIP } from "node:net"
 import { signedFields } from "../../platform/der.ts"
 import { derOf } from "../../platform/pem.ts"
@@ -12,6 +12,8 @@ export interface CertifiedKey {
   readonly certificate: string
   readonly key: string
 }
+
+const authorityTitle = "emqttd authority"
 
 const dayMillis = 86_400_000
 const authorityDays = 20 * 365
@@ -99,7 +101,7 @@ const certify = ({ days, extensions, issuer, now, subject }: Content): Certified
 
 /** `now` is in ms since 1970. The name has a random part, so a client can trust the authorities of several brokers. */
 export const makeAuthority = (now: number): CertifiedKey => {
-  const authority = newParty(`emqttd authority ${randomBytes(4).toString("hex")}`)
+  const authority = newParty(`${authorityTitle} ${randomBytes(4).toString("hex")}`)
   const signsNoAuthorities = der.sequence(der.booleanTrue, der.integer(Uint8Array.of(0)))
   const signsCertificatesAndLists = der.bitString(Uint8Array.of(0b0000_0110), 1)
   return certify({
@@ -112,6 +114,13 @@ export const makeAuthority = (now: number): CertifiedKey => {
       criticalExtension("keyUsage", signsCertificatesAndLists)
     ]
   })
+}
+
+/** True for the result of `makeAuthority`. Other authorities may need other kinds of signatures. */
+export const isOwnAuthority = (pair: CertifiedKey): boolean => {
+  const [certificate, key] = [new X509Certificate(pair.certificate), createPrivateKey(pair.key)]
+  return certificate.ca && key.asymmetricKeyType === "ec" && certificate.checkPrivateKey(key) &&
+    certificate.subject?.startsWith(`CN=${authorityTitle} `) === true
 }
 
 const ipv6Bytes = (address: string): Buffer => {

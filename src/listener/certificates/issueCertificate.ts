@@ -1,0 +1,51 @@
+// Makes the certificate of a listener as uploads, which the store keeps and all nodes get. The API and `emqttd init` use
+// it. The authority is one more upload, with its certificate and its key.
+// Invariant: an existing authority signs all later certificates, so clients do not have to trust another one.
+import { Result } from "effect"
+import { X509Certificate } from "node:crypto"
+import { pemBlocks, privateKeyIn } from "../../platform/pem.ts"
+import { readUpload, type Upload } from "../../access/uploads/Upload.ts"
+import { type CertifiedKey, isOwnAuthority, makeAuthority, makeCertificate } from "./makeCertificate.ts"
+
+const authorityName = "emqttd-authority"
+
+/** Both sides of a split may have made an authority. Then all nodes choose the same one. */
+export const findAuthority = (uploads: ReadonlyArray<Upload>): CertifiedKey | undefined =>
+  uploads.filter(({ name }) => name.startsWith(`${authorityName}-`))
+    .toSorted((one, other) => one.name < other.name ? -1 : 1)
+    .flatMap(({ text }) => {
+      const [[certificate], key] = [pemBlocks(text, "CERTIFICATE"), privateKeyIn(text)]
+      return certificate === undefined || key === undefined ? [] : [{ certificate: `${certificate}\n`, key }]
+    })
+    .find(isOwnAuthority)
+
+export interface IssuedCertificate {
+  /** The caller has to store these. */
+  readonly uploads: ReadonlyArray<Upload>
+  /** The values for the settings of a listener. */
+  readonly files: { readonly certificate: string; readonly key: string }
+  /** The certificate that clients have to trust, in the format PEM. */
+  readonly authority: string
+  readonly expiresAt: number
+}
+
+const asUpload = (name: string, text: string): Upload => Result.getOrThrow(readUpload(name, Buffer.from(text)))
+
+/** `stored` are the present uploads, `hosts` come from hostNames.ts, and `now` is in ms since 1970. */
+export const issueCertificate = (
+  stored: ReadonlyArray<Upload>,
+  hosts: ReadonlyArray<string>,
+  now: number
+): IssuedCertificate => {
+  const existing = findAuthority(stored)
+  const authority = existing ?? makeAuthority(now)
+  const server = makeCertificate(authority, hosts, now)
+  const [certificate, key] = [asUpload("server", server.certificate), asUpload("server-key", server.key)]
+  const added = existing === undefined ? [asUpload(authorityName, authority.certificate + authority.key)] : []
+  return {
+    uploads: [...added, certificate, key],
+    files: { certificate: certificate.name, key: key.name },
+    authority: authority.certificate,
+    expiresAt: Date.parse(new X509Certificate(server.certificate).validTo)
+  }
+}

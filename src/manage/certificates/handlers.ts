@@ -1,0 +1,32 @@
+// Makes certificates for listeners, and shows the authority that signs them.
+import { Clock, Effect } from "effect"
+import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
+import { findAuthority, issueCertificate } from "../../listener/certificates/issueCertificate.ts"
+import { Invalid, Refused } from "../faults.ts"
+import { awaitDisk, type Handlers, logChange } from "../server/Handlers.ts"
+import type { CertificatesApi } from "./api.ts"
+
+export const handlers: Handlers<typeof CertificatesApi> = (node) => {
+  const { uploads } = node.builtIn
+  return {
+    show: () => Effect.succeed({ authority: findAuthority(uploads.all())?.certificate ?? null, hosts: ownHosts() }),
+    create: Effect.fnUntraced(function* ({ payload }) {
+      const hosts = yield* Effect.mapError(
+        Effect.fromResult(readHosts(payload.hosts)),
+        (message) => new Invalid({ message: `hosts: ${message}` })
+      )
+      const now = yield* Clock.currentTimeMillis
+      // Nothing waits between these steps, so two requests cannot make two authorities.
+      const issued = issueCertificate(uploads.all(), hosts, now)
+      for (const [index, upload] of issued.uploads.entries()) {
+        const stored = uploads.put(upload)
+        if (typeof stored !== "string") continue
+        for (const { name } of issued.uploads.slice(0, index)) uploads.remove(name)
+        return yield* new Refused({ message: stored })
+      }
+      yield* logChange(node, "certificate made", { file: issued.files.certificate, hosts: hosts.join(" ") })
+      yield* awaitDisk(node)
+      return { ...issued.files, hosts, expires_at: issued.expiresAt, authority: issued.authority }
+    })
+  }
+}
