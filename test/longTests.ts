@@ -26,6 +26,7 @@ const groups = {
   "clusters, workers and networks of bridges": [
     "bridge/{circles,cluster*,connections,loops,loopsCluster,status}",
     "messageRules/cluster",
+    "sparkplug/brokers",
     "cluster/{adoption*,allNodes,*[bB]rokers,chaos,ctl,failures,hopping,memberHealth,*[pP]rocesses}",
     "cluster/{returning,rotation,simulation,strangers,systemTopics,takeover,worker*}",
     "cluster/{failover,net}/*",

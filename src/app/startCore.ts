@@ -11,6 +11,7 @@ import { type Timed, TimerWheel } from "../otp/TimerWheel.ts"
 import { collectGarbage } from "../platform/collectGarbage.ts"
 import { BridgeMarks, type BridgeMarksParts } from "../publish/BridgeMarks.ts"
 import { makePublish } from "../publish/publish.ts"
+import { SparkplugBirths } from "../publish/SparkplugBirths.ts"
 import { limitNames, Retainer } from "../retain/Retainer.ts"
 import { type Marks, Router } from "../router/Router.ts"
 import { Arena } from "../session/outgoing/Outlet.ts"
@@ -76,6 +77,8 @@ export const startCore = Effect.fn("startCore")(function* (
   clusteredNode?.routes.use(router)
   const streams = yield* startStreams(foundation, store, router)
   const services = makeServices(parts, { wheel, retainer, router, streams })
+  const sparkplug = () => parts.access.builtIn.settings().sparkplug
+  services.publish.hooks.births = new SparkplugBirths({ ...services, settings: sparkplug })
   const sessions: Sessions = new Sessions(services, sessionSupervisor)
   sessions.makers.set("bridge", makeBridgeSession(sessions.bridges))
   const ruleSessions = new RuleSessions(sessions)

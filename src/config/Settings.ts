@@ -33,6 +33,7 @@ import { router } from "./sections/router.ts"
 import { session } from "./sections/session.ts"
 import { shared } from "./sections/shared.ts"
 import { sinks } from "./sections/sinks.ts"
+import { sparkplug } from "./sections/sparkplug.ts"
 import { store } from "./sections/store.ts"
 import { streams } from "./sections/streams.ts"
 import { sys } from "./sections/sys.ts"
@@ -112,6 +113,7 @@ const declared = {
   router,
   retain,
   will,
+  sparkplug,
   store,
   cluster,
   sys

@@ -3,6 +3,8 @@
 import { kindOf, shownId } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Connect, UserProperties } from "../mqtt/Packet.ts"
+import type { MetricNames } from "../mqtt/sparkplug/MetricNames.ts"
+import type { BirthKeeper } from "../publish/MessageHooks.ts"
 import type { Columns } from "./sql/Scope.ts"
 import { newMap, textOrBytes, type Value, type ValueMap } from "./sql/Value.ts"
 
@@ -12,6 +14,7 @@ export interface MessageFacts {
   readonly node: string
   /** In ms since 1970. */
   readonly timestamp: number
+  readonly births?: BirthKeeper | null
 }
 
 /** The fields that `*` selects. */
@@ -87,6 +90,10 @@ export class MessageColumns implements Columns {
   get size(): number {
     const { end, publisher, start } = this.message
     return end - start + publisher.length
+  }
+
+  metricNames(): MetricNames | undefined {
+    return this.facts.births?.of(this.message.topic)?.names
   }
 
   get(name: string): Value | undefined {

@@ -15,6 +15,7 @@ import { Answer, brokerSource, type Source } from "../publish/Source.ts"
 import { countDrop } from "../session/outgoing/ZoneDrops.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { openSession } from "../consumer/SessionOpener.ts"
+import { birthFilters } from "./birthFilters.ts"
 import { type MessageRuleInvalid, openWriter, readRule, readTemplates } from "./checkRules.ts"
 import { encodingBytes } from "./encodingBytes.ts"
 import { sealed } from "./Envelope.ts"
@@ -191,6 +192,12 @@ export class MessageRules implements Extension {
     })
   }
 
+  /** A birth of Sparkplug B may be published on another node than its data. */
+  private followBirths(): void {
+    const rules = [...this.active.values()].map(({ rule }) => rule).filter(({ settings }) => settings.enabled)
+    this.parts.services.publish.hooks.births?.follow([...new Set(rules.flatMap(({ rule }) => birthFilters(rule)))])
+  }
+
   // --- settings ----------------------------------------------------------------------------------------------------
 
   apply(settings: Settings): Effect.Effect<void, ExtensionFailed> {
@@ -204,6 +211,7 @@ export class MessageRules implements Extension {
       yield* this.retireSessions(settings)
       const [, faults] = yield* Effect.partition(settings.message_rules, (one) => this.applyRule(one, settings))
       this.followEvents()
+      this.followBirths()
       yield* failIfAny(faults.map((fault) => fault.withWholeKey))
     })
   }

@@ -63,6 +63,10 @@ export class RuleNotices {
     this.warn("message rule: a payload is not JSON, so its parts are null", label, () => faultOf(unreadable))
   }
 
+  notSparkplug(reason: string, label: MessageLabel): void {
+    this.warn("message rule: a payload is not Sparkplug B, so its parts are null", label, () => ({ reason }))
+  }
+
   tooLarge(reason: string, label: MessageLabel): void {
     this.warn("message rule: a message has reached a limit, its results are dropped", label, () => ({ reason }))
   }

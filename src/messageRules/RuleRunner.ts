@@ -65,10 +65,11 @@ export class RuleRunner implements MessagePreparer {
   /** All rules that match a message run in one call of the router, so only the last message is kept. */
   readingOf(message: Message): Reading {
     if (this.last?.message === message) return this.last
-    const { scheduler, settings } = this.services
+    const { publish, scheduler, settings } = this.services
     const columns = new MessageColumns(message, {
       id: newMessageId(),
       node: settings.node.name,
+      births: publish.hooks.births,
       timestamp: Math.round(scheduler.clock.toSystemTime(message.receivedAt))
     })
     return this.last = { message, columns, json: new JsonMemo(), outcomes: undefined }

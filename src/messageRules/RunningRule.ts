@@ -146,6 +146,7 @@ export class RunningRule {
   /** The second half of `resultsOf`. It counts the outcome, and applies `on_change` and `every`. */
   accept({ limit, messages, results, scope }: Outcome, now: number): ReadonlyArray<Message> {
     if (scope.unreadable !== undefined) this.notices.notJson(scope.unreadable, messageLabelOf(scope.columns))
+    if (scope.notSparkplug !== undefined) this.notices.notSparkplug(scope.notSparkplug, messageLabelOf(scope.columns))
     if (limit !== undefined) {
       this.tally.matched++
       this.tally.tooLarge++

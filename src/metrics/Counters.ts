@@ -199,6 +199,8 @@ export class Counters {
    * failure of the store.
    */
   retained_rejected_total = 0
+  /** Births of Sparkplug B that did not fit into `sparkplug.births_memory`. */
+  sparkplug_births_forgotten_total = 0
   /** Batches of changes that were committed, or that had become empty. */
   store_groups_total = 0
   /** Failed attempts to commit a batch. The broker repeats each of them. */

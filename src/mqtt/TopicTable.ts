@@ -2,6 +2,7 @@ import { Buffer } from "node:buffer"
 import { malformed, ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { illFormed, sawNonAscii, sawNull, sawWildcard, scanUtf8 } from "./scanUtf8.ts"
+import { isBirthTopic } from "./sparkplug/sparkplugTopic.ts"
 import { isSystemTopic, levelsOf } from "./Topic.ts"
 
 /**
@@ -67,6 +68,8 @@ export class TopicName {
   readonly levels: number
   /** True for "$SYS" and the topics below it. */
   readonly isSystem: boolean
+  /** True for the topic of a birth of Sparkplug B. */
+  readonly isBirth: boolean
   /** The router caches its answer here. Only the router sets this field. */
   route: unknown
   /** The cluster caches here which peers match. Only the cluster uses this field. */
@@ -80,6 +83,7 @@ export class TopicName {
     this.text = text
     this.levels = levels
     this.isSystem = isSystemTopic(text)
+    this.isBirth = isBirthTopic(text)
     this.route = undefined
     this.remote = undefined
     this.hooked = undefined

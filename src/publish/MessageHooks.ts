@@ -2,6 +2,7 @@
 // (plugin/MessageJudge.ts).
 // Invariant: without plugins the step is one comparison with null.
 import type { Message } from "../mqtt/Message.ts"
+import type { Birth } from "../mqtt/sparkplug/Births.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
 import type { Source } from "./Source.ts"
 
@@ -44,6 +45,15 @@ export interface MessageCounter {
   count(message: Message): void
 }
 
+/** Knows the names that the births of Sparkplug B have given (SparkplugBirths.ts). */
+export interface BirthKeeper {
+  published(birth: Message): void
+  /** Returns the last birth of the node or device that this topic is about. */
+  of(topic: string): Birth | undefined
+  /** Also keeps the births with these filters that are published on other nodes. It replaces the former filters. */
+  follow(filters: ReadonlyArray<string>): void
+}
+
 /** The message rules do long work on a large message in slices, before the router brings it to them. */
 export interface MessagePreparer {
   /**
@@ -62,6 +72,8 @@ export const whenHookAnswers = (hooks: HookPlace, source: object, done: () => vo
   hooks.messages?.whenAnswered(source, done) ?? hooks.preparer?.whenPrepared(source, done)
 
 export interface HookPlace {
+  /** Null until the core has started. */
+  births: BirthKeeper | null
   /** Null: the node has no message rules. */
   preparer: MessagePreparer | null
   /** Null: nobody looks at the topic tree. */

@@ -110,7 +110,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     isRepeated: false,
     recorded: undefined as Recorded | undefined
   }
-  const hooks: HookPlace = { messages: null, counter: null, preparer: null }
+  const hooks: HookPlace = { messages: null, counter: null, preparer: null, births: null }
 
   const publish = (message: Message, source: Source, judgement?: Judgement): PublishResult => {
     // 1. Access
@@ -148,6 +148,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     }
 
     if (hooks.counter !== null) hooks.counter.count(message)
+    if (message.topicName.isBirth) hooks.births?.published(message)
 
     // 5. Retain: [MQTT-3.3.1-12] [MQTT5-3.3.1-8] Without RETAIN nothing is stored, removed or replaced. `Sys` itself
     // keeps the messages under `$SYS`.

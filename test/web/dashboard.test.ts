@@ -72,6 +72,17 @@ describe("the broker behind the dashboard", () => {
     assert.deepStrictEqual(await topics("search=y/399"), ["many/399"])
   })
 
+  it("takes a search with a wildcard as a topic filter [MQTT-4.7.2-1]", async () => {
+    const published = ["tele", "tele/a/SENSOR", "tele/b/SENSOR", "tele/b/SENSOR/raw", "tele//SENSOR", "$own/a/SENSOR"]
+    await topics("")
+    await broker.api("POST", "publish", published.map((topic, at) => ({ topic, payload: "1", retain: at % 2 === 1 })))
+    const found = (filter: string) => topics(`search=${encodeURIComponent(filter)}`)
+    assert.deepStrictEqual(await found("+/+/SENSOR"), ["tele//SENSOR", "tele/a/SENSOR", "tele/b/SENSOR"])
+    assert.sameMembers(await found("tele/#"), published.slice(0, -1))
+    assert.deepStrictEqual(await found("$own/+/+"), ["$own/a/SENSOR"])
+    assert.deepStrictEqual([await found("tele/+"), await found("tele/a+")], [[], []])
+  })
+
   it("judges each request of a stream by the role, and limits the streams", async () => {
     const live = (paths: unknown) => send("POST /dashboard/live", viewer, JSON.stringify(paths))
     for (const wrong of [{}, [], [1], Array(49).fill("status")]) assert.strictEqual((await live(wrong)).status, 400)

@@ -106,6 +106,10 @@ export const subOptions = {
     help: "Print messages in this format: %t topic, %p payload, %q QoS, %I time, %j JSON; docs/client.md lists all"
   },
   pretty: { names: ["--pretty"], help: "Spread the JSON of -F %j and -F %J over several lines" },
+  sparkplug: {
+    names: ["--sparkplug"],
+    help: "Print Sparkplug B as JSON, and subscribe to its births too. On a terminal it is JSON anyway, except with -F"
+  },
   noNewline: { names: ["-N", "--no-newline"], help: "Print no line end after a message" },
   count: { names: ["-C", "--count"], value: "COUNT", help: "End after this many messages" },
   timeout: { names: ["-W", "--timeout"], value: "SECONDS", help: "End after this time, with exit code 27" },

@@ -17,7 +17,7 @@ const timedOut = 27
 
 /** Returns the exit code. Rejects with a BrokerFailed. `warn` gets lines for people. */
 export const sub = async (request: SubRequest, warn: (line: string) => void): Promise<number> => {
-  const { count = Infinity, debug, broker, properties, session, share } = request
+  const { count = Infinity, debug, broker, properties, session, share, sparkplug } = request
   /** Undefined while there is no connection. */
   let client: BrokerClient | undefined
   let connecting: Promise<BrokerClient> | undefined
@@ -76,14 +76,16 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
 
   const onDelivery = (delivery: Delivery): void => {
     if (isOver) return
-    const { packetIdentifier, payload, properties, qos, retain } = delivery
+    const { packetIdentifier, properties, qos, retain } = delivery
+    const topic = topicOf(delivery)
+    if (sparkplug?.note(topic, delivery.payload) === false) return
     if (request.retainedOnly && !retain) return finish(0)
     if (request.noRetained && retain) return
-    const topic = topicOf(delivery)
     if (request.filterOut.some((filter) => matches(filter, topic))) return
     if (request.removeRetained && retain) remove(topic)
     if (share === 1 || Math.random() < share) {
       const time = performance.timeOrigin + performance.now()
+      const payload = sparkplug?.payloadOf(topic, delivery.payload) ?? delivery.payload
       const text = request.format({ topic, payload, qos, retain, packetIdentifier, properties }, time, warn)
       if (text !== undefined) output.write(text)
       if (output.isFull) client?.pause()
@@ -92,6 +94,9 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
   }
 
   const subscribe = async (connected: BrokerClient): Promise<void> => {
+    // Births come first. If the broker refuses them, `sparkplug` says later that names are missing.
+    const births = sparkplug?.birthFilters ?? []
+    if (births.length > 0) await connected.subscribe({ topicFilters: births, qos: 0, options: 0, properties: [] })
     if (request.topics.length > 0) {
       const { qos, subscriptionOptions: options, topics: topicFilters } = request
       const codes = await connected.subscribe({ topicFilters, qos, options, properties: properties.subscribe })

@@ -8,6 +8,7 @@ import { propertiesOf } from "./propertiesOf.ts"
 import { formatOption, type MessageFormat, payloadFormat, verboseFormat } from "./messageFormat.ts"
 import type { subOptions } from "./options.ts"
 import type { Warn } from "./printError.ts"
+import { SparkplugPrinting } from "./SparkplugPrinting.ts"
 
 type SubArguments = ClientArguments<keyof typeof subOptions>
 
@@ -27,6 +28,12 @@ const formatOf = (args: SubArguments): MessageFormat => {
   const format = args.text("format")
   if (format !== undefined) return formatOption(format, end, args.has("pretty"))
   return args.has("verbose") ? verboseFormat(end) : payloadFormat(end)
+}
+
+/** A script gets the bytes of Sparkplug B unless it asks for JSON. */
+const sparkplugOf = (args: SubArguments, topics: ReadonlyArray<string>, warn: Warn): SparkplugPrinting | undefined => {
+  if (args.has("sparkplug")) return new SparkplugPrinting(topics, warn)
+  return process.stdout.isTTY && !args.has("format") ? new SparkplugPrinting([], warn) : undefined
 }
 
 export const subRequest = (args: SubArguments, warn: Warn) => {
@@ -53,6 +60,7 @@ export const subRequest = (args: SubArguments, warn: Warn) => {
       (args.has("retainAsPublished") ? SubscriptionOption.RetainAsPublished : 0),
     filterOut: filters(args, "filterOut"),
     format: formatOf(args),
+    sparkplug: sparkplugOf(args, topics, warn),
     count,
     timeoutSeconds: args.integer("timeout", 1, 2_000_000),
     share: (args.decimal("randomFilter", 0.1, 100) ?? 100) / 100,

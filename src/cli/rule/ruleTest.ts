@@ -79,6 +79,7 @@ const printResults = Effect.fnUntraced(function* (rule: ParsedRule, fields: Valu
       filledText(template, { id: fields["id"] ?? null, ...rule.forTemplates(result, template.paths, scope) })
     )
   }
+  if (scope.notSparkplug !== undefined) yield* Console.error(`warning: this is not Sparkplug B: ${scope.notSparkplug}`)
   if (scope.unreadable === undefined) return
   const { fault } = scope.unreadable
   yield* Console.error(

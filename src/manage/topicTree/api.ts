@@ -58,6 +58,21 @@ export const TopicValues = Schema.Struct({
   messages: Schema.Int,
   /** The latest one comes last. */
   values: Schema.Array(TopicValue),
+  /** On a topic of Sparkplug B: the time of the last birth, if the broker knows one. */
+  birth_at: Schema.optional(Schema.Finite),
+  missing
+})
+
+export const KnownBirth = Schema.Struct({
+  /** Null if the broker knows no birth. */
+  at: Schema.NullOr(Schema.Finite),
+  metrics: Schema.Array(Schema.Struct({
+    /** A member of a template has the name of its metric, a slash, and its own name. */
+    name: Schema.String,
+    /** In decimal digits, because it has 64 bits. */
+    alias: Schema.optional(Schema.String),
+    datatype: Schema.optional(Schema.Int)
+  })),
   missing
 })
 
@@ -66,6 +81,7 @@ export type Branches = typeof Branches.Type
 export type BranchesQuery = typeof BranchesQuery.Type
 export type TopicValue = typeof TopicValue.Type
 export type TopicValues = typeof TopicValues.Type
+export type KnownBirth = typeof KnownBirth.Type
 
 const combinedBranch = (one: Branch, other: Branch): Branch => {
   const [older, newer] = (one.last_at ?? 0) < (other.last_at ?? 0) ? [one, other] : [other, one]
@@ -92,11 +108,18 @@ export const combinedBranches = (all: All<Branches>): Branches => {
 export const combinedValues = (all: All<TopicValues>): TopicValues => {
   // Nodes that have counted no message answer with their copy of the retained message.
   const counting = all.filter(({ messages }) => messages > 0)
-  return counting.length === 0 ? all[0] : {
+  const births = all.flatMap(({ birth_at }) => birth_at ?? [])
+  return {
     messages: sum(counting.map(({ messages }) => messages)),
-    values: counting.flatMap(({ values }) => values).sort((one, other) => one.at - other.at)
+    values: counting.length === 0
+      ? all[0].values
+      : counting.flatMap(({ values }) => values).sort((one, other) => one.at - other.at),
+    ...(births.length > 0 && { birth_at: Math.max(...births) })
   }
 }
+
+const latestBirth = (all: All<KnownBirth>): KnownBirth =>
+  all.reduce((latest, one) => (one.at ?? 0) > (latest.at ?? 0) ? one : latest)
 
 export const TopicTreeApi = group("topicTree", {
   prefix: "/api/v1/topics",
@@ -106,7 +129,7 @@ export const TopicTreeApi = group("topicTree", {
   endpoint(HttpApiEndpoint.get("branches", "/tree", { query: BranchesQuery.fields, success: Branches }), {
     summary: "List one level of the topic tree",
     description:
-      "Answers with at most 200 topics directly below parent. With search it answers with topics at any depth that contain this text. The node counts messages for two minutes after each request. Retained topics are always there.",
+      "Answers with at most 200 topics directly below parent. With search it answers with topics at any depth that contain this text. If search has + or #, it is a topic filter, and the answer has the topics that match it. The node counts messages for two minutes after each request. Retained topics are always there.",
     combining: merged("members", combinedBranches)
   }),
   endpoint(HttpApiEndpoint.get("values", "/values", { query: { topic: Schema.String }, success: TopicValues }), {
@@ -115,6 +138,13 @@ export const TopicTreeApi = group("topicTree", {
       "After a request the node keeps up to ten messages a second of this topic, for 30 seconds. It answers with the last 20 of them, and always with the latest one.",
     showsPayloads: true,
     combining: merged("members", combinedValues)
+  }),
+  endpoint(HttpApiEndpoint.get("birth", "/birth", { query: { topic: Schema.String }, success: KnownBirth }), {
+    summary: "Show the names of the metrics of Sparkplug B",
+    description:
+      "topic is any topic of a node or device of Sparkplug B. The answer has the names, aliases and types from its last birth.",
+    showsPayloads: true,
+    combining: merged("members", latestBirth)
   }),
   endpoint(
     HttpApiEndpoint.get("payload", "/payload", {

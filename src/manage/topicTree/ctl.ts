@@ -20,7 +20,7 @@ const branchLines = ({ branches, total }: Branches): ReadonlyArray<string> =>
 
 export const topicTreeCommand = Command.make("tree", {
   parent: optionalArgument("topic", "Show the level below this topic"),
-  search: textFlag("search", "TEXT", "Show topics at any depth that contain this text")
+  search: textFlag("search", "TEXT", "Show topics at any depth that contain this text, or match this topic filter")
 }, (query) => askAndPrint((api) => api.topicTree.branches({ query }), branchLines)).pipe(
   Command.withDescription(
     "Show one level of the published topics. The node then counts messages for two minutes, so run it again for rates and values."

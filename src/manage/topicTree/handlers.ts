@@ -4,6 +4,7 @@ import { HttpServerResponse } from "effect/http"
 import { Buffer } from "node:buffer"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import { hasWildcard, splitLevels, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { RetainedNode } from "../../retain/RetainedNode.ts"
 import { callerSeesPayloads, type Handlers, orNotFound } from "../server/Handlers.ts"
@@ -31,7 +32,7 @@ const download = {
 }
 
 export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
-  const { retainer, scheduler, settings } = node.services
+  const { publish: { hooks }, retainer, scheduler, settings } = node.services
   const watch = trafficWatchOf(node)
   const timeOf = (at: number) => Math.round(scheduler.clock.toSystemTime(at))
   const idOf = ({ at, number }: Sample) => `${settings.node.name}:${Math.round(at)}:${number}`
@@ -82,6 +83,37 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
     }
   }
 
+  /** Finds the topics that match a filter. It visits only the branches that can match. */
+  function* filteredBelow(root: TopicEntry, filter: string): Iterable<TopicEntry | undefined> {
+    const levels = splitLevels(filter)
+    const { topics } = watch.look()
+    const isTopic = (entry: TopicEntry) => topics.has(entry.topic ?? "") || retainedAt(entry) !== undefined
+    const path: Array<Iterator<TopicEntry | undefined>> = [[root].values()]
+    for (let level = path.at(-1); level !== undefined; level = path.at(-1)) {
+      const { done, value: entry } = level.next()
+      if (done === true) path.pop()
+      if (done === true || entry === undefined) {
+        yield undefined
+        continue
+      }
+      const depth = path.length - 1
+      // [MQTT-4.7.2-1]
+      if (depth === 1 && entry.topic?.startsWith("$") && hasWildcard(levels[0] ?? "")) continue
+      const wanted = levels[depth] ?? (filter.endsWith("#") ? "#" : undefined)
+      yield (wanted === undefined || wanted === "#") && isTopic(entry) ? entry : undefined
+      if (wanted !== undefined) path.push(hasWildcard(wanted) ? childrenOf(entry) : [childOf(entry, wanted)].values())
+    }
+  }
+
+  /** No topic contains a wildcard, so a text with one is a filter. */
+  const listing = (parent: string | undefined, search: string) => {
+    if (!hasWildcard(search)) {
+      return { search, entries: search === "" ? childrenOf(find(parent)) : matchesBelow(find(parent), search) }
+    }
+    const entries = validateTopicFilter(search) ? filteredBelow(find(undefined), search) : []
+    return { prefix: parent === undefined ? "" : `${parent}/`, entries }
+  }
+
   function* rowsOf(entries: ReadonlyArray<TopicEntry>, withPayloads: boolean): Work<ReadonlyArray<Branch>> {
     const rows: Array<Branch> = []
     for (const entry of entries) {
@@ -119,10 +151,10 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
     branches: Effect.fnUntraced(function* ({ query: { parent, search = "" } }) {
       const withPayloads = yield* callerSeesPayloads(node)
       yield* runInSlices(node, () => watch.addKnownNames())
-      const entry = find(parent)
+      const { entries, ...wanted } = listing(parent, search)
       const { rows, total } = yield* runInSlices(node, () =>
-        makePage({ limit: mostBranches, search }, {
-          entries: search === "" ? childrenOf(entry) : matchesBelow(entry, search),
+        makePage({ limit: mostBranches, ...wanted }, {
+          entries,
           nameOf: ({ topic = "" }) => topic,
           rowOf: (child) => child
         }))
@@ -136,7 +168,9 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
       if (counted !== undefined) traffic.open(counted)
       const last = lastAt(entry)
       const samples = counted?.samples?.latest !== undefined ? counted.samples.all : last === undefined ? [] : [last]
+      const birth = hooks.births?.of(topic)
       return Effect.succeed({
+        ...(birth && { birth_at: birth.at }),
         messages: counted?.messages ?? 0,
         values: samples.map((sample) => ({
           id: idOf(sample),
@@ -148,6 +182,10 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
           payload_bytes: sample.bytes
         }))
       })
+    },
+    birth: ({ query: { topic } }) => {
+      const birth = hooks.births?.of(topic)
+      return Effect.succeed(HttpServerResponse.jsonUnsafe({ at: birth?.at ?? null, metrics: birth?.names.all ?? [] }))
     },
     payload: ({ query }) =>
       orNotFound(payloadOf(query.topic, query.id), "the broker has only the start of this message. Try a newer one.")

@@ -1,5 +1,6 @@
 // The state of one message rule while it runs on one message or event: the fields, the names that AS has given, and the
 // work that is left.
+import type { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { JsonFault } from "../../platform/json/readJson.ts"
 import { Budget } from "./Budget.ts"
 import { JsonMemo } from "./JsonMemo.ts"
@@ -13,6 +14,8 @@ export interface Columns {
   readonly names: ReadonlyArray<string>
   /** The size of the message in bytes. Undefined: it is the sum of the fields. */
   readonly size?: number
+  /** The names from the last birth, if the topic is one of Sparkplug B. */
+  metricNames?(): MetricNames | undefined
 }
 
 export const columnsOf = (fields: ValueMap): Columns => ({
@@ -40,6 +43,8 @@ export class Scope {
   readonly slots: Array<Value | undefined> = []
   /** The first text that was not JSON. */
   unreadable: Unreadable | undefined = undefined
+  /** The reason why bytes were not Sparkplug B. */
+  notSparkplug: string | undefined = undefined
   private readonly memo: JsonMemo
   private readonly stepsPerByte: number
   private made: Budget | undefined = undefined

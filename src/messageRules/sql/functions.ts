@@ -8,6 +8,7 @@ import { encodingFunctions } from "./functions/encodings.ts"
 import { mathFunctions } from "./functions/math.ts"
 import { messageFunctions } from "./functions/message.ts"
 import { patternFunctions } from "./functions/patterns.ts"
+import { sparkplugFunctions } from "./functions/sparkplug.ts"
 import { sprintfFunctions } from "./functions/sprintf.ts"
 import { textFunctions } from "./functions/texts.ts"
 import { timeFunctions } from "./functions/times.ts"
@@ -21,6 +22,7 @@ export const functions: ReadonlyMap<string, RuleFunction> = new Map(Object.entri
   ...sprintfFunctions,
   ...collectionFunctions,
   ...encodingFunctions,
+  ...sparkplugFunctions,
   ...bitFunctions,
   ...timeFunctions,
   ...messageFunctions
@@ -30,7 +32,9 @@ export const functions: ReadonlyMap<string, RuleFunction> = new Map(Object.entri
 const missing: ReadonlyArray<readonly [names: RegExp, advice: string]> = [
   [/^jq$/, "Use paths such as payload.a[1], FOREACH or a plugin"],
   [/^getenv$/, "Write the value into the rule"],
-  [/^(?:schema_(?:en|de)code\w*|schema_check|(?:sparkplug|spb)_(?:en|de)code)$/, "A plugin can convert such payloads"],
+  [/^(?:schema_(?:en|de)code\w*|schema_check|(?:sparkplug|spb)_encode)$/, "A plugin can convert such payloads"],
+  [/^sparkplug_decode$/, "Use spb_decode, which writes bytes_value in base64"],
+  [/^spb_zip_kvs$/, "Use spb_metrics, which gives properties and rows as maps"],
   [/^mongo_date$/, "Use unix_ts_to_rfc3339"],
   [/^sqlserver_bin2hexstr$/, "Use bin2hexstr(bytes, '0x')"],
   [

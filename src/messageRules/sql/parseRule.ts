@@ -20,6 +20,7 @@ export interface ParsedRule {
   readonly statement: Statement
   /** Topic filters and `$events/…`. */
   readonly sources: ReadonlyArray<string>
+  readonly calledFunctions: ReadonlyArray<string>
   /** The parts that cannot do what their writer meant. The rule runs all the same. */
   readonly mistakes: ReadonlyArray<RuleMistake>
   /** `json` may be shared by the rules of a message. */
@@ -60,13 +61,15 @@ const withinLoop = (each: Each | undefined) =>
 const ruleOf = (statement: Statement, sql: string): ParsedRule => {
   const { each, selections, sources, where } = statement
   const outside = [...expressionsOf(selections), where, each?.list].flatMap((one) => allWithin(one))
-  const calls = [...outside, ...withinLoop(each)].filter(({ kind }) => kind === "call" || kind === "arithmetic").length
+  const all = [...outside, ...withinLoop(each)]
+  const calls = all.filter(({ kind }) => kind === "call" || kind === "arithmetic").length
   const scopeFor: ParsedRule["scopeFor"] = (columns, json) =>
     new Scope(columns, json, stepsPerByte.base + calls * stepsPerByte.perCall)
   const begin = compiled(statement)
   return {
     statement,
     sources: sources.map(({ text }) => text),
+    calledFunctions: all.flatMap((one) => one.kind === "call" ? [one.name] : []),
     mistakes: findMistakes(statement, sql).map(({ at, ...one }) => ({ ...one, ...faultAt(sql, at, one.message) })),
     scopeFor,
     forTemplates: (result, paths, scope) => {

@@ -37,3 +37,20 @@ export const certificateOf = (birthTopic: string): string => {
   const at = Math.max(0, namespaceAt(birthTopic))
   return birthTopic.slice(0, at) + certificates + birthTopic.slice(at)
 }
+
+/**
+ * The filters for the births that the messages of a filter need. There are none unless the filter names `spBv1.0` or
+ * begins with a wildcard.
+ */
+export const birthFiltersOf = (filter: string): ReadonlyArray<string> => {
+  const at = /^[+#]/.test(filter) ? Math.max(0, namespaceAt(filter)) : namespaceAt(filter)
+  if (at < 0) return []
+  const given = filter.slice(at).split("/")
+  const levels = given.at(-1) === "#" ? [...given.slice(0, -1), "+", "+", "+", "+", "+"] : given
+  const [, group, type = "", node, device] = levels
+  const start = `${filter.slice(0, at)}spBv1.0/${group}`
+  return [
+    ...node !== undefined && /^[N+]/.test(type) ? [`${start}/NBIRTH/${node}`] : [],
+    ...device !== undefined && /^[D+]/.test(type) ? [`${start}/DBIRTH/${node}/${device}`] : []
+  ]
+}

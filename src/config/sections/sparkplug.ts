@@ -1,0 +1,20 @@
+// `[sparkplug]`: what the broker keeps of the births of Sparkplug B.
+import { size, trueOrFalse } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
+
+export const sparkplug = section({
+  explanation: `
+    A birth of Sparkplug B gives the metrics of a node or device their names and types. The broker remembers the last
+    birth of each, for the dashboard and for message rules (docs/sparkplug.md).`,
+  isLive: true,
+  fields: {
+    birthsMemory: setting("births_memory", size("64KiB", "4GiB"), "64MiB")`
+      Memory for births, {range}. Above it the broker forgets those that were not used for the longest time
+      (sparkplug_births_forgotten_total). Their metrics then have only aliases.`,
+    retainBirths: setting("retain_births", trueOrFalse, false)`
+      true: the broker retains a copy of each birth under "$sparkplug/certificates/" and its topic. So clients that have
+      missed a birth get it, such as "emqttd sub --sparkplug". Access rules judge the copy by its own topic.`
+  }
+})
+
+export type SparkplugSettings = typeof sparkplug.defaults

@@ -1,0 +1,104 @@
+// Sparkplug B through real brokers: in message rules, in the API, in `emqttd sub`, and across the nodes of a cluster.
+import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import type { MqttClient } from "mqtt"
+import { readFileSync } from "node:fs"
+import { startBroker, type StartedBroker } from "../../scripts/dashboard/startBroker.ts"
+import { emqttd, run, start } from "../cli/client/clientProgram.ts"
+import { eventually } from "../support/eventually.ts"
+import { freePort } from "../support/freePort.ts"
+import { boilerBirth, boilerData, boilerMetrics, boilerTopic } from "./eclipse.ts"
+
+/** The manual's settings, and a message rule as for EMQX. */
+const settings = `
+${[...readFileSync("docs/sparkplug.md", "utf8").matchAll(/```toml\n([^]*?)```/g)].map(([, text]) => text).join("")}
+[message_rules.emqx]
+sql = 'SELECT spb_decode(payload) AS decoded FROM "spBv1.0/+/DDATA/+/+"'
+publish_topic = "decoded"
+template = "\${decoded}"
+`
+
+let first: StartedBroker
+let second: StartedBroker
+let edge: MqttClient
+const results = new Map<string, string>()
+
+beforeAll(async () => {
+  const address = `127.0.0.1:${await freePort()}`
+  const secret = { secret: "a secret of the two nodes of this test" }
+  const member = (name: string, listen: string) =>
+    [`node.name=${name}@test`, `cluster.listen=${listen}`, "cluster.secret_file=secret"].flatMap((
+      one
+    ) => ["--set", one])
+  first = await startBroker(settings, secret, member("first", address))
+  second = await startBroker(settings, secret, [
+    ...member("second", `127.0.0.1:${await freePort()}`),
+    "--cluster",
+    address
+  ])
+  const reader = await second.connect("reader")
+  reader.on("message", (topic, payload) => results.set(topic, payload.toString()))
+  await reader.subscribeAsync(["decoded", "plant/#"])
+  edge = await first.connect("edge")
+  await eventually("the second node gets births", async () => {
+    await edge.publishAsync(boilerTopic("DBIRTH"), boilerBirth(), { qos: 1 })
+    await (await second.connect("other edge")).publishAsync(boilerTopic("DDATA"), boilerData(), { qos: 1 })
+    return results.has("plant/boiler/Offset") && results.get("decoded")?.includes("Offset")
+  })
+}, 120_000)
+
+afterAll(() => Promise.all([first?.stop(), second?.stop()]))
+
+describe("with a birth on another node", () => {
+  it("spb_decode adds the names, and spb_metrics the types too", () => {
+    assert.deepEqual(JSON.parse(results.get("decoded")), {
+      timestamp: 2_000,
+      seq: 1,
+      metrics: [
+        { alias: 0, name: "Temperature", float_value: Math.fround(73.1) },
+        { alias: 1, name: "Offset", int_value: 4_294_967_291 },
+        { alias: 2, name: "Burner/On", boolean_value: true }
+      ]
+    })
+    assert.strictEqual(results.get("plant/boiler/Offset"), "-5")
+  })
+
+  it("the API knows the names, also where no message rule needs them", async () => {
+    await edge.publishAsync("site/spBv1.0/plant/NBIRTH/edge-1", boilerBirth(), { qos: 1 })
+    const query = "topic=site/spBv1.0/plant/NDATA/edge-1"
+    const { at, metrics } = await second.api("GET", `topics/birth?${query}`)
+    assert.deepEqual(metrics[1], { name: "Offset", alias: "1", datatype: 2 })
+    assert.strictEqual((await second.api("GET", `topics/values?${query}`)).birth_at, at)
+    assert.isNull((await second.api("GET", "topics/birth?topic=spBv1.0/plant/NDATA/unknown")).at)
+  })
+})
+
+describe("emqttd sub", () => {
+  const options = (topic: string, count: number) => ["-p", second.port, "-t", topic, "-C", count, "-W", 60]
+
+  it("--sparkplug gets a birth that it has missed, and prints only what it was asked for", async () => {
+    const sub = start(emqttd("sub"), [...options(boilerTopic("DDATA"), 2), "--sparkplug", "-d"])
+    await eventually("two messages are printed", async () => {
+      await edge.publishAsync(boilerTopic("DDATA"), boilerData(), { qos: 1 })
+      return sub.child.exitCode !== null
+    })
+    const lines = (await sub.ended).stdout.split("\n").filter((line) => line.startsWith("{"))
+    const expected = { timestamp: 2_000, seq: 1, metrics: boilerMetrics }
+    assert.deepEqual(lines.map((line) => JSON.parse(line)), [expected, expected])
+  }, 90_000)
+
+  it("gives a script the bytes unless it asks, and says what it cannot decode", async () => {
+    const older = boilerData(20, 999)
+    await edge.publishAsync("spBv1.0/old/DBIRTH/n/d", boilerBirth(), { qos: 1 })
+    await edge.publishAsync("spBv1.0/old/DDATA/n/d", older, { qos: 1, retain: true })
+    await edge.publishAsync("spBv1.0/old/DDATA/n/text", "{}", { qos: 1, retain: true })
+    const [plain, decoded] = await Promise.all([
+      run(emqttd("sub"), [...options("spBv1.0/old/DDATA/n/d", 1), "-N"]),
+      run(emqttd("sub"), [...options("spBv1.0/old/DDATA/n/+", 2), "--sparkplug"])
+    ])
+    assert.strictEqual(plain.stdout, older.toString("latin1"))
+    assert.include(decoded.stdout, `{"alias":0,"value":20}`, "a birth names no message that is older")
+    assert.include(decoded.stdout.split("\n"), "{}")
+    assert.include(decoded.stderr, "metrics have no names until a birth comes on spBv1.0/old/DBIRTH/n/d")
+    assert.include(decoded.stderr, "spBv1.0/old/DDATA/n/text cannot be read as Sparkplug B")
+  }, 90_000)
+})
