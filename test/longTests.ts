@@ -27,6 +27,7 @@ const groups = {
     "bridge/{circles,cluster*,connections,loops,loopsCluster,status}",
     "messageRules/cluster",
     "sparkplug/brokers",
+    "stream/clusterBrokers",
     "cluster/{adoption*,allNodes,*[bB]rokers,chaos,ctl,failures,hopping,memberHealth,*[pP]rocesses}",
     "cluster/{returning,rotation,simulation,strangers,systemTopics,takeover,worker*}",
     "cluster/{failover,net}/*",
