@@ -17,6 +17,7 @@ import { placementInCluster, RunsBridges } from "./cluster/bridgesOfCluster.ts"
 import { bridgeFamilies } from "../manage/bridges/metrics.ts"
 import { messageRuleFamilies } from "../manage/messageRules/metrics.ts"
 import { pluginFamilies } from "../manage/plugins/metrics.ts"
+import { streamFamilies } from "../manage/streams/metrics.ts"
 import type { Core, CoreParts } from "./startCore.ts"
 
 /** If a reader of results or a connection to a peer crashes, it ends and its owner starts another one. */
@@ -44,7 +45,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     noun: "stream",
     isNeeded: () => true,
     prepare: Effect.succeed(services.streams),
-    metrics: () => []
+    metrics: (streams) => streamFamilies(streams.all())
   })
   const plugins = yield* LazyExtension.make<Plugins>({
     noun: "plugin",

@@ -4,8 +4,8 @@ import { type IncomingMessage, request as requestHttp } from "node:http"
 import { type SocketFileFailed, socketFileFailed } from "../platform/unixSocket.ts"
 
 /**
- * Sends one request over the socket file. Only path and query of the URL matter. The answer has its whole body. An
- * event stream is the exception: its parts can be read as they come.
+ * Sends one request over the socket file. Only path and query of the URL matter. The answer has its whole body. Event
+ * streams and downloads are the exception: their parts can be read as they come.
  */
 export const requestHttpSocket = (
   path: string,
@@ -21,7 +21,7 @@ export const requestHttpSocket = (
       headers: { ...request.headers, host: "localhost", "content-length": request.body?.length ?? 0 },
       agent: false
     }, (incoming) => {
-      if (incoming.headers["content-type"] === "text/event-stream") {
+      if (incoming.headers["content-type"] === "text/event-stream" || "content-disposition" in incoming.headers) {
         return resume(Effect.succeed(
           new Response(partsOf(incoming), { status: incoming.statusCode ?? 500, headers: headersOf(incoming) })
         ))

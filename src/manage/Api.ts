@@ -30,6 +30,7 @@ import { PluginsApi } from "./plugins/api.ts"
 import { RetainedApi } from "./retained/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 import { SessionsApi } from "./sessions/api.ts"
+import { StreamsApi } from "./streams/api.ts"
 import { SubscriptionsApi } from "./subscriptions/api.ts"
 import { SupportApi } from "./support/api.ts"
 import { TopicsApi } from "./topics/api.ts"
@@ -55,6 +56,7 @@ export const resources = [
   resource(TopicsApi, () => import("./topics/handlers.ts")),
   resource(TopicTreeApi, () => import("./topicTree/handlers.ts")),
   resource(RetainedApi, () => import("./retained/handlers.ts")),
+  resource(StreamsApi, () => import("./streams/handlers.ts")),
   resource(BansApi, () => import("./bans/handlers.ts")),
   resource(UsersApi, () => import("./users/handlers.ts")),
   resource(RulesApi, () => import("./accessRules/handlers.ts")),

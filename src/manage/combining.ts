@@ -39,7 +39,7 @@ export interface Merged<A> {
 
 /** `A` is the answer of the endpoint. The values below explain the forms. */
 export type Combining<A> =
-  | { readonly _tag: "Alone" }
+  | { readonly _tag: "Alone"; readonly isNeverPassedOn?: true }
   | Merged<A>
   | { readonly _tag: "Pages" }
   | { readonly _tag: "Holder" }
@@ -50,6 +50,9 @@ export type Combining<A> =
 
 /** The node that got the request answers. That is right for everything that all nodes have, such as users and bans. */
 export const alone = { _tag: "Alone" } as const
+
+/** The node that got the request collects the data of all nodes itself. The answer may be too large to pass on. */
+export const gathered = { _tag: "Alone", isNeverPassedOn: true } as const
 
 /**
  * All nodes answer, and `merge` makes one answer of theirs. It gets the field `missing`, unless `addsMissing` is false,

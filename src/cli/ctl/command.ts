@@ -24,6 +24,7 @@ import { attentionCommand, loadCommand } from "../../manage/overview/ctl.ts"
 import { pluginsCommand } from "../../manage/plugins/ctl.ts"
 import { retainedCommand } from "../../manage/retained/ctl.ts"
 import { sessionsCommand } from "../../manage/sessions/ctl.ts"
+import { streamsCommand } from "../../manage/streams/ctl.ts"
 import { subscriptionsCommand } from "../../manage/subscriptions/ctl.ts"
 import { diagnosticsCommand, logCommand, settingsCommand } from "../../manage/support/ctl.ts"
 import { topicsCommand } from "../../manage/topics/ctl.ts"
@@ -48,6 +49,7 @@ const subcommands = [
   subscriptionsCommand,
   topicsCommand,
   retainedCommand,
+  streamsCommand,
   eventsCommand,
   traceCommand,
   logCommand,

@@ -3,7 +3,7 @@
 // Invariant: the next messages are taken when the client has read the former ones, so a slow client fills no memory.
 import { Buffer } from "node:buffer"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
-import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
+import { payloadFields, propertyFields } from "./messageFields.ts"
 
 /** One entry of an event stream. */
 export type StreamEntry =
@@ -74,26 +74,12 @@ const dataOf = (entry: StreamEntry): object => {
   if (entry._tag === "Dropped") return { dropped: entry.count }
   if (entry._tag === "End") return { end: entry.reason }
   const { payload, properties, qos, retain, time, topic } = entry
-  const isText = isValidUtf8(payload, 0, payload.length)
-  const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length)
   return {
     topic,
-    payload: bytes.toString(isText ? "utf8" : "base64"),
-    payload_encoding: isText ? "text" : "base64",
+    ...payloadFields(payload),
     qos,
     retain,
     time,
-    ...(properties === null ? {} : {
-      properties: {
-        content_type: properties.contentType,
-        response_topic: properties.responseTopic,
-        correlation_data: properties.correlationData === undefined
-          ? undefined
-          : Buffer.from(properties.correlationData).toString("base64"),
-        message_expiry_interval: properties.messageExpiryInterval,
-        user_properties: properties.userProperties,
-        payload_format_indicator: properties.payloadFormatIndicator
-      }
-    })
+    ...(properties !== null && { properties: propertyFields(properties) })
   }
 }

@@ -1,6 +1,6 @@
 // The type of the file handlers.ts of each resource, and the steps that many handlers take.
 // Invariant: each change has its own line in the log, which names its author. Its answer comes when it is on disk.
-import { Effect } from "effect"
+import { Effect, type Scope } from "effect"
 import type { HttpServerRequest } from "effect/http"
 import type { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import type { LogFields } from "../../metrics/EventLog.ts"
@@ -9,7 +9,8 @@ import { Author, Caller } from "../Caller.ts"
 import { NotFound, Refused } from "../faults.ts"
 import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
 
-type Services = Caller | HttpServerRequest.HttpServerRequest
+/** The scope ends when the answer is sent. */
+type Services = Caller | HttpServerRequest.HttpServerRequest | Scope.Scope
 
 /** A `raw` handler reads the body of its request itself. */
 export type Handler<E extends HttpApiEndpoint.Constraint> =

@@ -55,7 +55,7 @@ export const allNodes = (own: ApiHandler, node: ManagedNode): ApiHandler => {
       inSlices: (work) => Effect.runPromise(runInSlices(node, work))
     }
     if (combining._tag === "Alone" || (combining._tag === "Anyone" && !combining.when(question))) {
-      const [first = nodes.self] = named ?? []
+      const [first = nodes.self] = "isNeverPassedOn" in combining ? [] : named ?? []
       // The answer may be an endless stream, so this node passes its own answer on unchanged.
       return first === nodes.self ? own(ownRequest(), caller) : responseOf(relayed(await nodes.ask(first, passed)))
     }

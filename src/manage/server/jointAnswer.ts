@@ -174,6 +174,9 @@ const withoutWorkers = async (
 /** The header that names the nodes without an answer, as JSON. A JSON object also lists them in its field `missing`. */
 export const missingHeader = "emqttd-missing"
 
+export const missingHeaders = (missing: ReadonlyArray<Missing>): Readonly<Record<string, string>> =>
+  missing.length === 0 ? {} : { [missingHeader]: asciiJson(missing) }
+
 export const answerOf = async (response: Response): Promise<JointNodeAnswer> => {
   const { body: stream, status } = response
   const headers = [...response.headers]

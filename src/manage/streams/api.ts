@@ -2,7 +2,7 @@
 // Invariant: the node that gets a request for messages reads them from all nodes itself, and names those that are absent.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { type All, alone, merged, Missing, missing, sum } from "../combining.ts"
+import { type All, gathered, merged, Missing, missing, sum } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../faults.ts"
 import { MessageProperties } from "../messages/api.ts"
@@ -22,6 +22,7 @@ export const StreamPart = Schema.Struct({ node: Schema.String, ...content })
 
 export const ListedStream = Schema.Struct({
   name: Schema.String,
+  /** Empty if the settings do not have the stream any more. */
   filters: Schema.Array(Schema.String),
   /** Null if the age of a message has no limit. */
   max_age_seconds: Schema.NullOr(Schema.Finite),
@@ -34,7 +35,7 @@ export const ListedStream = Schema.Struct({
 export const StreamsList = Schema.Struct({ streams: Schema.Array(ListedStream), missing })
 
 export const KeptMessage = Schema.Struct({
-  /** The time at which the broker received the message. The fraction holds the microseconds. */
+  /** The time at which the broker received the message. */
   time: Schema.Finite,
   topic: Schema.String,
   /** The whole payload. It is text if it is valid UTF-8. */
@@ -47,16 +48,20 @@ export const KeptMessage = Schema.Struct({
   properties: Schema.optional(MessageProperties)
 })
 
+const gaps = {
+  /** Messages of these nodes have expired before they were read, or the store has lost them. */
+  lost: Schema.Array(Schema.Struct({ node: Schema.String, reason: Schema.Literals(["expired", "damaged"]) })),
+  /** The nodes that have not answered. Their messages can be read when they are back. */
+  missing: Schema.Array(Missing)
+}
+
 export const MessagesPage = Schema.Struct({
   messages: Schema.Array(KeptMessage),
   /** The value of `cursor` for the next page. Null if the range has ended on all nodes that have answered. */
   next: Schema.NullOr(Schema.String),
   /** The position after this page. A later request with it gets the messages that have come since, or were missing. */
   cursor: Schema.String,
-  /** True if messages at the position of the request have expired before they were read. */
-  expired: Schema.Boolean,
-  /** The nodes whose messages are not in this answer. */
-  missing: Schema.Array(Missing)
+  ...gaps
 })
 
 export const ChartPoint = Schema.Struct({
@@ -77,7 +82,7 @@ export const Chart = Schema.Struct({
   points: Schema.Array(ChartPoint),
   /** The number of messages in the range in which the field is missing, or is neither a number nor a boolean. */
   skipped: Schema.Int,
-  missing: Schema.Array(Missing)
+  ...gaps
 })
 
 const range = {
@@ -111,12 +116,16 @@ export const ChartQuery = Schema.Struct({
    * of a metric. Without it, the whole payload is the value.
    */
   field: Schema.optional(Schema.String),
-  /** The alias of a Sparkplug metric. It counts until the first birth message that the stream has. */
+  /** The alias and the type of a Sparkplug metric. They count until the first birth that a stream has kept. */
   alias: Schema.optional(Schema.String),
+  datatype: Schema.optional(Schema.FiniteFromString),
   ...range,
   intervals: Schema.optional(Schema.FiniteFromString)
 })
 
+export const StreamCleared = Schema.Struct({ deleted: Schema.Int, missing })
+
+export type StreamCleared = typeof StreamCleared.Type
 export type StreamPart = typeof StreamPart.Type
 export type ListedStream = typeof ListedStream.Type
 export type StreamsList = typeof StreamsList.Type
@@ -187,7 +196,7 @@ export const StreamsApi = group("streams", {
       description:
         `Answers with the messages of all nodes, the oldest first. filter is a topic filter. ${aboutRange} limit is 1,000 by default and at most 10,000. Large payloads end a page earlier. next in the answer is the value of cursor for the next page. missing names the nodes that have not answered.`,
       showsPayloads: true,
-      combining: alone
+      combining: gathered
     }
   ),
   endpoint(
@@ -200,9 +209,9 @@ export const StreamsApi = group("streams", {
     {
       summary: "Export a range of messages",
       description:
-        `Answers with one line for each message. format is jsonl, which is the default, or csv. filter is a topic filter. ${aboutRange}`,
+        `Answers with one line for each message. The header emqttd-missing names the nodes that do not answer. If further messages become unreadable meanwhile, the answer breaks off. format is jsonl, which is the default, or csv. filter is a topic filter. ${aboutRange}`,
       showsPayloads: true,
-      combining: alone
+      combining: gathered
     }
   ),
   endpoint(HttpApiEndpoint.get("chart", "/:name/chart", { params, query: ChartQuery.fields, success: Chart, error }), {
@@ -210,6 +219,15 @@ export const StreamsApi = group("streams", {
     description:
       `Divides the range into intervals, and answers with the minimum, mean and maximum of a field in each. intervals is 300 by default and at most 5,000. field is a path such as ENERGY.Power, a JSON pointer, or the name of a Sparkplug metric. Without it, the whole payload is the value. true counts as 1 and false as 0. ${aboutRange}`,
     showsPayloads: true,
-    combining: alone
-  })
+    combining: gathered
+  }),
+  endpoint(
+    HttpApiEndpoint.delete("clear", "/:name/messages", { params, success: StreamCleared, error: [NotFound, Refused] }),
+    {
+      summary: "Delete the messages of a stream",
+      description:
+        "Each node deletes the messages that it keeps, and the stream goes on with new ones. Readers that are behind are told. A node in missing keeps its messages.",
+      combining: merged<StreamCleared>("members", (all) => ({ deleted: sum(all.map(({ deleted }) => deleted)) }))
+    }
+  )
 ])

@@ -1,0 +1,23 @@
+// Gives the payload and the properties of a message the form that they have in answers of the HTTP API. Pure.
+// Invariant: a payload that is not valid UTF-8 is in base64, so no byte changes.
+import { Buffer } from "node:buffer"
+import type { PublishProperties } from "../../mqtt/Packet.ts"
+import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
+import type { MessageProperties } from "./api.ts"
+
+export const payloadFields = (payload: Uint8Array) => {
+  const isText = isValidUtf8(payload, 0, payload.length)
+  const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length)
+  return { payload: bytes.toString(isText ? "utf8" : "base64"), payload_encoding: isText ? "text" : "base64" } as const
+}
+
+export const propertyFields = (properties: PublishProperties): typeof MessageProperties.Type => ({
+  content_type: properties.contentType,
+  response_topic: properties.responseTopic,
+  correlation_data: properties.correlationData === undefined
+    ? undefined
+    : Buffer.from(properties.correlationData).toString("base64"),
+  message_expiry_interval: properties.messageExpiryInterval,
+  user_properties: properties.userProperties,
+  payload_format_indicator: properties.payloadFormatIndicator
+})

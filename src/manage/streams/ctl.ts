@@ -1,0 +1,166 @@
+// `emqttd ctl streams`.
+// Invariant: an answer that lacks messages says so on stderr, and an incomplete export ends with exit code 69.
+import { Console, Effect, Stream } from "effect"
+import { Command } from "effect/cli"
+import { choiceFlag, namedArgument, numberFlag, optionalArgument, textFlag } from "../../cli/flags.ts"
+import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
+import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
+import { ExitCode, exitWith, failIfInterrupted } from "../../cli/Exit.ts"
+import type { Missing } from "../combining.ts"
+import type { Chart, KeptMessage, ListedStream, MessagesPage, StreamPart, StreamsList } from "./api.ts"
+
+const name = namedArgument("name", "The name of the stream")
+const filter = optionalArgument("topic-filter", "Only topics that match (default: all of the stream)")
+const range = {
+  since: textFlag("since", "START", "Begin at an age such as 1h, an ISO time, or last10 (default: earliest)"),
+  until: textFlag("until", "END", "End at an age or an ISO time (default: now)")
+}
+
+const contentHeadings = ["MESSAGES", "SIZE", "OLDEST", "NEWEST", "READERS"]
+
+const contentCells = ({ bytes, messages, newest_at, oldest_at, readers }: Omit<StreamPart, "node">) => [
+  String(messages),
+  bytesText(bytes),
+  ...[oldest_at, newest_at].map((time) => time === null ? "-" : timeText(time)),
+  String(readers)
+]
+
+const filtersText = ({ filters }: ListedStream): string =>
+  filters.length === 0 ? "none: the settings do not have it any more" : plain(filters.join(" "))
+
+const listLines = ({ streams }: StreamsList, covering: string | undefined): ReadonlyArray<string> =>
+  streams.length === 0
+    ? [`no stream${covering === undefined ? "s" : ` keeps ${plain(covering)}`}. A table [streams.NAME] declares one.`]
+    : aligned([
+      ["NAME", ...contentHeadings, "FILTERS"],
+      ...streams.map((stream) => [stream.name, ...contentCells(stream), filtersText(stream)])
+    ])
+
+const list = Command.make("list", {
+  covering: textFlag("covering", "TOPIC", "Show only the streams that keep this topic or topic filter")
+}, (query) => askAndPrint((api) => api.streams.list({ query }), (answer) => listLines(answer, query.covering))).pipe(
+  Command.withDescription("List the streams with their sizes")
+)
+
+const streamLines = (stream: ListedStream): ReadonlyArray<string> => [
+  ...aligned([
+    ["name", stream.name],
+    ["filters", filtersText(stream)],
+    ["max_age", stream.max_age_seconds === null ? "never" : spanText(stream.max_age_seconds)],
+    ["max_bytes", `${bytesText(stream.max_bytes)} on each node`]
+  ]),
+  "",
+  ...aligned([["NODE", ...contentHeadings], ...stream.nodes.map((part) => [plain(part.node), ...contentCells(part)])])
+]
+
+const show = Command.make("show", { name }, ({ name }) =>
+  Effect.gen(function* () {
+    const { missing, streams } = yield* ask((api) => api.streams.list({ query: {} }))
+    const stream = streams.find((one) => one.name === name)
+    if (stream !== undefined) return yield* print({ ...stream, missing }, streamLines)
+    yield* exitWith(ExitCode.Refused, [`emqttd: there is no stream ${plain(name)}`], "NotFound")
+  })).pipe(Command.withDescription("Show the limits of a stream, and the part that each node keeps"))
+
+const missingLines = (missing: ReadonlyArray<Missing>): ReadonlyArray<string> =>
+  missing.map(({ node, reason }) => `emqttd: the messages of ${plain(node)} are missing: ${plain(reason)}`)
+
+const warnOfGaps = ({ lost, missing }: Pick<MessagesPage, "lost" | "missing">) =>
+  Effect.forEach([
+    ...lost.map(({ node, reason }) => `emqttd: some messages of ${plain(node)} in this range are ${reason}`),
+    ...missingLines(missing)
+  ], (line) => Console.error(line))
+
+const messageLine = ({ payload, payload_encoding, time, topic }: KeptMessage): string =>
+  `${new Date(time).toISOString()}  ${plain(topic)}  ${
+    payload_encoding === "text" ? plain(payload) : `base64:${payload}`
+  }`
+
+const pageLines = ({ messages, next }: MessagesPage): ReadonlyArray<string> => [
+  ...(messages.length === 0 ? ["no messages"] : messages.map(messageLine)),
+  ...(next === null ? [] : [`next page: --cursor ${next}`])
+]
+
+const read = Command.make("read", {
+  name,
+  filter,
+  ...range,
+  limit: numberFlag("limit", "N", "Show at most this many messages (default 1,000, at most 10,000)"),
+  cursor: textFlag("cursor", "CURSOR", "Show the next page. The last line of a page, or `next` in JSON, has the value")
+}, ({ name, ...query }) =>
+  Effect.gen(function* () {
+    const page = yield* ask((api) => api.streams.messages({ params: { name }, query }))
+    yield* warnOfGaps(page)
+    yield* print(page, pageLines)
+  })).pipe(
+    Command.withDescription("Show the messages of a range, the oldest first"),
+    Command.withExamples([{ command: "emqttd ctl streams read home 'home/+/temperature' --since 1h" }])
+  )
+
+/** Completes when the reader of the output has taken the bytes. */
+const writeOut = (bytes: Uint8Array) =>
+  Effect.callback<void, "output">((resume) => {
+    process.stdout.write(bytes, (error) => resume(error ? Effect.fail("output") : Effect.void))
+  })
+
+const exportRange = Command.make("export", {
+  name,
+  filter,
+  ...range,
+  format: choiceFlag("format", ["jsonl", "csv"], "Write JSON lines or CSV (default: jsonl)")
+}, ({ name, ...query }) =>
+  Effect.gen(function* () {
+    const [bytes, { headers }] = yield* ask((api) =>
+      api.streams.export({ params: { name }, query, responseMode: "decoded-and-response" })
+    )
+    // The callback of the write reports the error.
+    process.stdout.on("error", () => {})
+    yield* Effect.catch(Stream.runForEach(bytes, writeOut), (error) =>
+      error === "output"
+        ? exitWith(ExitCode.InputOutput, ["emqttd: the export is incomplete, because its output cannot be written"])
+        : exitWith(ExitCode.Unavailable, ["emqttd: the export has broken off. The log of the node says why."]))
+    const missing: ReadonlyArray<Missing> = JSON.parse(headers["emqttd-missing"] ?? "[]")
+    if (missing.length > 0) {
+      yield* exitWith(ExitCode.Unavailable, missingLines(missing))
+    }
+  }).pipe(failIfInterrupted)).pipe(
+    Command.withDescription("Write the messages of a range to standard output, as JSON lines or CSV"),
+    Command.withExamples([{ command: "emqttd ctl streams export home --since 7d --format csv > week.csv" }])
+  )
+
+const chartLines = ({ points, skipped }: Chart): ReadonlyArray<string> => [
+  ...aligned([
+    ["FROM", "MIN", "MEAN", "MAX", "VALUES"],
+    ...points.map(({ count, max, mean, min, time }) => [timeText(time), ...[min, mean, max, count].map(String)])
+  ]),
+  ...(skipped === 0 ? [] : [`messages without a number in this field: ${skipped}`])
+]
+
+const chart = Command.make("chart", {
+  name,
+  topic: namedArgument("topic", "The topic name, without wildcards"),
+  field: optionalArgument("field", "A path such as ENERGY.Power, or a Sparkplug metric (default: the whole payload)"),
+  ...range,
+  intervals: numberFlag("intervals", "N", "Divide the range into this many intervals (default: 24)")
+}, ({ intervals = 24, name, ...query }) =>
+  Effect.gen(function* () {
+    const answer = yield* ask((api) => api.streams.chart({ params: { name }, query: { ...query, intervals } }))
+    yield* warnOfGaps(answer)
+    yield* print(answer, chartLines)
+  })).pipe(
+    Command.withDescription("Show the minimum, mean and maximum of a field for each interval of a range"),
+    Command.withExamples([{ command: "emqttd ctl streams chart home home/kitchen temperature --since 24h" }])
+  )
+
+const clear = Command.make(
+  "clear",
+  { name },
+  (params) => askAndPrint((api) => api.streams.clear({ params }), ({ deleted }) => [`deleted messages: ${deleted}`])
+).pipe(
+  Command.withDescription("Delete all messages of a stream. It goes on with new ones"),
+  Command.withShortDescription("Delete all messages of a stream")
+)
+
+export const streamsCommand = Command.make("streams").pipe(
+  Command.withDescription("List the streams, and read, export, reduce or delete their messages"),
+  Command.withSubcommands([list, show, read, exportRange, chart, clear])
+)

@@ -1,0 +1,53 @@
+// Answers with all messages of a range as a file. The next messages are read when the client has taken the former ones.
+// Invariant: an incomplete export never looks complete. A header names the nodes that are absent at its start. After
+// any later loss the answer breaks off, and the log says why.
+import { Effect, Stream } from "effect"
+import { HttpServerResponse } from "effect/http"
+import type { CursorPage } from "../../stream/reading/StreamCursor.ts"
+import { Caller } from "../Caller.ts"
+import { missingHeaders } from "../server/jointAnswer.ts"
+import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import type { ExportQuery } from "./api.ts"
+import { exportFormats } from "./exportFormats.ts"
+import { openRange } from "./openRange.ts"
+import { writeMessages } from "./writeMessages.ts"
+
+const messagesAtOnce = 1_000
+
+/** Says what the page lacks that the header has not named. */
+const gapOf = ({ losses: [loss], missing }: CursorPage, first: CursorPage): string | undefined => {
+  if (loss !== undefined) return `messages of ${loss.node} are ${loss.reason}`
+  const absent = missing.find(({ node }) => !first.missing.some((known) => known.node === node))
+  return absent && `${absent.node} does not answer: ${absent.reason}`
+}
+
+/** The scope of the request ends with its answer, so the cursor stays open while the answer is sent. */
+export const exportRange = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ExportQuery) {
+  const { format = "jsonl" } = query
+  const { contentType, head, line } = exportFormats[format]
+  const caller = yield* Caller
+  const cursor = yield* openRange(node, name, query)
+  const first = yield* cursor.next(messagesAtOnce)
+  const write = Effect.fnUntraced(function* (page: CursorPage) {
+    const reason = gapOf(page, first)
+    if (reason === undefined) return yield* runInSlices(node, () => writeMessages(page.messages, line))
+    node.services.log.warning("stream: export broken off", { stream: name, caller: caller.name, reason })
+    return yield* Effect.fail(reason)
+  })
+  const body = Stream.make(first).pipe(
+    Stream.concat(Stream.fromEffectRepeat(Effect.suspend(() => cursor.next(messagesAtOnce)))),
+    Stream.takeUntil(({ isAtEnd }) => isAtEnd),
+    Stream.mapEffect(write),
+    Stream.flattenIterable,
+    Stream.prepend<Uint8Array>([Buffer.from(head)])
+  )
+  return HttpServerResponse.stream(body, {
+    contentType,
+    headers: {
+      "content-disposition": `attachment; filename="${name}.${format}"`,
+      "transfer-encoding": "chunked",
+      "cache-control": "no-store",
+      ...missingHeaders(first.missing)
+    }
+  })
+})

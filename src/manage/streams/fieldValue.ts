@@ -1,0 +1,58 @@
+// Finds the number that a chart shows in a payload of JSON or plain text. Pure.
+import { Decimal, type Json } from "../../platform/json/Json.ts"
+import { lazyOf } from "../../platform/json/LazyJson.ts"
+import { JsonFault, readJson, readLazily } from "../../platform/json/readJson.ts"
+
+export interface ValueReader {
+  /** Returns undefined if the payload has no such value. */
+  readonly valueOf: (payload: Buffer) => number | undefined
+  /** Messages from this time on need another reader. */
+  readonly validBefore: number
+}
+
+/** Above this length, it is faster to read only the parts on the path. */
+const shortText = 4_096
+
+const words: ReadonlyMap<string, number> = new Map([["true", 1], ["false", 0], ["on", 1], ["off", 0]])
+const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/
+
+/** Many devices send numbers and switches as text, such as "21.5" and "ON". */
+const numberOfText = (text: string): number | undefined => {
+  const word = text.trim().toLowerCase()
+  return decimal.test(word) ? Number(word) : words.get(word)
+}
+
+/** Returns undefined for a value that a chart cannot show. */
+export const chartedNumber = (value: unknown): number | undefined => {
+  const number = typeof value === "string"
+    ? numberOfText(value)
+    : typeof value === "number" || typeof value === "boolean" || typeof value === "bigint" || value instanceof Decimal
+    ? Number(value)
+    : undefined
+  return Number.isFinite(number) ? number : undefined
+}
+
+/** `field` is a JSON pointer [RFC6901] if it begins with a slash. Otherwise dots separate its keys. */
+const keysOf = (field: string): ReadonlyArray<string> =>
+  field.startsWith("/")
+    ? field.slice(1).split("/").map((key) => key.replaceAll("~1", "/").replaceAll("~0", "~"))
+    : field.split(".")
+
+const partOf = (value: Json | undefined, key: string): Json | undefined => {
+  if (typeof value !== "object" || value === null || value instanceof Decimal) return undefined
+  const name = !Array.isArray(value) ? key : /^\d+$/.test(key) ? Number(key) : -1
+  const lazy = lazyOf(value)
+  if (lazy !== undefined) return lazy.part(name)
+  return Object.hasOwn(value, name) ? Reflect.get(value, name) : undefined
+}
+
+/** Returns a function that reads the field of a payload. An empty `field` stands for the whole payload. */
+export const fieldValue = (field: string): ValueReader["valueOf"] => {
+  const keys = field === "" ? [] : keysOf(field)
+  return (payload) => {
+    const text = payload.toString()
+    const json = text.length > shortText ? readLazily(text) : readJson(text)
+    if (json instanceof JsonFault) return keys.length === 0 ? chartedNumber(text) : undefined
+    return chartedNumber(keys.reduce(partOf, json))
+  }
+}

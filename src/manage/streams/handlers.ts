@@ -1,0 +1,63 @@
+// Lists and clears streams, and answers with their messages.
+// Invariant: long answers are written here, because the schemas of the API would encode them at once and hold the
+// event loop.
+import { Effect } from "effect"
+import { HttpServerResponse } from "effect/http"
+import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { Invalid, Refused } from "../faults.ts"
+import { withinLimit } from "../pages.ts"
+import { bytesAnswer } from "../server/bytesAnswer.ts"
+import { type Handlers, logChange } from "../server/Handlers.ts"
+import { type ManagedNode, nodeName, runInSlices } from "../server/ManagedNode.ts"
+import type { MessagesPage, MessagesQuery, StreamsApi } from "./api.ts"
+import { exportRange } from "./exportRange.ts"
+import { listStreams } from "./listStreams.ts"
+import { findStream, nextPageCursor, openRange } from "./openRange.ts"
+import { reduceRange } from "./reduceRange.ts"
+import { writeMessages } from "./writeMessages.ts"
+
+export const handlers: Handlers<typeof StreamsApi> = (node) => ({
+  list: Effect.fnUntraced(function* ({ query: { covering } }) {
+    const streams = listStreams(node.services.streams.all(), nodeName(node))
+    if (covering === undefined) return { streams }
+    if (!validateTopicFilter(covering)) return yield* new Invalid({ message: "covering: expected a topic filter" })
+    const keepers = node.services.streams.covering(covering).map(({ name }) => name)
+    return { streams: streams.filter(({ name }) => keepers.includes(name)) }
+  }),
+  messages: ({ params: { name }, query }) => Effect.scoped(readPage(node, name, query)),
+  export: ({ params: { name }, query }) => exportRange(node, name, query),
+  chart: ({ params: { name }, query }) =>
+    Effect.map(
+      Effect.scoped(reduceRange(node, name, query)),
+      (chart) => jsonAnswer(Buffer.from(JSON.stringify(chart)))
+    ),
+  clear: Effect.fnUntraced(function* ({ params: { name } }) {
+    yield* findStream(node, name)
+    const deleted = yield* Effect.mapError(
+      node.services.streams.clear(name),
+      ({ message }) => new Refused({ message: `the store has not deleted all messages: ${message}` })
+    )
+    yield* logChange(node, "stream cleared by the administrator", { stream: name, messages: deleted })
+    return { deleted }
+  })
+})
+
+const jsonAnswer = (bytes: Uint8Array) =>
+  HttpServerResponse.raw(bytesAnswer(bytes, { headers: { "content-type": "application/json" } }))
+
+const readPage = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: MessagesQuery) {
+  const cursor = yield* openRange(node, name, query)
+  const { isAtEnd, losses, messages, missing } = yield* cursor.next(Math.max(1, withinLimit(query.limit)))
+  const head: Omit<MessagesPage, "messages"> = {
+    next: isAtEnd ? null : nextPageCursor(cursor),
+    cursor: cursor.position.toString(),
+    lost: losses,
+    missing
+  }
+  const parts = yield* runInSlices(
+    node,
+    () => writeMessages(messages, (message, index) => (index === 0 ? "" : ",") + JSON.stringify(message))
+  )
+  const start = Buffer.from(`${JSON.stringify(head).slice(0, -1)},"messages":[`)
+  return jsonAnswer(Buffer.concat([start, ...parts, Buffer.from("]}")]))
+})

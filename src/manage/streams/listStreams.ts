@@ -1,0 +1,36 @@
+// Describes the part of each stream that this node keeps, for the API and for the metrics.
+import type { Stream } from "../../stream/Stream.ts"
+import { sum } from "../combining.ts"
+import type { ListedStream, StreamPart } from "./api.ts"
+
+export const contentOf = ({ bytes, logs, readers }: Stream): Omit<StreamPart, "node"> => {
+  const filled = [...logs.values()].filter(({ messages }) => messages > 0)
+  const times = filled.flatMap(({ head, segments }) => [
+    (segments[0] ?? head).firstTime,
+    (head.count > 0 ? head : segments.at(-1) ?? head).lastTime
+  ])
+  return {
+    messages: sum(filled.map(({ messages }) => messages)),
+    bytes,
+    oldest_at: times.length === 0 ? null : Math.min(...times),
+    newest_at: times.length === 0 ? null : Math.max(...times),
+    readers
+  }
+}
+
+/** A stream that the settings do not have any more is listed without filters, until its messages have expired. */
+export const listStreams = (streams: ReadonlyArray<Stream>, node: string): ReadonlyArray<ListedStream> =>
+  streams.flatMap((stream) => {
+    const { logs: [[, log] = []], name, settings } = stream
+    const limits = settings ?? log?.row
+    if (limits === undefined) return []
+    const content = contentOf(stream)
+    return {
+      name,
+      filters: settings?.filters ?? [],
+      max_age_seconds: limits.maxAgeMillis === Infinity ? null : limits.maxAgeMillis / 1000,
+      max_bytes: limits.maxBytes,
+      ...content,
+      nodes: [{ node, ...content }]
+    }
+  })

@@ -1,0 +1,76 @@
+// Opens a cursor for the range that a request names. Pages, exports and charts all begin here.
+// Invariant: each open range counts against the share of its caller, until its scope ends.
+import { Effect } from "effect"
+import { Shares } from "../../http/Shares.ts"
+import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { commonFilter } from "../../mqtt/topicRelations.ts"
+import { Position } from "../../stream/reading/Position.ts"
+import type { CursorOptions } from "../../stream/reading/StreamCursor.ts"
+import { parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
+import { Caller, type CallerFacts } from "../Caller.ts"
+import { Invalid, Refused } from "../faults.ts"
+import { orNotFound } from "../server/Handlers.ts"
+import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import type { MessagesQuery } from "./api.ts"
+
+const sharesOf = oncePerNode(() => new Shares())
+
+export const findStream = ({ services: { streams } }: ManagedNode, name: string) =>
+  orNotFound(streams.find(name), `there is no stream ${name}`)
+
+/** The cursor of the next page has the end of the range. An end such as "now" would otherwise move with each page. */
+export const nextPageCursor = ({ position, until }: Pick<CursorOptions, "position" | "until">): string =>
+  `${position}_${until}`
+
+const invalid = (parameter: string, value: string | undefined, expected: string) =>
+  new Invalid({ message: `${parameter}: expected ${expected}, not ${JSON.stringify(value?.slice(0, 100))}` })
+
+const rangeOf = Effect.fnUntraced(
+  function* ({ services: { streams } }: ManagedNode, name: string, query: MessagesQuery) {
+    const { cursor, since = "earliest", until: end = "now" } = query
+    const now = Date.now()
+    const [start, until] = [parseStart(since, now), parseTime(end, now)]
+    if (start === undefined) return yield* invalid("since", since, startForms)
+    if (until === undefined) return yield* invalid("until", end, "now, an age such as 1h, an ISO time, or a Unix time")
+    if (cursor !== undefined) {
+      const [, text = "", fixedEnd = until] = /^([^_]+)(?:_(\d{1,16}))?$/.exec(cursor) ?? []
+      const position = Position.parse(text)
+      if (position === undefined) return yield* invalid("cursor", cursor, "next or cursor of an earlier answer")
+      return { position, until: Number(fixedEnd) }
+    }
+    if (query.until !== undefined && start._tag === "Since" && start.since > until) {
+      return yield* new Invalid({ message: `since is later than until: ${since} comes after ${end}` })
+    }
+    return { position: streams.positionAt(name, start), until }
+  }
+)
+
+const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, caller: CallerFacts) {
+  const { totals } = yield* findStream(node, name)
+  const refuse = (limit: string, reason: string) => {
+    const fields = { stream: name, caller: caller.name, limit }
+    node.services.log.about(caller.name, "warning", "stream: request refused, too many readers", fields)
+    return new Refused({ message: `${reason} (${limit}). Try again later.` })
+  }
+  if (!node.services.streams.admits(name)) {
+    return yield* refuse(`streams.${name}.max_readers`, `stream ${name} has too many readers`)
+  }
+  if (sharesOf(node).take(caller, node.currentSettings.http.maxStreams)) return
+  totals.readersRefused++
+  return yield* refuse("http.max_streams", `${caller.name} has no share for a further range`)
+})
+
+/** Opens a further cursor within a request that has its share. */
+export const openCursor = ({ services: { streams } }: ManagedNode, options: CursorOptions) =>
+  Effect.acquireRelease(Effect.sync(() => streams.open(options)), (cursor) => Effect.sync(() => cursor.close()))
+
+export const openRange = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: MessagesQuery) {
+  const { settings } = yield* findStream(node, name)
+  // "#" would leave out topics such as $SYS/#.
+  const { filter = settings?.filters.reduce(commonFilter) ?? "#" } = query
+  if (!validateTopicFilter(filter)) return yield* invalid("filter", filter, "a topic filter")
+  const range = yield* rangeOf(node, name, query)
+  const caller = yield* Caller
+  yield* Effect.acquireRelease(takeShare(node, name, caller), () => Effect.sync(() => sharesOf(node).giveBack(caller)))
+  return yield* openCursor(node, { subject: { stream: name, filter }, ...range, caller: caller.name })
+})
