@@ -146,8 +146,8 @@ const versions: ReadonlyMap<string, ProtocolVersion> = new Map<string, ProtocolV
   ["mqttv31", 3]
 ])
 
-export const versionOf = (args: ClientArguments<"version">): ProtocolVersion => {
-  const text = args.text("version") ?? "311"
+export const versionOf = (args: ClientArguments<"version">, otherwise = "311"): ProtocolVersion => {
+  const text = args.text("version") ?? otherwise
   const version = versions.get(text)
   if (version === undefined) throw new UsageFault(`-V ${text}: expected 5, 311 or 31`)
   return version
@@ -180,13 +180,19 @@ const expiryOf = (args: ClientArguments<SessionName>, isPersistent: boolean): nu
   return seconds === -1 ? forever : seconds
 }
 
+/** These count unless an option says something else. */
+interface SessionDefaults {
+  readonly defaultVersion?: string | undefined
+  readonly receiveMaximum?: number | undefined
+}
+
 export const sessionOf = (
   args: ClientArguments<SessionName>,
   properties: PacketProperties,
-  receiveMaximum?: number
+  { defaultVersion, receiveMaximum }: SessionDefaults = {}
 ): ClientSession => {
   // Any property selects MQTT 5, as in the mosquitto clients.
-  const version = args.has("property") ? 5 : versionOf(args)
+  const version = args.has("property") ? 5 : versionOf(args, defaultVersion)
   const [id, prefix] = [args.text("clientId"), args.text("idPrefix")]
   if (id !== undefined && prefix !== undefined) throw new UsageFault("use either -i or -I")
   if (version !== 5 && args.has("password") && !args.has("username") && !args.has("url")) {

@@ -99,6 +99,12 @@ export const pubOptions = {
 export const subOptions = {
   topic: { names: ["-t", "--topic"], value: "FILTER", help: "Subscribe to this topic filter; may be repeated" },
   qos: { names: ["-q", "--qos"], value: "N", help: "Highest QoS of the messages: 0, 1 or 2 (0)" },
+  since: {
+    names: ["--since"],
+    value: "START",
+    help: "Print the history first, from an age such as 1h, an ISO time, last10 or earliest. A stream must keep it"
+  },
+  until: { names: ["--until"], value: "END", help: "End after the messages up to an age, an ISO time, or now" },
   verbose: { names: ["-v", "--verbose"], help: "Print the topic before the payload" },
   format: {
     names: ["-F", "--format"],
@@ -184,7 +190,8 @@ export const clientCommands = {
     examples: [
       { command: "emqttd sub -t '#' -v", description: "Print all messages with their topics" },
       { command: "emqttd sub -t hall/lamp -C 1 -W 5", description: "Wait up to 5 seconds for one message" },
-      { command: "emqttd sub -t 'hall/#' -F '%I %t %p'", description: "Print time, topic and payload" }
+      { command: "emqttd sub -t 'hall/#' -F '%I %t %p'", description: "Print time, topic and payload" },
+      { command: "emqttd sub -t 'hall/#' --since 1h --until now", description: "Print the last hour, and end" }
     ]
   },
   bench: {

@@ -9,6 +9,7 @@ import { onSignals } from "../../platform/Signals.ts"
 import { BrokerClient, type ClientWatch } from "../../bridge/client/BrokerClient.ts"
 import { type BrokerFailed, reasonText } from "../../bridge/client/BrokerFailed.ts"
 import { reconnect } from "./reconnecting.ts"
+import { keptAt } from "./Replay.ts"
 import { StandardOutput } from "./StandardOutput.ts"
 import type { SubRequest } from "./subRequest.ts"
 
@@ -17,7 +18,7 @@ const timedOut = 27
 
 /** Returns the exit code. Rejects with a BrokerFailed. `warn` gets lines for people. */
 export const sub = async (request: SubRequest, warn: (line: string) => void): Promise<number> => {
-  const { count = Infinity, debug, broker, properties, session, share, sparkplug } = request
+  const { count = Infinity, debug, broker, properties, replay, session, share, sparkplug } = request
   /** Undefined while there is no connection. */
   let client: BrokerClient | undefined
   let connecting: Promise<BrokerClient> | undefined
@@ -78,13 +79,17 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
     if (isOver) return
     const { packetIdentifier, properties, qos, retain } = delivery
     const topic = topicOf(delivery)
+    if (replay?.takeNotice(topic, delivery.payload)) {
+      if (replay.exitCode !== undefined) finish(replay.exitCode)
+      return
+    }
     if (sparkplug?.note(topic, delivery.payload) === false) return
     if (request.retainedOnly && !retain) return finish(0)
     if (request.noRetained && retain) return
     if (request.filterOut.some((filter) => matches(filter, topic))) return
     if (request.removeRetained && retain) remove(topic)
     if (share === 1 || Math.random() < share) {
-      const time = performance.timeOrigin + performance.now()
+      const time = (replay && keptAt(properties)) ?? performance.timeOrigin + performance.now()
       const payload = sparkplug?.payloadOf(topic, delivery.payload) ?? delivery.payload
       const text = request.format({ topic, payload, qos, retain, packetIdentifier, properties }, time, warn)
       if (text !== undefined) output.write(text)
@@ -100,6 +105,7 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
     if (request.topics.length > 0) {
       const { qos, subscriptionOptions: options, topics: topicFilters } = request
       const codes = await connected.subscribe({ topicFilters, qos, options, properties: properties.subscribe })
+      if (replay !== undefined && !(await replay.isGranted(connected, codes))) return finish(1)
       for (const [index, code] of codes.entries()) {
         if (code >= 0x80) warn(`the broker refuses the subscription to ${topicFilters[index]}: ${reasonText(code)}`)
       }
@@ -124,6 +130,10 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
     const { failure } = failed
     // Two clients with the same id would disconnect each other again and again.
     if (failure._tag === "Ended" && failure.reasonCode === ReasonCode.SessionTakenOver) return fail(failed)
+    if (replay !== undefined && session.cleanStart) {
+      warn("the history would begin again after a reconnect. With -c -i ID it goes on at its position")
+      return fail(failed)
+    }
     warn(`${failed.message}; connecting again every second`)
     start(reconnect(broker, session, watch, () => isOver)).catch(fail)
   }

@@ -8,6 +8,7 @@ import { propertiesOf } from "./propertiesOf.ts"
 import { formatOption, type MessageFormat, payloadFormat, verboseFormat } from "./messageFormat.ts"
 import type { subOptions } from "./options.ts"
 import type { Warn } from "./printError.ts"
+import { Replay } from "./Replay.ts"
 import { SparkplugPrinting } from "./SparkplugPrinting.ts"
 
 type SubArguments = ClientArguments<keyof typeof subOptions>
@@ -36,6 +37,13 @@ const sparkplugOf = (args: SubArguments, topics: ReadonlyArray<string>, warn: Wa
   return process.stdout.isTTY && !args.has("format") ? new SparkplugPrinting([], warn) : undefined
 }
 
+const replayOf = (args: SubArguments, topics: ReadonlyArray<string>, warn: Warn): Replay | undefined => {
+  if (!args.has("since") && !args.has("until")) return undefined
+  const other = (["retainedOnly", "removeRetained"] as const).find((name) => args.has(name))
+  if (other !== undefined) throw new UsageFault(`${args.nameOf(other)} does not work with --since or --until`)
+  return new Replay(topics, args.text("since") ?? "earliest", args.text("until"), warn)
+}
+
 export const subRequest = (args: SubArguments, warn: Warn) => {
   const url = urlOf(args.text("url"))
   const topics = filters(args, "topic", url === undefined ? [] : [url.topic])
@@ -48,12 +56,18 @@ export const subRequest = (args: SubArguments, warn: Warn) => {
   }
   const count = args.integer("count", 1, Number.MAX_SAFE_INTEGER)
   const properties = propertiesOf(args.groups("property"))
+  const replay = replayOf(args, topics, warn)
   return {
     broker: brokerOf(args, warn, url),
-    // The broker should not send more messages than the user has asked for.
-    session: sessionOf(args, properties, count !== undefined && count < 20 ? count : undefined),
+    session: sessionOf(args, properties, {
+      // The broker should not send more messages than the user has asked for.
+      receiveMaximum: count !== undefined && count < 20 ? count : undefined,
+      // Only MQTT 5 gives the time of a kept message.
+      defaultVersion: replay === undefined ? undefined : "5"
+    }),
     properties,
-    topics,
+    topics: replay?.topicFilters ?? topics,
+    replay,
     unsubscribe,
     qos: args.qos("qos"),
     subscriptionOptions: (args.has("noRetained") ? SubscriptionOption.NoRetained : 0) |
