@@ -174,6 +174,9 @@ bench-store: build #: measure the store beside other brokers (RUNS=3 ONLY=offlin
 bench-store-size: build #: measure a store with millions of messages, and a sleeping client (STORED=1000000 MINUTES=60)
 	@$(BUN) scripts/bench/storeSize.ts
 
+bench-streams: build #: measure ranges, charts, replay, memory and disk of a large stream (MESSAGES=10000000 TOPICS=10000 RUNS=3 SECS=3)
+	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/streams.ts
+
 bench-overload: $(READY) #: measure the latency of connected clients under attack, into docs/overload.md (SECONDS=30)
 	@$(BUN) scripts/overload/overload.ts
 

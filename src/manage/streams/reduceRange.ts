@@ -39,7 +39,7 @@ const valueReaders = Effect.fnUntraced(function* (node: ManagedNode, name: strin
   const caller = (yield* Caller).name
   const births = yield* openCursor(node, { subject: { stream, filter }, position: new Position(0), until, caller })
   const names = alias === undefined && datatype === undefined
-    ? noNames
+    ? node.services.publish.hooks.births?.of(topic)?.names ?? noNames
     : new MetricNames([{ name: field, alias, datatype }])
   return sparkplugMetric(field, names, births)
 })
