@@ -31,6 +31,7 @@ const groups = {
     "cluster/{adoption*,allNodes,*[bB]rokers,chaos,ctl,failures,hopping,memberHealth,*[pP]rocesses}",
     "cluster/{returning,rotation,simulation,strangers,systemTopics,takeover,worker*}",
     "cluster/{failover,net}/*",
+    "settings/processes",
     "**/workers"
   ],
   "kills, outages and attacks": [

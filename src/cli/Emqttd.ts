@@ -133,15 +133,10 @@ const settingsOf = Effect.fnUntraced(function* (flags: Flags) {
 
 const settings = (flags: Flags) => Effect.catchTag(settingsOf(flags), "SettingsInvalid", tellFaults)
 
-/** Adds the stored settings. If the store cannot be read, the command says so and goes on without them. */
 const allSettings = Effect.gen(function* () {
   const loaded = yield* settings(yield* base)
-  const { withStoredOnDisk } = yield* Effect.promise(() => import("../app/settings/storedOnDisk.ts"))
-  return yield* Effect.catchTags(withStoredOnDisk(loaded), {
-    SettingsInvalid: tellFaults,
-    StoreFailure: ({ message }) =>
-      Effect.as(Console.error(`warning: the stored settings are left out: ${message}`), loaded)
-  })
+  const { addStoredSettings } = yield* Effect.promise(() => import("./addStoredSettings.ts"))
+  return yield* addStoredSettings(loaded)
 })
 
 const check = Command.make("check", {}, () =>

@@ -7,6 +7,7 @@ import { join } from "node:path"
 import { Refusal } from "../../src/cluster/links/handshake.ts"
 import { Broker } from "../../src/app/Broker.ts"
 import { ClusterRoutes } from "../../src/cluster/routes/ClusterRoutes.ts"
+import type { LoadedSettings } from "../../src/config/loadSettings.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { type ConnectOptions, TestClient, type Version } from "../support/TestClient.ts"
 
@@ -53,10 +54,10 @@ export class BrokerCluster {
   readonly nodes = new Map<string, ClusteredBroker>()
   private readonly directory = mkdtempSync(join(tmpdir(), "emqttd-nodes-"))
   private readonly folders = new Map<string, string>()
-  private readonly change: (settings: Settings) => Settings
+  private readonly change: (settings: Settings) => Settings | LoadedSettings
   private serial = 0
 
-  constructor(change: (settings: Settings) => Settings = (same) => same) {
+  constructor(change: (settings: Settings) => Settings | LoadedSettings = (same) => same) {
     this.change = change
   }
 

@@ -5,7 +5,12 @@ import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
 import type { InnerBroker } from "./innerBroker.ts"
 
 /** `body` is sent as JSON. */
-export const adminCall = async ({ broker }: InnerBroker, method: string, url: string, body?: unknown) => {
+export const adminCall = async (
+  { broker }: Pick<InnerBroker, "broker">,
+  method: string,
+  url: string,
+  body?: unknown
+) => {
   const socket = path.join(broker.services.settings.node.dataDir, "emqttd.sock")
   const sent = body === undefined
     ? { headers: {} }

@@ -8,7 +8,7 @@ import type { KeyFault } from "../../config/guard/tablesOf.ts"
 import { type LoadedSettings, SettingsInvalid } from "../../config/loadSettings.ts"
 import { noRevision, type Revision, type StoredValues } from "../../config/stored/Revision.ts"
 import { faultLine, fixedAt, storedSettingsMode, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
-import type { NodeOutcome } from "../../manage/config/api.ts"
+import type { NodeOutcome, NodeRevision } from "../../manage/config/api.ts"
 import type { Foreseen, Reloaded, ReloadPreview } from "../../manage/node/api.ts"
 import { writeApplied } from "./appliedFile.ts"
 import type { StoredAtStart } from "./loadStoredSettings.ts"
@@ -63,14 +63,20 @@ export class NodeSettings {
   }
 
   /** The reasons why the latest revision is not in force. */
-  get faults(): ReadonlyArray<string> {
+  private get faults(): ReadonlyArray<string> {
     if (this.mode === "on") return this.attempt.faults
     const isIgnored = valuesInEffect(this.inForce.base, this.revisions.latest.values).size > 0
     return isIgnored ? [this.whyIgnored] : []
   }
 
-  get needRestart(): ReadonlyArray<string> {
-    return changedForRestart(this.atStart.settings, this.inForce.loaded.settings)
+  get name(): string {
+    return this.host.services.settings.node.name
+  }
+
+  get state(): NodeRevision {
+    const { loaded, revision } = this.inForce
+    const need_restart = changedForRestart(this.atStart.settings, loaded.settings)
+    return { node: this.name, revision: revision.number, faults: this.faults, need_restart }
   }
 
   private get whyIgnored(): string {
@@ -199,12 +205,9 @@ export class NodeSettings {
   }
 
   private readonly faultsOf: Check = (settings) =>
-    Effect.flatMap(faultsCode, ({ nodeFaults }) => {
-      const { httpAddresses, listeners } = this.host
-      const mqtt = listeners.list().flatMap(({ port, status }) => status === "running" ? [port] : [])
+    Effect.flatMap(faultsCode, ({ nodeFaults, portsOf }) => {
       const missing = this.host.builtIn.uploads.missingIn(settings)
-      if (missing.length > 0) return Effect.succeed(missing)
-      return nodeFaults(settings, { mqtt, http: httpAddresses.map(({ port }) => port) })
+      return missing.length > 0 ? Effect.succeed(missing) : nodeFaults(settings, portsOf(this.host))
     }).pipe(
       Effect.catchDefect((defect) => Effect.succeed([{ key: "", message: `the check failed: ${String(defect)}` }]))
     )
@@ -225,7 +228,7 @@ export class NodeSettings {
   }
 
   private outcomeOf(state: NodeOutcome["state"], foreseen: Foreseen, faults: ReadonlyArray<string>): NodeOutcome {
-    return { node: this.host.services.settings.node.name, state, ...foreseen, faults }
+    return { node: this.name, state, ...foreseen, faults }
   }
 
   private get noteApplied(): Effect.Effect<void> {

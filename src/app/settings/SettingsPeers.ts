@@ -5,7 +5,7 @@
 import { Effect, Schema } from "effect"
 import { type Revision, type StoredValues, ValuePairs } from "../../config/stored/Revision.ts"
 import type { ApiHandler } from "../../manage/Caller.ts"
-import type { NodeOutcome } from "../../manage/config/api.ts"
+import type { Config, NodeOutcome, NodeRevision } from "../../manage/config/api.ts"
 import { jsonOf, whyRefused } from "../../manage/server/OtherNodes.ts"
 import { readJsonBody } from "../../manage/server/readJsonBody.ts"
 import { monotonicMillis } from "../../otp/monotonicMillis.ts"
@@ -16,9 +16,10 @@ const path = "/between-nodes/settings"
 
 const Question = Schema.Union([
   Schema.Struct({ asks: Schema.Literal("latest") }),
+  Schema.Struct({ asks: Schema.Literal("state") }),
   Schema.Struct({ asks: Schema.Literal("preview"), values: ValuePairs }),
   Schema.Struct({ asks: Schema.Literal("outcome"), id: Schema.String }),
-  Schema.Struct({ asks: Schema.Literal("claim"), id: Schema.String, number: Schema.Int }),
+  Schema.Struct({ asks: Schema.Literal("claim"), id: Schema.String, number: Schema.Int, node: Schema.String }),
   Schema.Struct({ asks: Schema.Literal("release"), id: Schema.String })
 ])
 type Question = typeof Question.Type
@@ -26,6 +27,7 @@ type Question = typeof Question.Type
 interface Answers {
   /** The id of the latest revision. */
   readonly latest: string
+  readonly state: NodeRevision
   readonly preview: NodeOutcome
   /** Null if the node has not tried the revision yet. */
   readonly outcome: NodeOutcome | null
@@ -35,7 +37,16 @@ interface Answers {
 
 type Reply<A> = { readonly answer: A } | { readonly reason: string; readonly isOldRelease: boolean }
 
-/** A claim ends after this time, because its node may have died. In ms, as the other times. */
+interface Claim {
+  readonly id: string
+  readonly number: number
+  readonly node: string
+  /** The claim ends with the link to its node, which may have died. */
+  readonly link: object | undefined
+  readonly endsAt: number
+}
+
+/** A claim ends after this time at the latest. In ms, as the other times. */
 const claimMillis = 15_000
 /** A node waits this long before it answers that it has not tried a revision. The asking node waits for two seconds. */
 const outcomeMillis = 1_500
@@ -49,7 +60,7 @@ export class SettingsPeers {
   private readonly own: NodeSettings
   private readonly cluster: ClusteredNode | undefined
   /** The revision that some node is making with the consent of this one. */
-  private claimed: { readonly id: string; readonly number: number; readonly until: number } | undefined
+  private claimed: Claim | undefined
 
   constructor(own: NodeSettings, cluster: ClusteredNode | undefined) {
     this.own = own
@@ -95,12 +106,21 @@ export class SettingsPeers {
   withClaim<A, E>({ id, number }: Revision, make: Effect.Effect<A, E>): Effect.Effect<A | undefined, E> {
     return Effect.gen({ self: this }, function* () {
       for (const node of [this.self, ...this.others].sort()) {
-        const reply = yield* this.ask(node, { asks: "claim", id, number })
+        const reply = yield* this.ask(node, { asks: "claim", id, number, node: this.self })
         if (!("answer" in reply)) continue
         return reply.answer ? yield* Effect.onError(make, () => this.ask(node, { asks: "release", id })) : undefined
       }
       return undefined
     })
+  }
+
+  /** Asks all nodes which revision they have in force. This node comes first. */
+  get states(): Effect.Effect<Pick<Config, "missing" | "nodes">> {
+    const ask = (node: string) => Effect.map(this.ask(node, { asks: "state" }), (reply) => ({ node, ...reply }))
+    return Effect.map(Effect.forEach([this.self, ...this.others], ask, { concurrency: "unbounded" }), (all) => ({
+      nodes: all.flatMap((one) => "answer" in one ? [one.answer] : []),
+      missing: all.flatMap((one) => "reason" in one ? [{ node: one.node, reason: one.reason }] : [])
+    }))
   }
 
   /** Asks all nodes what the values would do. This node comes first. */
@@ -120,7 +140,7 @@ export class SettingsPeers {
   }
 
   private get self(): string {
-    return this.own.outcome.node
+    return this.own.name
   }
 
   private get others(): ReadonlyArray<string> {
@@ -167,6 +187,8 @@ export class SettingsPeers {
     switch (question.asks) {
       case "latest":
         return Effect.sync(() => own.revisions.latest.id)
+      case "state":
+        return Effect.sync(() => own.state)
       case "preview":
         return own.preview(new Map(question.values))
       case "outcome":
@@ -189,11 +211,13 @@ export class SettingsPeers {
     }
   }
 
-  private grant({ id, number }: Pick<Revision, "id" | "number">, now: number): boolean {
+  private grant({ id, node, number }: Pick<Claim, "id" | "node" | "number">, now: number): boolean {
     const { claimed } = this
-    const isTaken = claimed !== undefined && claimed.number >= number && now < claimed.until
+    const peers = this.cluster?.links.peers
+    const isTaken = claimed !== undefined && claimed.number >= number && now < claimed.endsAt &&
+      peers?.get(claimed.node) === claimed.link
     if (isTaken || this.own.revisions.latest.number >= number) return false
-    this.claimed = { id, number, until: now + claimMillis }
+    this.claimed = { id, number, node, link: peers?.get(node), endsAt: now + claimMillis }
     return true
   }
 }

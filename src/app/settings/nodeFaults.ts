@@ -4,10 +4,11 @@ import type { KeyFault } from "../../config/guard/tablesOf.ts"
 import { enabledHttpListeners, httpTable } from "../../config/httpListeners.ts"
 import { httpDefaults } from "../../config/sections/http.ts"
 import { unixPathOf } from "../../config/sections/listener.ts"
-import { defaultWebSocketListener, type Settings } from "../../config/Settings.ts"
+import { defaultWebSocketListener, type ListenerSettings, type Settings } from "../../config/Settings.ts"
 import { tcp } from "../../platform/runtimeTcp.ts"
-import type { TcpHandlers } from "../../platform/Tcp.ts"
+import { hostPort, type TcpHandlers } from "../../platform/Tcp.ts"
 import { accessFaults, certificateFaults, messageRuleFaults } from "./fileFaults.ts"
+import type { SettingsHost } from "./SettingsHost.ts"
 
 /** The ports that this process has open. A listener may take over a port from another one of its kind. */
 export interface OpenPorts {
@@ -15,14 +16,26 @@ export interface OpenPorts {
   readonly http: ReadonlyArray<number>
 }
 
-export const nodeFaults = Effect.fnUntraced(function* (settings: Settings, open: OpenPorts) {
-  const faults: ReadonlyArray<KeyFault> = [
+const isAsked = (listener: ListenerSettings): boolean => listener.enabled && listener !== defaultWebSocketListener
+
+/** A listener that an operator has stopped counts too. */
+export const portsOf = ({ currentSettings, httpAddresses, listeners }: SettingsHost): OpenPorts => ({
+  mqtt: [...currentSettings.listeners.filter(isAsked), ...listeners.list().filter(({ status }) => status === "running")]
+    .map(({ port }) => port),
+  http: httpAddresses.map(({ port }) => port)
+})
+
+/** Without `open` it tries no port. */
+export const nodeFaults = Effect.fnUntraced(function* (
+  settings: Settings,
+  open?: OpenPorts
+): Effect.fn.Return<ReadonlyArray<KeyFault>> {
+  return [
     ...yield* accessFaults(settings),
     ...yield* certificateFaults(settings),
     ...(yield* messageRuleFaults(settings)).map(faultOfLine),
-    ...yield* portFaults(settings, open)
+    ...(open === undefined ? [] : yield* portFaults(settings, open))
   ]
-  return faults
 })
 
 /** Splits "message_rules.a.sql:1:8: expected FROM" into its key and "line 1, column 8: expected FROM". */
@@ -36,28 +49,29 @@ const turnAway: TcpHandlers<void> = { open: (socket) => socket.destroy(), data()
 /** The broker goes on without a default listener whose port is in use. So those are left out. */
 const portFaults = (settings: Settings, open: OpenPorts): Effect.Effect<ReadonlyArray<KeyFault>> => {
   const { http, listeners, node: { worker } } = settings
-  const wanted = [
-    ...listeners.filter((one) => one.enabled && one !== defaultWebSocketListener && !open.mqtt.includes(one.port))
-      .map(({ address, name, port }) => ({ table: `listeners.${name}`, address, port, reusePort: worker > 0 })),
-    ...(worker > 1 ? [] : enabledHttpListeners(settings))
-      .filter(({ name, port }) => !(name === "http" && http === httpDefaults) && !open.http.includes(port))
-      .map((one) => ({ table: httpTable(one), address: one.address, port: one.port, reusePort: false }))
-  ].filter(({ address }) => unixPathOf(address) === undefined)
-  const tried = Effect.partition(
-    wanted,
-    ({ table, ...options }) =>
-      options.port === 0 && options.reusePort
-        ? Effect.fail<KeyFault>({
-          key: `${table}.port`,
-          message: "0 does not work with several workers; choose a port"
-        })
-        : Effect.mapError(
-          Effect.scoped(tcp.listen({ ...options, backlog: 1 }, turnAway)),
-          ({ message, reason }): KeyFault => ({
-            key: `${table}.${reason === "AddressNotAvailable" ? "address" : "port"}`,
-            message
-          })
-        )
-  )
-  return Effect.map(tried, ([, faults]) => faults)
+  const ofHttp = worker > 1 ? [] : enabledHttpListeners(settings)
+  const tried = [
+    ...listeners.filter(isAsked).map((one) => tryPort(`listeners.${one.name}`, one, open.mqtt, worker > 0)),
+    ...ofHttp.filter(({ name }) => name !== "http" || http !== httpDefaults)
+      .map((one) => tryPort(httpTable(one), one, open.http, false))
+  ]
+  return Effect.map(Effect.partition(tried, (one) => one), ([, faults]) => faults)
+}
+
+/** If this process has the port already, only the address is tried. */
+const tryPort = (
+  table: string,
+  { address, port }: Pick<ListenerSettings, "address" | "port">,
+  open: ReadonlyArray<number>,
+  reusePort: boolean
+): Effect.Effect<unknown, KeyFault> => {
+  if (unixPathOf(address) !== undefined) return Effect.void
+  if (port === 0 && reusePort) {
+    return Effect.fail({ key: `${table}.port`, message: "0 does not work with several workers; choose a port" })
+  }
+  const listening = tcp.listen({ address, port: open.includes(port) ? 0 : port, backlog: 1, reusePort }, turnAway)
+  return Effect.mapError(Effect.scoped(listening), ({ detail, reason }) => ({
+    key: `${table}.${reason === "AddressNotAvailable" ? "address" : "port"}`,
+    message: `cannot listen on ${hostPort(address, port)}: ${detail}`
+  }))
 }

@@ -9,13 +9,13 @@ import { type Change, changeValues } from "../../config/stored/changeValues.ts"
 import { noRevision, recordOf, revisionAfter, revisionKind } from "../../config/stored/Revision.ts"
 import { faultLine, storedOrigin, withStored } from "../../config/stored/withStored.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
+import { errorCode } from "../../platform/errors.ts"
 import { type Engine, noChanges, type StoreFailure } from "../../store/Engine.ts"
 import { memberStore } from "../../store/workers/WorkerStore.ts"
 import { keepsNothing, openReader } from "../../store/workers/workerStores.ts"
 import { readApplied, writeApplied } from "./appliedFile.ts"
-import { nodeFaults } from "./nodeFaults.ts"
 import { readRevisions } from "./Revisions.ts"
-import { usableSettings } from "./usableSettings.ts"
+import { type UsableSettings, usableSettings } from "./usableSettings.ts"
 
 /**
  * Reads the latest revision from the store of the node, or of its first worker. The node may be running. A database is
@@ -28,27 +28,31 @@ export const latestOnDisk = Effect.fnUntraced(function* (base: LoadedSettings) {
   if (admin.storedSettings !== "on" || keepsNothing(settings)) return noRevision
   if (store.engine === "postgres" && (yield* readApplied(node.dataDir)) === undefined) return noRevision
   const first = yield* memberStore(node.workers > 1 ? settingsOfWorker(settings, 1) : settings)
-  if (store.engine === "sqlite" && !fs.existsSync(first.file)) return noRevision
+  if (store.engine === "sqlite" && isMissing(first.file)) return noRevision
   return (yield* readRevisions(yield* openReader(first))).revisions[0] ?? noRevision
 }, Effect.scoped)
+
+/** False if this user may not look into the data directory. Opening the store then says so. */
+const isMissing = (file: string): boolean =>
+  Result.match(Result.try(() => fs.statSync(file)), {
+    onSuccess: ({ size }) => size === 0,
+    onFailure: (error) => errorCode(error) !== "EACCES"
+  })
 
 const invalid = (faults: ReadonlyArray<KeyFault>) =>
   new SettingsInvalid({ faults: faults.map((fault) => `${storedOrigin}: ${faultLine(fault)}`) })
 
-/** Adds the stored settings to `base`. Fails if they have faults, or if the store cannot be read. */
-export const withStoredOnDisk = Effect.fnUntraced(function* (
-  base: LoadedSettings
-): Effect.fn.Return<LoadedSettings, SettingsInvalid | StoreFailure> {
-  const { values } = yield* latestOnDisk(base)
-  return yield* Effect.mapError(Effect.fromResult(withStored(base, values)), invalid)
-})
-
-/** Returns the settings with those stored ones that work on this machine. */
-export const workingOnDisk = Effect.fnUntraced(function* (base: LoadedSettings) {
-  const latest = yield* latestOnDisk(base)
-  const { loaded } = yield* usableSettings(base, [latest], (next) => nodeFaults(next, { mqtt: [], http: [] }))
-  return loaded.settings
-})
+/** Returns the settings that the node would start with, if all its ports are free. */
+export const usableOnDisk = (base: LoadedSettings): Effect.Effect<UsableSettings, StoreFailure> =>
+  Effect.flatMap(
+    latestOnDisk(base),
+    (latest) =>
+      usableSettings(base, [latest], (next) =>
+        Effect.flatMap(
+          Effect.promise(() => import("./nodeFaults.ts")),
+          ({ nodeFaults }) => nodeFaults(next)
+        ))
+  )
 
 /** Writes a revision into the store of a node that does not run. Returns the settings that the node will have. */
 export const storeSettings = Effect.fnUntraced(function* (

@@ -43,8 +43,8 @@ export const fitStoresToWorkers = Effect.fnUntraced(
 /** The stores may have messages of stored bridges and message rules. */
 const regroup = Effect.fnUntraced(function* (base: LoadedSettings, groups: Regrouping) {
   const { regroupStores } = yield* Effect.promise(() => import("../../app/workers/regroupStores.ts"))
-  const { workingOnDisk } = yield* Effect.promise(() => import("../../app/settings/storedOnDisk.ts"))
-  yield* regroupStores(yield* workingOnDisk(base), groups)
+  const { usableOnDisk } = yield* Effect.promise(() => import("../../app/settings/storedOnDisk.ts"))
+  yield* regroupStores((yield* usableOnDisk(base)).loaded.settings, groups)
 })
 
 const nameAtStart = (settings: Settings, worker: number): string =>

@@ -3,7 +3,7 @@
 // Invariant: no answer contains a secret. It has ******** in its place.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { alone, merged, missing } from "../combining.ts"
+import { alone, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../faults.ts"
 import { Foreseen } from "../node/api.ts"
@@ -183,7 +183,7 @@ export const ConfigApi = group("config", {
     summary: "Show the stored settings",
     description:
       "Answers with the latest revision, its keys, the keys that file, environment and flags set, and the revision of each node.",
-    combining: merged<Config>("members", (all) => ({ ...all[0], nodes: all.flatMap(({ nodes }) => nodes) }))
+    combining: alone
   }),
   endpoint(
     HttpApiEndpoint.patch("change", "/", {

@@ -113,7 +113,7 @@ const restore = Command.make("restore", {
   ...changeFlags
 }, change).pipe(Command.withDescription("Make a new revision with the settings of an earlier one"))
 
-const configLines = ({ nodes, read_only_because, revision, stored }: Config): ReadonlyArray<string> => [
+const configLines = ({ missing = [], nodes, read_only_because, revision, stored }: Config): ReadonlyArray<string> => [
   `revision ${revision}`,
   ...(read_only_because === undefined ? [] : [plain(read_only_because)]),
   ...stored.map(({ key, overridden_by, value }) =>
@@ -123,7 +123,8 @@ const configLines = ({ nodes, read_only_because, revision, stored }: Config): Re
   ...nodes.flatMap(({ faults, need_restart, node, revision }) => [
     `${plain(node)}: revision ${revision}`,
     ...indented([...faults, ...restartLines(need_restart)])
-  ])
+  ]),
+  ...missing.map(({ node, reason }) => plain(`${node}: ${reason}`))
 ]
 
 const show = Command.make("show", {}, () => askAndPrint((api) => api.config.show(), configLines)).pipe(

@@ -6,7 +6,7 @@ import { listSettings } from "../../config/listSettings.ts"
 import { differenceOf, shownValue } from "../../config/stored/shownValues.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import type { Handlers } from "../server/Handlers.ts"
-import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { Config, ConfigApi, RevisionEntry } from "./api.ts"
 import { changeSettings, revisionNamed } from "./changeSettings.ts"
 import { describeSettings } from "./describeSettings.ts"
@@ -19,7 +19,8 @@ export const handlers: Handlers<typeof ConfigApi> = (node) => {
   return {
     change: ({ payload }) => changeSettings(node, payload),
     // These two answers bypass their schema, which would write null for each missing field.
-    show: () => Effect.succeed(HttpServerResponse.jsonUnsafe(configOf(node))),
+    show: () =>
+      Effect.map(node.settingsPeers.states, (all) => HttpServerResponse.jsonUnsafe({ ...configOf(node), ...all })),
     schema: ({ query }) =>
       Effect.succeed(HttpServerResponse.jsonUnsafe({ tables: describeSettings(query.table?.split(",")) })),
     history: () => Effect.succeed({ revisions: historyOf(node) }),
@@ -36,8 +37,8 @@ export const handlers: Handlers<typeof ConfigApi> = (node) => {
   }
 }
 
-const configOf = (node: ManagedNode): Config => {
-  const { faults, inForce: { base, loaded, revision }, needRestart, revisions: { latest } } = node.nodeSettings
+const configOf = (node: ManagedNode): Omit<Config, "nodes"> => {
+  const { inForce: { base, loaded }, revisions: { latest } } = node.nodeSettings
   const reason = readOnlyBecause(node)
   return {
     revision: latest.number,
@@ -45,8 +46,7 @@ const configOf = (node: ManagedNode): Config => {
     read_only_because: reason,
     stored: [...latest.values].sort(([one], [other]) => one < other ? -1 : 1)
       .map(([key, value]) => ({ key, value: shownValue(key, value), overridden_by: fixedAt(base, key) })),
-    fixed: listSettings(loaded.settings, [loaded]).filter(({ key }) => fixedAt(base, key) !== undefined),
-    nodes: [{ node: nodeName(node), revision: revision.number, faults, need_restart: needRestart }]
+    fixed: listSettings(loaded.settings, [loaded]).filter(({ key }) => fixedAt(base, key) !== undefined)
   }
 }
 

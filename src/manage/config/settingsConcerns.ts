@@ -14,8 +14,15 @@ interface SettingsConcern {
 const someOf = (keys: ReadonlyArray<string>): string =>
   keys.slice(0, 5).join(", ") + (keys.length > 5 ? ` and ${keys.length - 5} more` : "")
 
+/** Such a member does not tell the others the value of admin.stored_settings. A stand-in tells them no settings at all. */
+const ofEarlierReleases = ({ clusteredNode }: ManagedNode): ReadonlyArray<string> =>
+  [...clusteredNode?.links.peers.values() ?? []].filter(({ name, version }) => {
+    const told = clusteredNode?.introductions.details.get(name)?.settings ?? new Map()
+    return version < 2 || (told.size > 0 && !told.has("admin.stored_settings"))
+  }).map(({ name }) => name)
+
 export function* settingsConcerns(node: ManagedNode): Iterable<SettingsConcern> {
-  const { faults, inForce, mode, needRestart, revisions } = node.nodeSettings
+  const { inForce, mode, revisions, state: { faults, need_restart } } = node.nodeSettings
   const { latest } = revisions
   const kind = "settings"
   if (faults.length > 0) {
@@ -23,17 +30,20 @@ export function* settingsConcerns(node: ManagedNode): Iterable<SettingsConcern> 
     const message = `It has not applied revision ${latest.number}: ${faults.slice(0, 3).join("; ")}.${instead}`
     yield { kind, subject: nodeName(node), message }
   }
+  for (const subject of latest.values.size === 0 ? [] : ofEarlierReleases(node)) {
+    yield { kind, subject, message: "Its release has no stored settings, so it may let other clients in. Upgrade it." }
+  }
   for (const { author, id, node: maker, time, values } of revisions.unsettled) {
     const keys = someOf(differenceOf(latest.values, values).map(({ key }) => key))
     const message = `${author} made it on ${maker} while the cluster was split, and another revision has won. ` +
       `They differ in ${keys}. Choose one with: emqttd ctl config restore ${id} (or ${latest.number})`
     yield { kind, subject: `revision ${id}`, message, since: time }
   }
-  if (needRestart.length > 0) {
+  if (need_restart.length > 0) {
     yield {
       kind,
       subject: `restart of ${nodeName(node)}`,
-      message: `These changes wait for it: ${someOf(needRestart)}.`
+      message: `These changes wait for it: ${someOf(need_restart)}.`
     }
   }
   const overridden = [...latest.values.keys()].flatMap((key) => {

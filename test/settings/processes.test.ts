@@ -1,0 +1,186 @@
+// Stored settings with real processes: the commands, workers, PostgreSQL, a kill, and a node of an earlier release.
+// FORMER names the executable of a release without stored settings. KILLS is the number of kills, 2 by default.
+import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
+import { Effect } from "effect"
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { setTimeout as sleep } from "node:timers/promises"
+import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
+import { EmqttdProcess, run } from "../cli/EmqttdProcess.ts"
+import { NodeFarm } from "../cluster/ClusterNode.ts"
+import { freePort } from "../support/freePort.ts"
+import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { TestClient } from "../support/TestClient.ts"
+import { anonymousGets } from "./calls.ts"
+
+let cwd: string
+let port: number
+let started: Array<EmqttdProcess>
+
+beforeEach(async () => {
+  cwd = mkdtempSync(join(tmpdir(), "emqttd-stored-"))
+  port = await freePort()
+  started = []
+  writeSettings()
+})
+afterEach(() => {
+  for (const one of started) one.kill()
+  rmSync(cwd, { recursive: true, force: true })
+})
+
+const writeSettings = (more = "") =>
+  writeFileSync(
+    join(cwd, "emqttd.toml"),
+    `[http]\nenabled = false\n[listeners.tcp]\naddress = "127.0.0.1"\nport = ${port}\n${more}`
+  )
+
+const start = async (...args: ReadonlyArray<string>) => {
+  const broker = new EmqttdProcess(args, { cwd })
+  started.push(broker)
+  await broker.told(args.includes("--workers") ? /all workers are ready/ : /is ready/)
+  return broker
+}
+const stop = (broker: EmqttdProcess) => (broker.signal("SIGTERM"), broker.ended)
+const emqttd = (...args: ReadonlyArray<string>) => run(args, { cwd })
+
+/** Asks the socket of ctl without a further process. */
+const ask = async (method: string, path: string, body?: unknown) => {
+  const sent = { method, headers: {}, ...(body === undefined ? {} : { body: Buffer.from(JSON.stringify(body)) }) }
+  const url = new URL(`/api/v1/${path}`, "http://localhost")
+  return JSON.parse(await (await Effect.runPromise(requestHttpSocket(join(cwd, "data/emqttd.sock"), url, sent))).text())
+}
+
+describe("stored settings", { timeout: 120_000 }, () => {
+  it("are changed with ctl, and the other commands know them", async () => {
+    const broker = await start()
+    const bridge = [
+      `bridges.own.addresses=mqtt://127.0.0.1:${port}`,
+      `bridges.own.topics=[{ filter = "a/#", direction = "out" }]`
+    ]
+    const set = await run(["ctl", "config", "set", ...bridge, "bridges.own.start=manual", "auth_jwt.secret=-"], {
+      cwd,
+      input: "hunter\n"
+    })
+    assert.match(
+      set.stdout,
+      /^revision 1\n\+ auth_jwt\.secret = "\*{8}"\n[^]*: applied\n {2}adds bridge own\n/,
+      set.stderr
+    )
+    const [refused, history, exported, dump, tested] = await Promise.all([
+      emqttd("ctl", "config", "set", "listeners.tcp.port=1"),
+      emqttd("ctl", "config", "history"),
+      emqttd("ctl", "config", "export"),
+      emqttd("config", "dump"),
+      emqttd("bridge", "test", "own")
+    ])
+    assert.deepStrictEqual([refused.code, tested.code], [1, 0], tested.stderr)
+    assert.match(refused.stderr, /^emqttd: listeners\.tcp\.port: it is set by emqttd\.toml:5/)
+    assert.match(history.stdout, /^revision 1, .* by ctl on /)
+    for (const { stdout } of [exported, dump]) assert.include(stdout, "[bridges.own]")
+    assert.notInclude(JSON.stringify([set, history, exported, dump, broker.stderr]), "hunter")
+
+    const client = await (await TestClient.open(port, 5)).connect({ clientId: "stays" })
+    writeSettings("enabled = false")
+    const tried = await emqttd("ctl", "reload", "--dry-run")
+    assert.match(tried.stdout, /: closes listener tcp, disconnects 1 client\n$/)
+    await client.ping()
+    client.drop()
+  })
+
+  it("do not make `check` fail, and it warns of a listener that closes port 8083", async () => {
+    const [broker, other] = [await start(), await freePort()]
+    await ask("PATCH", "config", { set: { "listeners.b": { address: "127.0.0.1", port: other } } })
+    await stop(broker)
+    writeFileSync(join(cwd, "emqttd.toml"), `[listeners.own]\naddress = "127.0.0.1"\nport = ${other}`)
+    const { code, stderr } = await emqttd("check")
+    assert.strictEqual(code, 0)
+    assert.match(stderr, /warning: stored settings: listeners\.own\.port: .* in use by listeners\.b/)
+    assert.match(stderr, /warning: .* default WebSocket listener on port 8083 is closed/)
+  })
+
+  it("reach all workers, and a new worker starts with them", async () => {
+    const alone = await start()
+    await ask("PATCH", "config", { set: { "router.topic_cache": 512, "access.anonymous": "nowhere" } })
+    await stop(alone)
+    const workers = await start("--workers", "2")
+    const inForce = (await ask("GET", "config")).nodes
+    assert.deepStrictEqual(
+      inForce.map(({ need_restart, revision }: Record<string, unknown>) => [revision, need_restart]),
+      [[1, []], [1, []]]
+    )
+    const other = await freePort()
+    const { nodes } = await ask("PATCH", "config", {
+      unset: ["access"],
+      set: { "listeners.b": { address: "127.0.0.1", port: other } }
+    })
+    assert.deepStrictEqual(nodes.map(({ state }: { state: string }) => state), ["applied", "applied"])
+    for (let client = 0; client < 10; client++) assert.strictEqual(await anonymousGets(other), 0)
+    assert.match((await ask("PATCH", "config", { set: { "listeners.b.port": 0 } })).message, /several workers/)
+    await stop(workers)
+  })
+
+  it.skipIf(missingPostgres !== undefined)("are in PostgreSQL, so they outlive the data directory", async () => {
+    const database = PostgresServer.start()
+    try {
+      writeSettings(`[store]\nengine = "postgres"\nurl = "${database.url("stored")}"`)
+      const first = await start()
+      await ask("PATCH", "config", { set: { "access.anonymous": "nowhere" } })
+      await stop(first)
+      rmSync(join(cwd, "data"), { recursive: true })
+      const second = await start()
+      assert.strictEqual(await anonymousGets(port), 0x87)
+      assert.include((await emqttd("config", "dump")).stdout, `anonymous = "nowhere"`)
+      await stop(second)
+    } finally {
+      database.stop()
+    }
+  })
+
+  it("are the old or the new ones after a kill in the middle of a change", async () => {
+    const setAll = (value: number) =>
+      ask("PATCH", "config", { set: { "limits.message_rate": value, "zones.z.queue.capacity": value } })
+    let broker = await start()
+    let answered = (await setAll(1)).revision
+    for (let kill = 0; kill < Number(process.env["KILLS"] ?? 2); kill++) {
+      await setAll(++answered)
+      const changing = async () => {
+        for (;;) answered = (await setAll(answered + 1)).revision
+      }
+      const ended = changing().catch(() => "the broker is gone")
+      await sleep(20 + kill * 7 % 50)
+      broker.signal("SIGKILL")
+      await Promise.all([broker.ended, ended])
+
+      broker = await start()
+      const { revision } = await ask("GET", "config")
+      assert.oneOf(revision, [answered, answered + 1])
+      const stored = (await ask("GET", "settings")).filter(({ origin }: { origin: string }) => origin === "stored")
+      assert.deepStrictEqual(stored.map(({ value }: { value: number }) => value), [revision, revision])
+      answered = revision
+    }
+  })
+
+  it.skipIf(process.env["FORMER"] === undefined)(
+    "name a node of an earlier release, which gets them with its upgrade",
+    async () => {
+      const farm = new NodeFarm()
+      try {
+        farm.args = ["--set", "http.enabled=false"]
+        const next = await farm.start("next@test")
+        farm.executable = process.env["FORMER"]
+        const former = await farm.start("former@test", "--cluster", next.address)
+        await next.linkedTo("former@test")
+        const { stdout } = await next.ctl("config", "set", "access.anonymous=nowhere")
+        assert.match(stdout, /former@test: uses no stored settings\n {2}its release has no stored settings/)
+        assert.match((await next.ctl("attention")).stdout, /former@test.*Upgrade it/)
+        assert.strictEqual(await anonymousGets(former.port), 0)
+        await former.kill()
+        farm.executable = undefined
+        assert.strictEqual(await anonymousGets((await farm.start("former@test", "--cluster", next.address)).port), 0x87)
+      } finally {
+        farm.close()
+      }
+    }
+  )
+})
