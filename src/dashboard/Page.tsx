@@ -2,22 +2,25 @@
 import type { ComponentChildren, FunctionComponent } from "preact"
 import { useErrorBoundary, useLayoutEffect } from "preact/hooks"
 import { Access } from "./access/Access.tsx"
+import { Bridges } from "./bridges/Bridges.tsx"
 import { Clients } from "./clients/Clients.tsx"
+import { Saved } from "./forms/saveChange.tsx"
 import { Navigation } from "./frame/Navigation.tsx"
 import { StateLine } from "./frame/StateLine.tsx"
 import { Listeners } from "./listeners/Listeners.tsx"
 import { LoginForm } from "./LoginForm.tsx"
+import { MessageRules } from "./messageRules/MessageRules.tsx"
 import { Overview } from "./overview/Overview.tsx"
+import { Changes } from "./settings/Changes.tsx"
+import { Settings } from "./settings/Settings.tsx"
 import { login } from "./state/api.ts"
 import { type PartName, route } from "./state/route.ts"
 import { useShared } from "./state/Shared.ts"
 import { useKey } from "./state/useKey.ts"
-import { Bridges } from "./system/Bridges.tsx"
+import { Streams } from "./streams/Streams.tsx"
 import { Cluster } from "./system/Cluster.tsx"
 import { Log } from "./system/Log.tsx"
-import { MessageRules } from "./system/MessageRules.tsx"
 import { Plugins } from "./system/Plugins.tsx"
-import { Settings } from "./system/Settings.tsx"
 import { TestClient } from "./testClient/TestClient.tsx"
 import { texts } from "./texts.ts"
 import { Topics } from "./topics/Topics.tsx"
@@ -26,18 +29,18 @@ import { Fault, Toast } from "./widgets/notices.tsx"
 
 const parts: Readonly<Record<PartName, FunctionComponent>> = {
   overview: Overview,
-  listeners: Listeners,
-  changes: Settings,
   clients: Clients,
   topics: Topics,
+  streams: Streams,
   try: TestClient,
+  listeners: Listeners,
   access: Access,
   bridges: Bridges,
   rules: MessageRules,
-  streams: Settings,
   plugins: Plugins,
   cluster: Cluster,
   settings: Settings,
+  changes: Changes,
   log: Log
 }
 
@@ -54,6 +57,7 @@ export const Page = () => {
       <StateLine />
       <Navigation />
       <main>
+        <Saved />
         <Guarded key={part}>
           <Part />
         </Guarded>

@@ -1,10 +1,12 @@
 // The texts of the page. The larger parts have theirs in their folders. Reasons, events and log lines come from the broker.
 import { accessTexts } from "./access/texts.ts"
 import { counted, numberText } from "./format/numbers.ts"
+import { formTexts } from "./forms/texts.ts"
 import { topicTexts } from "./topics/texts.ts"
 
 export const texts = {
   ...accessTexts,
+  ...formTexts,
   ...topicTexts,
   parts: {
     overview: "Overview",
@@ -61,6 +63,8 @@ export const texts = {
     expires: "Expires",
     filter: "Topic filter",
     listener: "Listener",
+    messagesIn: "In",
+    messagesOut: "Out",
     name: "Name",
     node: "Node",
     password: "Password",
@@ -172,6 +176,8 @@ export const texts = {
     certificate: "Certificate",
     mountpoint: "Mount point",
     expiry: "Session expiry",
+    messagesIn: "Messages in",
+    messagesOut: "Messages out",
     queued: "Queued",
     inFlight: "In flight",
     will: "Will",
@@ -237,23 +243,6 @@ export const texts = {
         counted(most, "message")
       } came in a second. Use a narrower filter, or the topic tree.`
   },
-  bridges: {
-    none: "There is no bridge. A table [bridges.NAME] in the settings connects this broker to another one.",
-    out: "Out/s",
-    in: "In/s",
-    start: { verb: "Start", title: "Start this bridge?" },
-    stop: { verb: "Stop", title: "Stop this bridge?", effect: "Its messages wait until you start it again." }
-  },
-  messageRules: {
-    title: "Message rules",
-    none: "There is no rule. A table [message_rules.NAME] in the settings brings messages into a database or a file.",
-    sink: "Sink",
-    republish: "another topic",
-    matched: "Matched",
-    written: "Written",
-    refused: "Refused",
-    retry: (count: number) => ({ verb: "Retry", title: `Try ${counted(count, "refused result")} again?` })
-  },
   plugins: {
     none: `There is no plugin. "emqttd plugin new NAME" writes one.`,
     calls: "Calls",
@@ -262,23 +251,12 @@ export const texts = {
   },
   cluster: {
     nodes: "Nodes",
-    listeners: "Listeners",
     version: "Version",
     memory: "Memory",
     uptime: "Uptime",
-    limit: "Limit",
     alone: "This node is in no cluster.",
     noMajority: "This node sees at most half of the members.",
     unreachable: (address: string, reason: string) => `This node cannot reach ${address}: ${reason}`
-  },
-  settings: {
-    changed: "Changed",
-    all: "All",
-    search: "Search the settings",
-    origin: "Set by",
-    none: "All settings have their defaults.",
-    noMatch: "No setting matches.",
-    hint: `To change a setting, edit the file and run "emqttd ctl reload".`
   },
   log: {
     search: "Filter by level or text",

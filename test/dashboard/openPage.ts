@@ -50,16 +50,39 @@ export const openPage = async (browser, base: string, link = `${base}/`, options
   const press = (name: string, within = page) => within.getByRole("button", { name, exact: true }).first().click()
   const sees = (text: string | RegExp, within = page) => within.getByText(text).first().waitFor()
   const loaded = () => page.locator("[aria-busy=true]").first().waitFor({ state: "detached" })
-  const fill = async (within, fields: Record<string, string>, verb: string) => {
+  const enter = async (fields: Record<string, string>, within = page) => {
     for (const [label, value] of Object.entries(fields)) await within.getByLabel(label, { exact: true }).fill(value)
+  }
+  const fill = async (within, fields: Record<string, string>, verb: string) => {
+    await enter(fields, within)
     await press(verb, within)
+  }
+  const view = async (isNarrow: boolean) => {
+    await page.setViewportSize({ width: isNarrow ? 360 : 1440, height: 900 })
+    await page.emulateMedia({ colorScheme: isNarrow ? "dark" : "light" })
+    await page.locator(`[data-theme=${isNarrow ? "dark" : "light"}]`).waitFor()
   }
   return {
     page,
     region,
     press,
     sees,
+    enter,
     fill,
+    show: (hash: string) => page.evaluate(`location.hash = ${JSON.stringify(hash)}`),
+    /** Uploads a file for the setting with this key, and waits until the form has its stored name. */
+    upload: async (key: string, file: string) => {
+      const chooser = page.locator(`input[type=file][name=${key}]`)
+      await chooser.setInputFiles(file)
+      await chooser.locator("..").locator("option:checked:not([value=''])").waitFor({ state: "attached" })
+    },
+    download: async (name: string, role = "button"): Promise<string> => {
+      const [download] = await Promise.all([
+        page.waitForEvent("download"),
+        page.getByRole(role, { name }).first().click()
+      ])
+      return fs.readFileSync(await download.path(), "utf8")
+    },
     details: region("Details"),
     level: (name: string) => page.getByRole("tree").getByText(name, { exact: true }),
     open: async (part: string) => {
@@ -72,8 +95,9 @@ export const openPage = async (browser, base: string, link = `${base}/`, options
       await fill(page.getByRole("dialog"), fields, verb)
       await page.locator("dialog").waitFor({ state: "detached" })
     },
-    /** Runs axe-core, and checks that nothing is wider than its place. */
-    checkAccessibility: async (what: string) => {
+    /** Runs axe-core, and checks that nothing is wider than its place. A narrow page is also dark. */
+    checkAccessibility: async (what: string, { isNarrow = false } = {}) => {
+      await view(isNarrow)
       if (await page.evaluate("typeof axe") === "undefined") {
         await page.evaluate(fs.readFileSync(path.join(projectRoot, "node_modules/axe-core/axe.min.js"), "utf8"))
       }
@@ -86,6 +110,7 @@ export const openPage = async (browser, base: string, link = `${base}/`, options
         if (copy !== live) copy.replaceWith(live)
         return [...violations.map(({ id, nodes }) => id + ": " + nodes[0].html), ...wide.map((one) => "too wide: " + one.ariaLabel)]
       })()`)
+      await view(false)
       assert.isEmpty(found, `${what}: ${found.join("\n")}`)
     },
     close: async () => {

@@ -42,7 +42,6 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
 
   const retain = (topic: string, payload: string, more = {}) =>
     broker.api("POST", "publish", { topic, payload, retain: true, qos: 1, ...more })
-  const show = (hash: string) => ui.page.evaluate(`location.hash = ${JSON.stringify(hash)}`)
 
   it("makes no element and no request of hostile text, and axe-core finds no fault in any part", async () => {
     await ui.page.evaluate(`window.made = []; new MutationObserver(() =>
@@ -86,12 +85,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
     let views = 0
     const check = async (...regions: Array<string>) => {
       for (const name of regions) await ui.sees(marked, ui.region(name))
-      const isNarrow = views++ % 2 === 0
-      await ui.page.emulateMedia({ colorScheme: isNarrow ? "dark" : "light" })
-      await ui.page.locator(`[data-theme=${isNarrow ? "dark" : "light"}]`).waitFor()
-      if (isNarrow) await ui.page.setViewportSize({ width: 360, height: 900 })
-      await ui.checkAccessibility(ui.page.url())
-      await ui.page.setViewportSize({ width: 1440, height: 900 })
+      await ui.checkAccessibility(ui.page.url(), { isNarrow: views++ % 2 === 0 })
     }
     const showing = {
       Overview: ["Needs a look"],
@@ -113,11 +107,11 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
     await publish(JSON.stringify({ [hostile]: hostile }))
     await ui.sees(`${marked}: "${marked}"`, ui.details)
     await check("Details")
-    await show(`clients?open=a${encodeURIComponent(hostile)}`)
+    await ui.show(`clients?open=a${encodeURIComponent(hostile)}`)
     await ui.press("Away")
     await ui.sees("Next messages for the client")
     await check("Clients", "Details")
-    await show(`clients?open=${encodeURIComponent(hostile)}`)
+    await ui.show(`clients?open=${encodeURIComponent(hostile)}`)
     await ui.sees("Topics of its last messages")
     await ui.press("Watch")
     await eventually(
@@ -168,7 +162,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
   it("says that a payload is cut, saves all of it, and counts retained messages before it deletes them", async () => {
     const payload = `${"x".repeat(8_000)} the end`
     for (const name of ["large", "other"]) await retain(`old/${name}`, payload)
-    await show("topics?open=old/large")
+    await ui.show("topics?open=old/large")
     await ui.sees("the first 4 KiB of 7.8 KiB")
     const [download] = await Promise.all([ui.page.waitForEvent("download"), ui.press("Save")])
     assert.strictEqual(fs.readFileSync(await download.path(), "utf8"), payload)

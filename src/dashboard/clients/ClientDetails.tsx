@@ -104,6 +104,8 @@ const Connection = (
       [t.certificate, connection?.certificate_name],
       [t.mountpoint, connection?.mountpoint],
       [t.expiry, session.expiry_seconds === null ? texts.page.never : spanText(session.expiry_seconds)],
+      [t.messagesIn, connection?.messages_in],
+      [t.messagesOut, connection?.messages_out],
       [t.queued, numberText(queue.in_memory + queue.on_disk)],
       [t.inFlight, numberText(in_flight.total)],
       [t.will, will?.topic]

@@ -92,12 +92,14 @@ export const Clients = () => {
               columns={[
                 { title: c.client, sort: "client_id", cell: (row) => <ClientLink id={row.client_id} /> },
                 { title: c.user, kind: "minor", cell: (row) => <Name of={row.user_name ?? "–"} /> },
-                { title: c.address, kind: "minor", cell: (row) => row.peer },
+                { title: c.address, kind: "extra", cell: (row) => row.peer },
                 clients?.[0]?.node !== undefined &&
                 { title: c.node, kind: "extra", cell: (row) => row.node },
 
                 { title: c.protocol, kind: "extra", cell: (row) => protocolText(row.protocol) },
                 { title: c.rate, kind: "number", sort: "rate", cell: (row) => row.messages_per_second ?? 0 },
+                { title: c.messagesIn, kind: "number minor", cell: (row) => row.messages_in ?? "–" },
+                { title: c.messagesOut, kind: "number minor", cell: (row) => row.messages_out ?? "–" },
                 { title: c.waiting, kind: "number", sort: "owed", cell: (row) => row.owed },
                 {
                   title: c.since,

@@ -26,3 +26,7 @@ const quoted = (word: string): string =>
     }'`
 
 export const commandText = (words: ReadonlyArray<string>): string => words.map(quoted).join(" ")
+
+/** Proposes the name of a stream or a message rule, such as "plant_boiler" for the topic filter "plant/+/boiler". */
+export const nameFor = (filter: string): string =>
+  filter.toLowerCase().match(/[a-z\d]+/g)?.slice(0, 4).join("_").slice(0, 40) ?? "messages"

@@ -16,7 +16,7 @@ const partOfKind: Readonly<Record<Concern["kind"], PartName>> = {
   store: "log",
   limit: "settings",
   member: "cluster",
-  settings: "settings",
+  settings: "changes",
   bridge: "bridges",
   message_rule: "rules",
   plugin: "plugins",

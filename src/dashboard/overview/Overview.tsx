@@ -2,11 +2,13 @@
 import { Attention } from "./Attention.tsx"
 import { Figures } from "./Figures.tsx"
 import { FirstStart } from "./FirstStart.tsx"
+import { SetUp } from "./SetUp.tsx"
 
 export const Overview = () => (
   <>
     <Figures />
     <Attention />
     <FirstStart />
+    <SetUp />
   </>
 )

@@ -1,5 +1,6 @@
 // Sends the requests of the page, and knows who is logged in.
 // Invariant: all addresses are relative, so the page works below any path.
+import type { KeyFault, Refused } from "../../manage/faults.ts"
 import type { Login } from "../../web/dashboard/login.ts"
 import { toBase64 } from "../format/payload.ts"
 import { texts } from "../texts.ts"
@@ -13,6 +14,21 @@ export const mayChange = (): boolean => login.value?.role === "administrator"
 
 export const messageOf = (fault: unknown): string =>
   typeof fault === "object" && fault !== null && "message" in fault ? String(fault.message) : String(fault)
+
+type RefusalBody = Partial<Pick<Refused, "code" | "faults" | "message">>
+
+/** An answer of the broker that is no success. */
+export class Refusal extends Error {
+  readonly code: Refused["code"]
+  /** The refusal of a change of settings names their keys. */
+  readonly faults: ReadonlyArray<KeyFault>
+
+  constructor(status: number, { code, faults = [], message }: RefusalBody) {
+    super(message ?? texts.page.status(status))
+    this.code = code
+    this.faults = faults
+  }
+}
 
 interface Options {
   readonly body?: unknown
@@ -39,10 +55,14 @@ export const request = async (method: string, path: string, options: Options = {
   }
   // A login in another tab replaces the cookie, and with it the token.
   if (response.status === 403 && method !== "GET" && login.value) await loadLogin()
-  throw new Error(await response.json().then(messageOf, () => texts.page.status(response.status)))
+  throw new Refusal(response.status, await response.json().catch(() => ({})))
 }
 
 export const ask = async <A>(path: string): Promise<A> => (await request("GET", `api/v1/${path}`)).json()
+
+/** Sends a request that has a body but changes nothing, such as a test. */
+export const send = async <A>(method: string, path: string, body: object): Promise<A> =>
+  (await request(method, withQuery("dashboard/change", { path }), { body })).json()
 
 export const withQuery = (path: string, query: Readonly<Record<string, string | number | undefined>>): string => {
   const pairs = Object.entries(query).flatMap(([name, value]) => value === undefined ? [] : [[name, String(value)]])

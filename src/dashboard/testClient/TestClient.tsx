@@ -50,7 +50,12 @@ export const TestClient = () => {
         <Card
           title={t.connection}
           tools={
-            <Badge tone={connection ? "good" : "idle"}>{connection ? texts.client.connected : texts.client.gone}</Badge>
+            <>
+              <Badge tone={connection ? "good" : "idle"}>
+                {connection ? texts.client.connected : texts.client.gone}
+              </Badge>
+              {connection && <button onClick={() => connection.disconnect()}>{texts.client.kick.verb}</button>}
+            </>
           }
         >
           {connection === undefined ? <Connect last={identity} /> : (
@@ -61,7 +66,6 @@ export const TestClient = () => {
                   identity?.listener
                 ]]}
               />
-              <button onClick={() => connection.disconnect()}>{texts.client.kick.verb}</button>
             </div>
           )}
         </Card>

@@ -58,7 +58,13 @@ export const Facts = ({ of }: { readonly of: ReadonlyArray<readonly [name: strin
     {of.filter(([, value]) => value || value === 0).map(([name, value]) => (
       <div key={name}>
         <dt>{name}</dt>
-        <dd>{typeof value === "string" ? <Text of={value} most={120} /> : value}</dd>
+        <dd>
+          {typeof value === "string"
+            ? <Text of={value} most={120} />
+            : typeof value === "number"
+            ? numberText(value)
+            : value}
+        </dd>
       </div>
     ))}
   </dl>

@@ -1,7 +1,9 @@
 // Buttons that put a command into the clipboard.
+import type { ComponentChildren } from "preact"
 import { commandText } from "../format/names.ts"
 import { texts } from "../texts.ts"
 import { tell, tellFault } from "./notices.tsx"
+import { Text } from "./Text.tsx"
 
 const copy = async (text: string): Promise<void> => {
   try {
@@ -20,9 +22,14 @@ const copy = async (text: string): Promise<void> => {
   tell(texts.page.copied)
 }
 
-export const Command = ({ text }: { readonly text: string }) => (
+/** `children` show the text in another way, such as with colours. */
+export const Command = ({ children, text }: { readonly text: string; readonly children?: ComponentChildren }) => (
   <div class="command">
-    <code>{text}</code>
+    {children ?? (
+      <code>
+        <Text of={text} most={Infinity} lines />
+      </code>
+    )}
     <button type="button" onClick={() => copy(text).catch(tellFault)}>{texts.page.copy}</button>
   </div>
 )

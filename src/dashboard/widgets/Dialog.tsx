@@ -12,6 +12,8 @@ export interface Question extends Pick<FormProps, "isDangerous" | "run"> {
   readonly words: { readonly verb: string; readonly title: string; readonly effect?: string }
   /** The client, topic or other name that the change concerns. */
   readonly subject?: string
+  /** True if the change shows its own outcome. */
+  readonly isQuiet?: boolean
   /** The fields of the form. */
   readonly children?: ComponentChildren
 }
@@ -28,7 +30,7 @@ export const Dialog = () => {
   return asked === undefined ? null : <OpenDialog key={asked} {...asked} />
 }
 
-const OpenDialog = ({ children, isDangerous = false, run, subject, words }: Question) => {
+const OpenDialog = ({ children, isDangerous = false, isQuiet, run, subject, words }: Question) => {
   const dialog = useRef<HTMLDialogElement>(null)
   useLayoutEffect(() => dialog.current?.showModal(), [])
   const close = () => dialog.current?.close()
@@ -58,7 +60,7 @@ const OpenDialog = ({ children, isDangerous = false, run, subject, words }: Ques
           // The change may have opened another dialog, which must stay open.
           if (question.value !== asked) return
           close()
-          tell(texts.page.done)
+          if (!isQuiet) tell(texts.page.done)
         }}
       >
         {children}

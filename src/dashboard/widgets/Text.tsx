@@ -16,10 +16,10 @@ const mostPieces = 400
 /** Tables do not break a text of this length, such as an address with its port. */
 const shortLength = 21
 
-/** A line may break after a separator within a name, such as a topic or an address, but not within a number. */
-const afterSeparator = /(?<=[/._:,@=&])(?=\p{L})/u
+/** A line may break after a separator within a name, such as a topic or an address, but not in a number or before ".pem". */
+const afterSeparator = /(?<=[/_:,@=&])(?=\p{L})|(?<=\.)(?=\p{L}{4})/u
 /** So many characters in a row are no word, and may break anywhere. */
-const noWord = /(?:(?![/._:,@=&]\p{L})\S){25}/u
+const noWord = /(?:(?![/_:,@=&-]\p{L}|\.\p{L}{4})\S){25}/u
 
 const withBreaks = (text: string) =>
   text.split(afterSeparator).flatMap((part, at) => at === 0 ? part : [<wbr key={at} />, part])

@@ -1,14 +1,15 @@
 // The connections to other brokers.
 import type { BridgesList, ListedBridge } from "../../manage/bridges/api.ts"
+import { AddButton, FormLink, ListOrForm } from "../forms/ListOrForm.tsx"
 import { inPath } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
-import { route } from "../state/route.ts"
+import { countsText, State } from "../system/State.tsx"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { countsText, State } from "./State.tsx"
+import { BridgeForm } from "./BridgeForm.tsx"
 
 const t = texts.bridges
 const c = texts.columns
@@ -18,19 +19,29 @@ const actionFor = ({ name, state }: ListedBridge) => {
   return <Action words={t[order]} subject={name} run={() => change("POST", `bridges/${inPath(name)}/${order}`)} />
 }
 
-export const Bridges = () => {
+export const Bridges = () => (
+  <ListOrForm kind="bridges" form={BridgeForm}>
+    <List />
+  </ListOrForm>
+)
+
+const List = () => {
   const answer = useLive<BridgesList>("bridges")
   return (
-    <Card title={texts.parts.bridges} count={answer.value?.bridges.length} command={ctl("bridges", "list")}>
+    <Card
+      title={texts.parts.bridges}
+      count={answer.value?.bridges.length}
+      command={ctl("bridges", "list")}
+      tools={<AddButton verb={t.add} />}
+    >
       <Table
         stacks
         answer={answer}
         rows={answer.value?.bridges}
         keyOf={(row) => row.name}
-        current={route.value.subject}
         empty={t.none}
         columns={[
-          { title: c.name, cell: (row) => row.name },
+          { title: c.name, cell: (row) => <FormLink name={row.name} /> },
           { title: c.state, cell: (row) => <State {...row} /> },
           { title: c.address, kind: "minor", cell: (row) => row.address },
           { title: t.out, kind: "number minor", cell: (row) => row.out_per_second },

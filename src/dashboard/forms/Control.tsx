@@ -1,0 +1,161 @@
+// The input for one setting. Its form follows from the kind of the setting.
+import { useState } from "preact/hooks"
+import type { SettingDeclaration } from "../../manage/config/api.ts"
+import { texts } from "../texts.ts"
+import { type Entry, hidden, isEmpty, isPassword, linesOf, type Row, textOf, type Value } from "./draft.ts"
+import { PemFile } from "./PemFile.tsx"
+
+const t = texts.editor
+
+export interface ControlProps {
+  readonly declaration: SettingDeclaration
+  readonly entry: Entry
+  readonly fallback: Value
+  /** An empty field without a default shows it. */
+  readonly example?: string | undefined
+  /** These attributes tie the control to its label, its explanation and its faults. */
+  readonly ties: {
+    readonly id?: string
+    readonly "aria-labelledby"?: string
+    readonly "aria-describedby"?: string
+    readonly "aria-invalid"?: boolean
+  }
+  readonly enter: (entry: Entry) => void
+}
+
+const abbreviations = /\b(?:alpn|ca|crl|dn|http|jwks|jwt|ldap|sni|sql|tcp|tls|url|ws)\b/g
+
+/** Makes "Max connections" of "max_connections". */
+export const labelOf = (key: string): string =>
+  key.replace(/[_.]/g, " ").replace(abbreviations, (word) => word.toUpperCase()).replace(/qos/g, "QoS")
+    .replace(/^./, (first) => first.toUpperCase())
+
+export const plainText = { autocomplete: "off", autocapitalize: "off", spellcheck: false } as const
+
+export const Control = (props: ControlProps) => {
+  const { declaration, enter, entry, example = "", fallback, ties } = props
+  const { choices, kind, required, use } = declaration
+  if (typeof entry !== "string") return <Rows {...props} rows={entry} />
+  const placeholder = required || isEmpty(fallback) ? example : textOf(fallback)
+  const onInput = ({ currentTarget }: { readonly currentTarget: { readonly value: string } }) =>
+    enter(currentTarget.value)
+  const shown = entry || textOf(fallback)
+  if (kind === "boolean") {
+    const isOn = shown === "true"
+    return <input {...ties} type="checkbox" role="switch" checked={isOn} onChange={() => enter(String(!isOn))} />
+  }
+  if (kind === "choice") {
+    return (
+      <select {...ties} value={shown} onChange={onInput}>
+        {choices?.map((one) => <option key={one} value={textOf(one)}>{one === "" ? t.noChoice : one}</option>)}
+      </select>
+    )
+  }
+  if (kind === "list" && choices !== undefined) {
+    return <Choices {...props} chosen={shown === "[]" ? [] : linesOf(shown)} />
+  }
+  if (kind === "list" || shown.includes("\n")) {
+    const rows = Math.min(8, shown.split("\n").length)
+    return (
+      <textarea
+        {...ties}
+        {...plainText}
+        rows={rows}
+        value={entry}
+        placeholder={placeholder || t.oneALine}
+        onInput={onInput}
+      />
+    )
+  }
+  if (kind === "path" && use === "pem") return <PemFile {...props} entry={entry} />
+  if (isPassword(declaration)) {
+    const isKept = entry === hidden
+    return (
+      <input
+        {...ties}
+        type="password"
+        autocomplete="new-password"
+        value={isKept ? "" : entry}
+        placeholder={isKept ? t.keptSecret : ""}
+        onInput={onInput}
+      />
+    )
+  }
+  return <input {...ties} {...plainText} class={kind} value={entry} placeholder={placeholder} onInput={onInput} />
+}
+
+/** The order of such a list often matters, so each chosen value has its number. */
+const Choices = ({ chosen, declaration, enter, ties }: ControlProps & { readonly chosen: ReadonlyArray<string> }) => (
+  <div class="row" role="group" aria-labelledby={ties["aria-labelledby"]}>
+    {declaration.choices?.map(String).map((one) => {
+      const place = chosen.indexOf(one) + 1
+      const next = place > 0 ? chosen.filter((other) => other !== one) : [...chosen, one]
+      return (
+        <button key={one} type="button" aria-pressed={place > 0} onClick={() => enter(next.join("\n") || "[]")}>
+          {place > 0 && `${place}. `}
+          {one}
+        </button>
+      )
+    })}
+  </div>
+)
+
+/** The first fields of a table in a list are the usual ones. */
+const usualColumns = 3
+
+const Rows = (
+  { declaration: { fields = [] }, enter, rows, ties }: ControlProps & { readonly rows: ReadonlyArray<Row> }
+) => {
+  const [showsAll, setShowsAll] = useState(rows.some((row) => fields.slice(usualColumns).some(({ key }) => row[key])))
+  const shown = showsAll ? fields : fields.slice(0, usualColumns)
+  return (
+    <div class="rows" role="group" aria-labelledby={ties["aria-labelledby"]}>
+      {rows.map((row, at) => (
+        <div key={at} class="fields">
+          {shown.map((field, column) => {
+            const id = `${ties.id}-${at}-${column}`
+            const update = (entry: Entry) =>
+              enter(rows.map((one) => one === row ? { ...row, [field.key]: String(entry) } : one))
+            return (
+              <div key={field.key} class={`field ${field.kind}`} title={field.explanation.join(" ")}>
+                <label for={id}>{labelOf(field.key)}</label>
+                <Control
+                  declaration={field}
+                  entry={row[field.key] ?? ""}
+                  fallback={field.default}
+                  ties={{ id, "aria-invalid": column === 0 && ties["aria-invalid"] === true }}
+                  enter={update}
+                />
+              </div>
+            )
+          })}
+          {rows.length > 1 && (
+            <button
+              type="button"
+              class="plain"
+              onClick={() => enter(rows.filter((one) => one !== row))}
+            >
+              {t.removeRow}
+            </button>
+          )}
+        </div>
+      ))}
+      <div class="row">
+        <button type="button" onClick={() => enter([...rows, {}])}>{t.addRow}</button>
+        {fields.length > shown.length && (
+          <button type="button" class="plain" onClick={() => setShowsAll(true)}>{t.allColumns}</button>
+        )}
+      </div>
+      {showsAll && (
+        <dl class="help">
+          {fields.map(({ explanation, key }) => (
+            <div key={key}>
+              <dt>{labelOf(key)}</dt>
+              <dd>{explanation.join(" ")}</dd>
+            </div>
+          ))}
+        </dl>
+      )}
+    </div>
+  )
+}

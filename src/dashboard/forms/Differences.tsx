@@ -1,0 +1,41 @@
+// Shows which keys a change of settings adds, changes and removes, and the value of a setting as the file has it.
+import type { Difference } from "../../manage/config/api.ts"
+import { texts } from "../texts.ts"
+import { Sql } from "../widgets/Sql.tsx"
+import { Text } from "../widgets/Text.tsx"
+import { tomlValue } from "./changeText.ts"
+import type { Value } from "./draft.ts"
+
+const isSql = (key: string, value: string): boolean =>
+  key.endsWith(".sql") ||
+  (/(?:template|query)$/.test(key) && /^\s*(?:select|insert|update|delete|with|call)\s/i.test(value))
+
+export const SettingValue = ({ name, of }: { readonly name: string; readonly of: Value }) =>
+  typeof of === "string" && isSql(name, of) ? <Sql of={of} /> : (
+    <code>
+      <Text of={tomlValue(of)} />
+    </code>
+  )
+
+export const Differences = ({ of }: { readonly of: ReadonlyArray<Difference> }) => (
+  <ul class="differences">
+    {of.map(({ after, before, key }) => (
+      <li key={key}>
+        <code class="quiet">
+          <Text of={key} />
+        </code>
+        <p>
+          {before !== undefined && (
+            <del>
+              <SettingValue name={key} of={before} />
+            </del>
+          )}
+          {before !== undefined && (
+            <span class="quiet">{after === undefined ? ` ${texts.outcome.removed}` : " → "}</span>
+          )}
+          {after !== undefined && <SettingValue name={key} of={after} />}
+        </p>
+      </li>
+    ))}
+  </ul>
+)

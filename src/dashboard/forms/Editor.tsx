@@ -1,0 +1,199 @@
+// The frame of every form for settings: its fields, its testers, the same change as text, and its buttons. A dry run
+// follows each pause in typing, so faults and effects appear before the user saves.
+import type { ComponentChildren } from "preact"
+import { useLayoutEffect, useRef, useState } from "preact/hooks"
+import type { ConfigChanged, ConfigDiff } from "../../manage/config/api.ts"
+import type { KeyFault } from "../../manage/faults.ts"
+import { ask, mayChange, messageOf, Refusal } from "../state/api.ts"
+import { go, route } from "../state/route.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { Command } from "../widgets/Copy.tsx"
+import { Switch } from "../widgets/Form.tsx"
+import { Fault } from "../widgets/notices.tsx"
+import { Text } from "../widgets/Text.tsx"
+import { useBasis } from "./basis.tsx"
+import { commandOf, hasSecret, tomlOf } from "./changeText.ts"
+import { Differences } from "./Differences.tsx"
+import { type Basis, type Change, changeOf, type Draft, isWithin, namesOf, pathOf } from "./draft.ts"
+import { faultsContext } from "./Fields.tsx"
+import { type Confirmation, Effects, saveChange } from "./saveChange.tsx"
+import { useTrial } from "./useTrial.ts"
+
+const t = texts.editor
+
+interface Props {
+  readonly title: string
+  /** The first one is the subject of the form. */
+  readonly drafts: readonly [Draft, ...ReadonlyArray<Draft>]
+  /** The key, if the form has only this one. */
+  readonly only?: string
+  /** The question before the table is removed. Without it, the form cannot remove it. */
+  readonly removal?: Confirmation["words"]
+  /** True while the form still fills a field by itself. */
+  readonly isWaiting?: boolean
+  readonly testers?: ComponentChildren
+  readonly children: ComponentChildren
+}
+
+const nameFaults = (basis: Basis, draft: Draft): ReadonlyArray<KeyFault> => {
+  if (!draft.isNew) return []
+  if (!/^[\w-]+$/.test(draft.name)) return [{ key: pathOf(draft), message: t.wrongName }]
+  return namesOf(basis, draft.table.name).includes(draft.name) ? [{ key: pathOf(draft), message: t.takenName }] : []
+}
+
+const faultsOf = (thrown: unknown): ReadonlyArray<KeyFault> => {
+  if (thrown === undefined) return []
+  return thrown instanceof Refusal && thrown.faults.length > 0
+    ? thrown.faults
+    : [{ key: "", message: messageOf(thrown) }]
+}
+
+export const Editor = ({ children, drafts, isWaiting = false, only, removal, testers, title }: Props) => {
+  const basis = useBasis()
+  const { config: { fixed, revision, stored }, isWritable } = basis
+  const form = useRef<HTMLFormElement>(null)
+  const [attempt, setAttempt] = useState<{ readonly entries: string; readonly thrown: unknown }>()
+  const [isBusy, setBusy] = useState(false)
+  const [missed, setMissed] = useState<ConfigDiff>()
+
+  const change = changeOf(basis, drafts)
+  const entries = JSON.stringify(change)
+  const isChanged = change.unset.length + Object.keys(change.set).length > 0
+  const wrongNames = drafts.flatMap((draft) => nameFaults(basis, draft))
+  const isComplete = isChanged && wrongNames.length === 0
+  const dryRun = useTrial<ConfigChanged>(
+    "PATCH",
+    "config",
+    isComplete && isWritable ? { ...change, dry_run: true } : undefined
+  )
+  const faults = [
+    ...wrongNames,
+    ...faultsOf((attempt?.entries === entries ? attempt.thrown : undefined) ?? dryRun.fault)
+  ]
+  const hasField = ({ key }: KeyFault) =>
+    only === undefined
+      ? drafts.some((draft) =>
+        (draft.isNew && key === pathOf(draft)) ||
+        draft.table.settings.some((one) => isWithin(key, `${pathOf(draft)}.${one.key}`))
+      )
+      : isWithin(key, only)
+
+  useLayoutEffect(() => form.current?.querySelector("h2")?.focus(), [])
+  useLayoutEffect(() => {
+    if (attempt !== undefined) form.current?.querySelector<HTMLElement>("[aria-invalid=true]")?.focus()
+  }, [attempt])
+
+  const close = () => go(route.value.part)
+  const save = async (wanted: Change, asks?: Confirmation) => {
+    setBusy(true)
+    setMissed(undefined)
+    try {
+      await saveChange({ ...wanted, revision }, { asks, onSaved: () => basis.renew().finally(close) })
+    } catch (thrown) {
+      if (thrown instanceof Refusal && thrown.code === "outdated") await catchUp()
+      else setAttempt({ entries, thrown })
+    }
+    setBusy(false)
+  }
+  const catchUp = () =>
+    Promise.all([ask<ConfigDiff>(`config/diff?from=${revision}`).then(setMissed), basis.renew()])
+      .catch((thrown: unknown) => setAttempt({ entries, thrown }))
+
+  const [subject] = drafts
+  const path = pathOf(subject)
+  const has = (list: ReadonlyArray<{ readonly key: string }>) => list.some(({ key }) => isWithin(key, path))
+  const isRemovable = removal !== undefined && !subject.isNew && has(stored) && !has(fixed)
+  return (
+    <div class="editor">
+      <form
+        ref={form}
+        class="card"
+        aria-label={title}
+        noValidate
+        onSubmit={(event) => {
+          event.preventDefault()
+          if (!isComplete) setAttempt({ entries, thrown: undefined })
+          else if (isWritable && !isBusy) void save(change)
+        }}
+      >
+        <header>
+          <h2 tabIndex={-1}>
+            <Text of={title} />
+          </h2>
+          <button type="button" class="plain" onClick={close}>{texts.page.close}</button>
+        </header>
+        {!isWritable && (
+          <p class="note warn">
+            <Text of={mayChange() ? basis.config.read_only_because ?? "" : t.notForViewers} />
+          </p>
+        )}
+        <faultsContext.Provider value={{ faults, isAttempted: attempt !== undefined }}>
+          <fieldset disabled={!mayChange()}>{children}</fieldset>
+        </faultsContext.Provider>
+        {isWritable && (
+          <div class="foot">
+            {missed && (
+              <div class="note warn" role="alert">
+                <p>{t.outdated}</p>
+                <Differences of={missed.difference} />
+              </div>
+            )}
+            {faults.filter((fault) => !hasField(fault) && (attempt !== undefined || !subject.isNew)).map((
+              { key, message }
+            ) => <Fault key={key + message} of={key === "" ? message : `${key}: ${message}`} />)}
+            <div class="row">
+              {isRemovable && (
+                <button
+                  type="button"
+                  class="remove"
+                  onClick={() => save({ set: {}, unset: [path] }, { words: removal, subject: subject.name })}
+                >
+                  {removal.verb}
+                </button>
+              )}
+              <div class="buttons">
+                <button type="button" onClick={close}>{texts.page.cancel}</button>
+                <button class="primary" disabled={!isChanged || isWaiting} aria-disabled={isBusy}>{t.save}</button>
+              </div>
+            </div>
+          </div>
+        )}
+      </form>
+      {mayChange() && (
+        <div class="part">
+          {testers}
+          <ChangeCard change={isComplete ? change : undefined} dryRun={dryRun.value} />
+        </div>
+      )}
+    </div>
+  )
+}
+
+const ChangeCard = (
+  { change, dryRun }: { readonly change: Change | undefined; readonly dryRun: ConfigChanged | undefined }
+) => {
+  const { tables } = useBasis()
+  const [isToml, setToml] = useState(true)
+  const isSecret = Object.entries(change?.set ?? {}).some(([key, value]) => hasSecret(tables, key, value))
+  const text = change && (isToml ? tomlOf : commandOf)(tables, change)
+  return (
+    <Card
+      title={t.change}
+      tools={<Switch options={[[true, t.toml], [false, t.command]]} chosen={isToml} choose={setToml} />}
+    >
+      {text === undefined ? <p class="empty">{t.noChange}</p> : (
+        <div class="inset">
+          <Command text={text} />
+          {isSecret && <p class="quiet small">{isToml ? t.hidesSecret : t.asksForSecret}</p>}
+        </div>
+      )}
+      {dryRun && (
+        <>
+          <h3>{t.effect}</h3>
+          <Effects of={dryRun} />
+        </>
+      )}
+    </Card>
+  )
+}

@@ -1,0 +1,216 @@
+// The fields of a table of settings. All that they show comes from its declaration: control, explanation and default.
+import { type ComponentChildren, createContext } from "preact"
+import { useContext, useId, useState } from "preact/hooks"
+import type { KeyFault } from "../../manage/faults.ts"
+import { texts } from "../texts.ts"
+import { Icon } from "../widgets/Icon.tsx"
+import { Text } from "../widgets/Text.tsx"
+import { type OpenDraft, useBasis } from "./basis.tsx"
+import { tomlValue } from "./changeText.ts"
+import { Control, type ControlProps, labelOf, plainText } from "./Control.tsx"
+import { SettingValue } from "./Differences.tsx"
+import { fieldOf, hidden, isBlank, isEmpty, isWithin, pathOf } from "./draft.ts"
+
+const t = texts.editor
+
+/** A field of a new table shows no fault until the user has typed into it, or has tried to save. */
+export const faultsContext = createContext({ faults: [] as ReadonlyArray<KeyFault>, isAttempted: false })
+
+const useFaults = (draft: OpenDraft) => {
+  const { faults, isAttempted } = useContext(faultsContext)
+  return (name: string): ReadonlyArray<string> =>
+    draft.isNew && !isAttempted && !draft.isEntered(name)
+      ? []
+      : faults.filter(({ key }) => isWithin(key, `${pathOf(draft)}.${name}`)).map(({ message }) => message)
+}
+
+interface RowProps {
+  readonly label: string
+  readonly faults?: ReadonlyArray<string>
+  readonly help?: ComponentChildren
+  /** Gets the attributes that tie the control to its label and to the texts below it. */
+  readonly children: (ties: ControlProps["ties"]) => ComponentChildren
+}
+
+export const FieldRow = ({ children, faults = [], help, label }: RowProps) => {
+  const id = useId()
+  return (
+    <div class="setting">
+      <label id={`${id}-label`} for={id}>{label}</label>
+      <div>
+        {children({
+          id,
+          "aria-labelledby": `${id}-label`,
+          "aria-describedby": `${id}-help`,
+          "aria-invalid": faults.length > 0
+        })}
+        <div id={`${id}-help`} class="help">
+          {faults.map((fault) => (
+            <p key={fault} class="fault" role="alert">
+              <Text of={fault} most={1_000} />
+            </p>
+          ))}
+          {help}
+        </div>
+      </div>
+    </div>
+  )
+}
+
+/** Only a new table has this field. */
+export const NameField = ({ label = texts.columns.name, of }: { readonly of: OpenDraft; readonly label?: string }) => {
+  const faults = useContext(faultsContext).faults.filter(({ key }) => key === pathOf(of)).map(({ message }) => message)
+  return !of.isNew ? null : (
+    <FieldRow label={label} faults={faults}>
+      {(ties) => (
+        <input
+          {...ties}
+          value={of.name}
+          {...plainText}
+          onInput={(event) => of.rename(event.currentTarget.value)}
+        />
+      )}
+    </FieldRow>
+  )
+}
+
+interface FieldProps {
+  readonly of: OpenDraft
+  readonly name: string
+  readonly label?: string
+  readonly example?: string | undefined
+  readonly explanation?: ReadonlyArray<string>
+  /** Replaces the control that follows from the kind of the setting. */
+  readonly control?: (props: ControlProps) => ComponentChildren
+  /** Faults that a tester has found. They replace those of the dry run. */
+  readonly faults?: ReadonlyArray<string>
+  readonly isExplained?: boolean
+}
+
+export const SettingField = (
+  { control, example, explanation, faults = [], isExplained = false, label, name, of }: FieldProps
+) => {
+  const basis = useBasis()
+  const found = useFaults(of)(name)
+  const declaration = of.table.settings.find(({ key }) => key === name)
+  if (declaration === undefined) return null
+  const { entry, fallback, fixed, key } = fieldOf(basis, of, declaration)
+  const isLocked = fixed !== undefined || declaration.file_only
+  const paragraphs = explanation ?? declaration.explanation
+  // If a default depends on other settings, the explanation says so.
+  const hasDefault = !declaration.required && !isEmpty(fallback) && !paragraphs.join().includes("Default:")
+  const help = (
+    <>
+      {isLocked && (
+        <p class="lock">
+          <Icon of="access" /> <Text of={fixed ? t.fixed(fixed.origin) : t.fileOnly} />
+        </p>
+      )}
+      <Explanation of={isLocked ? paragraphs : paragraphs.map(withoutSecretFile)} isOpen={isExplained}>
+        {hasDefault && (
+          <span>
+            {t.default}{" "}
+            <code>
+              <Text of={tomlValue(fallback)} />
+            </code>
+          </span>
+        )}
+        {!isLocked && (hasDefault ? !isBlank(entry) : entry === hidden) && (
+          <button
+            type="button"
+            class="link"
+            onClick={() => of.enter({ [name]: "" })}
+          >
+            {hasDefault ? t.useDefault : t.removeSecret}
+          </button>
+        )}
+        {!isLocked && !declaration.live && <span class="count">{t.needsRestart}</span>}
+      </Explanation>
+    </>
+  )
+  const enter = (next: ControlProps["entry"]) => of.enter({ [name]: next })
+  return (
+    <FieldRow label={label ?? labelOf(name)} faults={faults.length > 0 ? faults : found} help={help}>
+      {(ties) => {
+        if (isLocked) {
+          return (
+            <output id={ties.id} aria-live="off">
+              <SettingValue name={key} of={fixed?.value ?? fallback} />
+            </output>
+          )
+        }
+        const props = { declaration, entry, example, fallback, ties, enter }
+        return control ? control(props) : <Control {...props} />
+      }}
+    </FieldRow>
+  )
+}
+
+/** Only the settings file may name a file with a secret. */
+const withoutSecretFile = (text: string): string =>
+  text.replace(/,? or "file:\/\/PATH"[^.]*| "file:\/\/PATH" = [^.]*\./, "")
+
+interface ExplanationProps {
+  readonly of: ReadonlyArray<string>
+  readonly isOpen: boolean
+  /** Short remarks that follow in the last line. */
+  readonly children: ComponentChildren
+}
+
+/** The first sentence, and further ones up to this length, are shown at once. */
+const briefLength = 110
+
+const Explanation = ({ children, isOpen, of }: ExplanationProps) => {
+  const [isExpanded, setExpanded] = useState(isOpen)
+  const [first = "", ...sentences] = (of[0] ?? "").split(/(?<=\.) (?=[A-Z"])/)
+  let brief = first
+  for (const sentence of sentences) {
+    if (brief.length + sentence.length > briefLength && sentence !== "Required.") break
+    brief += ` ${sentence}`
+  }
+  const isWhole = isExpanded || brief === of.join("")
+  return (
+    <p class="explanation">
+      {isWhole ? of.join("\n") : brief}{" "}
+      {!isWhole && <button type="button" class="link" onClick={() => setExpanded(true)}>{t.more}</button>}
+      {children}
+    </p>
+  )
+}
+
+interface FieldsProps {
+  readonly of: OpenDraft
+  readonly names: ReadonlyArray<string>
+  readonly examples?: Readonly<Record<string, string | undefined>>
+}
+
+export const Fields = ({ examples, names, of }: FieldsProps) => (
+  <>{names.map((name) => <SettingField key={name} of={of} name={name} example={examples?.[name]} />)}</>
+)
+
+interface MoreProps {
+  readonly of: OpenDraft
+  /** The fields that the form shows elsewhere. */
+  readonly besides: ReadonlyArray<string>
+  readonly title?: string
+}
+
+/** Folds all other fields away. They open by themselves if one of them has a fault. */
+export const MoreFields = ({ besides, of, title = t.moreSettings }: MoreProps) => {
+  const basis = useBasis()
+  const faultsAt = useFaults(of)
+  const [isOpen, setOpen] = useState(false)
+  const others = of.table.settings.filter(({ key }) => !besides.includes(key))
+  const set = others.filter((one) => !isBlank(fieldOf(basis, of, one).entry)).length
+  const isShown = isOpen || others.some(({ key }) => faultsAt(key).length > 0)
+  return others.length === 0
+    ? null
+    : (
+      <details class="more" open={isShown} onToggle={(event) => setOpen(event.currentTarget.open)}>
+        <summary>
+          {title} <span class="count">{t.howMany(others.length, set)}</span>
+        </summary>
+        {isShown && <Fields of={of} names={others.map(({ key }) => key)} />}
+      </details>
+    )
+}

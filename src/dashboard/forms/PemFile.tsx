@@ -1,0 +1,72 @@
+// Chooses one of the stored certificates, keys or revocation lists for a setting, or uploads a new one.
+import { useRef, useState } from "preact/hooks"
+import type { FilesList, ListedFile } from "../../manage/files/api.ts"
+import { withMarks } from "../format/names.ts"
+import { bytesText } from "../format/numbers.ts"
+import { toBase64 } from "../format/payload.ts"
+import { messageOf } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
+import { texts } from "../texts.ts"
+import { Text, Time } from "../widgets/Text.tsx"
+import type { ControlProps } from "./Control.tsx"
+
+const t = texts.files
+
+/** The content that the file of a setting must have, by the key of the setting. */
+const pemContents: ReadonlyMap<string, ListedFile["contains"][number]> = new Map([
+  ["certificate", "certificate"],
+  ["ca", "certificate"],
+  ["key", "private_key"],
+  ["crl", "revocation_list"]
+])
+
+/** The broker takes far less. This limit keeps the page from reading a file that was chosen by mistake. */
+const mostBytes = 512 * 1024
+
+const upload = async (file: File): Promise<ListedFile> => {
+  if (file.size > mostBytes) throw new Error(t.tooLarge(bytesText(file.size)))
+  const content = toBase64(new Uint8Array(await file.arrayBuffer()))
+  return (await change("POST", "files", { name: file.name, content, encoding: "base64" })).json()
+}
+
+export const PemFile = ({ declaration: { key }, enter, entry, ties }: ControlProps & { readonly entry: string }) => {
+  const chooser = useRef<HTMLInputElement>(null)
+  const [fault, setFault] = useState<string>()
+  const files = useLive<FilesList>("files").value?.files ?? []
+  const wanted = pemContents.get(key)
+  const fitting = files.filter(({ contains }) => wanted === undefined || contains.includes(wanted))
+  const certificate = key === "key" ? undefined : files.find(({ name }) => name === entry)?.certificate
+  const choose = (input: HTMLInputElement) => {
+    const file = input.files?.[0]
+    setFault(undefined)
+    if (file !== undefined) upload(file).then(({ name }) => enter(name), (thrown) => setFault(messageOf(thrown)))
+    // The browser would not report the same file again.
+    input.value = ""
+  }
+  return (
+    <>
+      <div class="with-button">
+        <select {...ties} value={entry} onChange={(event) => enter(event.currentTarget.value)}>
+          {[...new Set(["", entry, ...fitting.map(({ name }) => name)])].map((name) => (
+            <option key={name} value={name}>{withMarks(name) || texts.editor.noChoice}</option>
+          ))}
+        </select>
+        <button type="button" aria-describedby={ties["aria-labelledby"]} onClick={() => chooser.current?.click()}>
+          {t.upload}
+        </button>
+        <input ref={chooser} type="file" name={key} hidden onChange={(event) => choose(event.currentTarget)} />
+      </div>
+      {fault !== undefined && (
+        <p class="help fault" role="alert">
+          <Text of={fault} />
+        </p>
+      )}
+      {certificate && (
+        <p class="help">
+          <Text of={t.isFor(certificate.names.join(", ") || certificate.subject)} />{" "}
+          <Time at={certificate.expires_at} />.
+        </p>
+      )}
+    </>
+  )
+}

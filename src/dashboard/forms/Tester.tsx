@@ -1,0 +1,79 @@
+// Runs the test of a bridge or a sink with the entries of its form, and shows each step.
+import type { ComponentChildren } from "preact"
+import { useState } from "preact/hooks"
+import type { TrialStep } from "../../manage/trials/api.ts"
+import { messageOf, send } from "../state/api.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { Badge, Fault } from "../widgets/notices.tsx"
+import { Text } from "../widgets/Text.tsx"
+import { useBasis } from "./basis.tsx"
+import { changeOf, type Draft } from "./draft.ts"
+
+const t = texts.tester
+
+interface Props<Answer> {
+  readonly words: { readonly title: string; readonly hint: string }
+  readonly path: string
+  readonly of: Draft
+  /** Further fields of the request. */
+  readonly more?: object
+  readonly children: (answer: Answer) => ComponentChildren
+}
+
+export const Tester = <Answer extends { readonly ok: boolean }>({ children, more, of, path, words }: Props<Answer>) => {
+  const body = { name: of.name, ...changeOf(useBasis(), [of]), ...more }
+  const asked = JSON.stringify(body)
+  const [last, setLast] = useState<{ readonly asked: string; readonly answer?: Answer; readonly fault?: string }>()
+  const [isBusy, setBusy] = useState(false)
+  const run = async () => {
+    setBusy(true)
+    setLast(undefined)
+    const result = await send<Answer>("POST", path, body).then(
+      (answer) => ({ answer }),
+      (thrown) => ({ fault: messageOf(thrown) })
+    )
+    setLast({ asked, ...result })
+    setBusy(false)
+  }
+  const verdict = () => {
+    if (isBusy) return <Badge tone="idle">{t.running}</Badge>
+    if (last === undefined) return null
+    if (last.asked !== asked) return <Badge tone="idle">{t.outdated}</Badge>
+    return last.answer?.ok ? <Badge tone="good">{t.passed}</Badge> : <Badge tone="bad">{t.failed}</Badge>
+  }
+  const tools = (
+    <>
+      <span role="status">{verdict()}</span>
+      <button aria-disabled={isBusy} onClick={() => isBusy || run()}>{t.run}</button>
+    </>
+  )
+  return (
+    <Card title={words.title} tools={tools}>
+      {last === undefined && <p class="inset quiet small">{words.hint}</p>}
+      <Fault of={last?.fault} />
+      {last?.answer && children(last.answer)}
+    </Card>
+  )
+}
+
+export const Steps = ({ of }: { readonly of: ReadonlyArray<TrialStep> }) => (
+  <ol class="events steps">
+    {of.map(({ advice, ok, step, text }, at) => (
+      <li key={at} class={ok ? "good" : "bad"}>
+        <b>{t.steps.get(step) ?? step}</b>
+        <div>
+          <p>
+            {!ok && `${t.failed}: `}
+            <Text of={text} most={1_000} />
+          </p>
+          {advice !== undefined && (
+            <p class="quiet">
+              <Text of={advice} most={1_000} />
+            </p>
+          )}
+        </div>
+      </li>
+    ))}
+  </ol>
+)

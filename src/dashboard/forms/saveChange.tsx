@@ -1,0 +1,111 @@
+// Makes a change of the stored settings, and shows its effect on each node before and after.
+// Invariant: a change that closes or removes something needs a confirmation, which names what the dry run has found.
+import type { ConfigChange, ConfigChanged, NodeOutcome } from "../../manage/config/api.ts"
+import { send } from "../state/api.ts"
+import { change } from "../state/live.ts"
+import { route } from "../state/route.ts"
+import { Shared, useShared } from "../state/Shared.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { type Question, question } from "../widgets/Dialog.tsx"
+import { Badge, type Tone } from "../widgets/notices.tsx"
+import { Name, Text } from "../widgets/Text.tsx"
+import { Differences } from "./Differences.tsx"
+
+const t = texts.outcome
+
+const saved = new Shared<ConfigChanged | undefined>(undefined)
+/** The address at which the outcome is shown. */
+let savedAt = ""
+route.listeners.add(() => location.hash !== savedAt && saved.set(undefined))
+
+export type Confirmation = Pick<Question, "words" | "subject">
+
+interface Saving {
+  /** Runs when the change is stored. It may open another part, which then shows the outcome. */
+  readonly onSaved?: () => unknown
+  /** The question for a change that always needs a confirmation. */
+  readonly asks?: Confirmation | undefined
+}
+
+const disrupts = ({ closes, disconnects }: NodeOutcome): boolean => closes.length > 0 || disconnects > 0
+
+export const saveChange = async (wanted: ConfigChange, { asks, onSaved }: Saving): Promise<void> => {
+  const dryRun = await send<ConfigChanged>("PATCH", "config", { ...wanted, dry_run: true })
+  const run = async () => {
+    const outcome: ConfigChanged = await (await change("PATCH", "config", { revision: dryRun.revision, ...wanted }))
+      .json()
+    await onSaved?.()
+    savedAt = location.hash
+    saved.set(outcome)
+    scrollTo(0, 0)
+  }
+  if (asks === undefined && !dryRun.nodes.some((node) => disrupts(node) || node.state === "failed")) return run()
+  question.set({
+    ...asks ?? { words: t.confirm },
+    isDangerous: true,
+    isQuiet: true,
+    run,
+    children: (
+      <div class="wide preview">
+        {wanted.restore !== undefined && <Differences of={dryRun.difference} />}
+        <Effects of={dryRun} />
+      </div>
+    )
+  })
+}
+
+const tones: Readonly<Record<NodeOutcome["state"], Tone>> = {
+  applied: "good",
+  would_apply: "good",
+  failed: "bad",
+  pending: "warn",
+  ignored: "idle"
+}
+
+export const Effects = ({ of: { dry_run, nodes, warnings } }: { readonly of: ConfigChanged }) => (
+  <ul class="effects">
+    {nodes.map((outcome) => {
+      const { effects, faults, need_restart, node, state } = outcome
+      const restart = need_restart.length === 0 ? [] : [t.needRestart(need_restart)]
+      const lines = [...effects, ...restart, ...faults]
+      return (
+        <li key={node}>
+          {(nodes.length > 1 || state !== "would_apply") && (
+            <p class="row">
+              <b>
+                <Name of={node} />
+              </b>
+              {state !== "would_apply" && <Badge tone={tones[state]}>{t.states[state]}</Badge>}
+            </p>
+          )}
+          {(lines.length === 0 && dry_run ? [t.noEffect] : lines).map((line) => (
+            <p key={line} class={`effect ${disrupts(outcome) || restart.includes(line) ? "warn" : tones[state]}`}>
+              <Text of={line} />
+            </p>
+          ))}
+        </li>
+      )
+    })}
+    {warnings.map((warning) => (
+      <li key={warning} class="effect warn">
+        <Text of={warning} />
+      </li>
+    ))}
+  </ul>
+)
+
+/** Shows the outcome of the last change, until the user goes elsewhere. */
+export const Saved = () => {
+  const outcome = useShared(saved)
+  const close = <button class="plain" onClick={() => saved.set(undefined)}>{texts.page.close}</button>
+  return (
+    <div class="saved" role="status">
+      {outcome && (
+        <Card title={outcome.difference.length === 0 ? t.same : t.saved(outcome.revision)} tools={close}>
+          <Effects of={outcome} />
+        </Card>
+      )}
+    </div>
+  )
+}

@@ -1,0 +1,201 @@
+// The texts of the forms for settings, and of the parts that have such forms. Explanations come from the broker.
+import { counted } from "../format/numbers.ts"
+
+export const formTexts = {
+  editor: {
+    save: "Save",
+    default: "Default:",
+    useDefault: "Use the default",
+    keptSecret: "Stored. Type to replace it.",
+    removeSecret: "Remove the secret",
+    needsRestart: "needs a restart",
+    noChoice: "none",
+    oneALine: "one a line",
+    more: "More",
+    moreSettings: "More settings",
+    howMany: (all: number, set: number) => set === 0 ? String(all) : `${set} of ${all} set`,
+    addRow: "Add a row",
+    removeRow: "Remove",
+    allColumns: "All fields, with explanations",
+    fixed: (origin: string) => `Set by ${origin}. Change it there, or remove it there to change it here.`,
+    fileOnly: "Only the settings file, the environment or a flag can set this.",
+    notForViewers: "Only administrators can change settings.",
+    wrongName: "A name needs letters, digits, - or _, and has nothing else.",
+    takenName: "This name is in use.",
+    outdated:
+      "Nothing was saved, because somebody has changed these settings meanwhile. Check your entries, and save again.",
+    unknown: "Not in the settings",
+    noTable: (path: string) => `The settings have no table [${path}].`,
+    change: "This change",
+    toml: "TOML",
+    command: "Command",
+    noChange: "Your change appears here, as lines for a settings file and as a command.",
+    hidesSecret: "******** stands for a secret. Put it in before you use these lines.",
+    asksForSecret:
+      "The command asks for each value that is written as -, so no secret gets into the history of your shell.",
+    effect: "Effect"
+  },
+  outcome: {
+    confirm: { verb: "Save anyway", title: "Save this change?" },
+    saved: (revision: number) => `Saved as revision ${revision}`,
+    same: "The settings were like this already",
+    noEffect: "interrupts nothing",
+    removed: "removed",
+    needRestart: (keys: ReadonlyArray<string>) => `needs a restart for ${keys.join(", ")}`,
+    states: { applied: "applied", failed: "cannot apply it", pending: "gets it later", ignored: "ignores it" }
+  },
+  tester: {
+    run: "Test",
+    running: "Testing…",
+    passed: "Passed",
+    failed: "Failed",
+    outdated: "Changed since",
+    steps: new Map([
+      ["settings", "Settings"],
+      ["name", "Name"],
+      ["tcp", "TCP"],
+      ["tls", "TLS"],
+      ["websocket", "WebSocket"],
+      ["connack", "Login"],
+      ["suback", "Subscribe"],
+      ["publish", "Publish"],
+      ["connect", "Connect"],
+      ["template", "Template"]
+    ])
+  },
+  files: {
+    title: "Certificates and keys",
+    upload: "Upload…",
+    tooLarge: (size: string) => `This file has ${size}, so it is no certificate or key.`,
+    isFor: (names: string) => `For ${names}, until`,
+    content: "Content",
+    contents: {
+      certificate: "certificate",
+      private_key: "private key",
+      public_key: "public key",
+      revocation_list: "revocation list"
+    },
+    ownAuthority: "the broker's authority, which signs its certificates",
+    usedBy: "Used by",
+    remove: { verb: "Delete", title: "Delete this file?", effect: "You cannot undo this." },
+    hosts: "Host names",
+    create: "Create a certificate",
+    createHint:
+      "The names and addresses that clients connect to. The broker's own authority signs the certificate. Or upload yours below.",
+    trust: "Clients have to trust the broker's authority.",
+    authority: "Download emqttd-ca.crt"
+  },
+  listeners: {
+    add: "Add listener",
+    new: "New listener",
+    one: (name: string) => `Listener ${name}`,
+    type: "Type",
+    limit: "Limit",
+    remove: { verb: "Remove", title: "Remove this listener?" }
+  },
+  bridges: {
+    none: "There is no bridge. A bridge carries messages between this broker and another one.",
+    add: "Add bridge",
+    new: "New bridge",
+    one: (name: string) => `Bridge ${name}`,
+    out: "Out/s",
+    in: "In/s",
+    test: {
+      title: "Connection test",
+      hint: "Connects to the peer with your entries, step by step. It saves and publishes nothing."
+    },
+    start: { verb: "Start", title: "Start this bridge?" },
+    stop: { verb: "Stop", title: "Stop this bridge?", effect: "Its messages wait until you start it again." },
+    remove: { verb: "Remove", title: "Remove this bridge?" }
+  },
+  messageRules: {
+    title: "Message rules",
+    none: "There is no message rule. A message rule writes messages into a database, a file or a web service.",
+    add: "Add message rule",
+    new: "New message rule",
+    one: (name: string) => `Message rule ${name}`,
+    sink: "Sink",
+    republish: "another topic",
+    matched: "Matched",
+    written: "Written",
+    refused: "Refused",
+    retry: (count: number) => ({ verb: "Retry", title: `Try ${counted(count, "refused result")} again?` }),
+    remove: { verb: "Remove", title: "Remove this message rule?" },
+    target: "Write results to",
+    targets: { sink: (name: string) => `the sink ${name}`, newSink: "a new sink", topic: "another topic" },
+    table: "Table",
+    tableHint: "Create this table in your database, unless it exists. The types follow from recent messages.",
+    guessed: (columns: ReadonlyArray<string>) => `No message has a value for ${columns.join(", ")}, so check the type.`,
+    useTemplate: "Use the template for this table",
+    place: (line: number, column: number, message: string) => `Line ${line}, column ${column}: ${message}`
+  },
+  results: {
+    title: "Results for recent messages",
+    faulty: "The results appear when the message rule has no fault.",
+    none: (filters: ReadonlyArray<string>) =>
+      filters.length === 0 ? "This message rule reads no topic." : `Waiting for a message on ${filters.join(", ")}.`,
+    noResult: "no result",
+    shortened: (results: number) => `shortened, ${counted(results, "result")} in all`,
+    sources: { given: "your message", stream: "from a stream", latest: "latest", retained: "retained" },
+    own: "Try a message of your own",
+    payload: "Payload"
+  },
+  sinks: {
+    title: "Sinks",
+    none: "There is no sink. A sink is a database, a file or a web service to which message rules write.",
+    add: "Add sink",
+    new: "New sink",
+    name: "Name of the sink",
+    more: "More settings of the sink",
+    one: (name: string) => `Sink ${name}`,
+    target: "Target",
+    test: { title: "Sink test", hint: "Connects to the target with your entries. It saves and writes nothing." },
+    remove: { verb: "Remove", title: "Remove this sink?" }
+  },
+  streams: {
+    none: "There is no stream. A stream keeps the messages of its topics, so that you can read them later.",
+    add: "Add stream",
+    new: "New stream",
+    one: (name: string) => `Stream ${name}`,
+    messages: "Messages",
+    oldest: "Oldest",
+    keeps: "Keeps",
+    limits: (age: string | undefined, size: string) => age === undefined ? size : `${age}, ${size}`,
+    readers: "Readers",
+    export: (format: string) => format.toUpperCase(),
+    read: "Read it with any MQTT client",
+    remove: { verb: "Remove", title: "Remove this stream?" }
+  },
+  settings: {
+    changed: "Changed",
+    all: "All",
+    search: "Search names and explanations",
+    origin: "Set by",
+    stored: "stored",
+    waiting: "after a restart",
+    none: "All settings have their defaults. Search for one to change it.",
+    noMatch: "No setting matches."
+  },
+  changes: {
+    title: "Changes of the settings",
+    none: "Nobody has changed a setting here yet.",
+    revision: (number: number) => `Revision ${number}`,
+    number: "Revision",
+    by: (author: string, node: string) => `by ${author} on ${node}`,
+    states: { current: "current", lost: "lost in a split" },
+    nodes: "Settings of each node",
+    upToDate: "up to date",
+    behind: "behind",
+    export: "Export as TOML",
+    restore: { verb: "Restore", title: "Restore these settings?", effect: "This makes a new revision." }
+  },
+  setUp: {
+    title: "Set up",
+    users: (count: number) => count === 0 ? "Users let clients log in with a password." : counted(count, "user"),
+    noTls: "No listener has TLS.",
+    addTls: "Add TLS",
+    bridges: "A bridge carries messages to and from another broker.",
+    rules: "A message rule writes messages into a database.",
+    streams: "A stream keeps the history of topics."
+  }
+} as const

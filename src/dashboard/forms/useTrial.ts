@@ -1,0 +1,41 @@
+// Sends a request that changes nothing, such as a dry run, whenever the user pauses in typing.
+import { useEffect, useState } from "preact/hooks"
+import { send } from "../state/api.ts"
+
+export interface Trial<A> {
+  readonly value?: A
+  readonly fault?: unknown
+  /** True if the answer is for earlier entries. */
+  readonly isStale: boolean
+}
+
+const pauseMillis = 350
+
+/** Without a body there is no request. With `repeatMillis` the request is repeated while the page is visible. */
+export const useTrial = <A>(
+  method: string,
+  path: string,
+  body: object | undefined,
+  repeatMillis?: number
+): Trial<A> => {
+  const asked = JSON.stringify(body)
+  const [answer, setAnswer] = useState<{ readonly asked?: string; readonly value?: A; readonly fault?: unknown }>({})
+  useEffect(() => {
+    if (body === undefined) return
+    let isWanted = true
+    const run = async () => {
+      if (!document.hidden || repeatMillis === undefined) {
+        const result = await send<A>(method, path, body).then((value) => ({ value }), (fault: unknown) => ({ fault }))
+        if (!isWanted) return
+        setAnswer({ asked, ...result })
+      }
+      if (repeatMillis !== undefined) timer = setTimeout(run, repeatMillis)
+    }
+    let timer = setTimeout(run, pauseMillis)
+    return () => {
+      isWanted = false
+      clearTimeout(timer)
+    }
+  }, [asked])
+  return body === undefined ? { isStale: false } : { ...answer, isStale: answer.asked !== asked }
+}

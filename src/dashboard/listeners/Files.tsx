@@ -1,0 +1,70 @@
+// The certificates and keys in the store. The card is hidden while there are none.
+import type { Certificates } from "../../manage/certificates/api.ts"
+import type { FilesList, ListedFile } from "../../manage/files/api.ts"
+import { inPath } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { ctl } from "../widgets/Copy.tsx"
+import { Action } from "../widgets/Dialog.tsx"
+import { save } from "../widgets/Payload.tsx"
+import { Table } from "../widgets/Table.tsx"
+import { Text, Time } from "../widgets/Text.tsx"
+
+const t = texts.files
+const c = texts.columns
+
+export const AuthorityButton = ({ pem }: { readonly pem: string }) => (
+  <button
+    type="button"
+    onClick={() => save("emqttd-ca.crt", pem)}
+  >
+    {t.authority}
+  </button>
+)
+
+const contentOf = ({ certificate, contains }: ListedFile): string =>
+  contains.map((one) => t.contents[one]).join(", ") +
+  (certificate ? `: ${certificate.names.join(", ") || certificate.subject}` : "")
+
+/** Clients trust it, so the page does not offer to delete it. */
+const isOwnAuthority = ({ name }: ListedFile): boolean => name.startsWith("emqttd-authority-")
+
+const actionFor = ({ name, used_by }: ListedFile) =>
+  used_by.length === 0 && (
+    <Action
+      words={t.remove}
+      subject={name}
+      isDangerous
+      run={() => change("DELETE", `files/${inPath(name)}`)}
+    />
+  )
+
+export const Files = () => {
+  const files = useLive<FilesList>("files").value?.files ?? []
+  const authority = useLive<Certificates>("certificates").value?.authority
+  return files.length === 0 ? null : (
+    <Card
+      title={t.title}
+      count={files.length}
+      command={ctl("files", "list")}
+      tools={authority && <AuthorityButton pem={authority} />}
+    >
+      <Table
+        stacks
+        rows={files}
+        keyOf={(row) => row.name}
+        columns={[
+          { title: c.name, cell: (row) => row.name },
+          {
+            title: t.content,
+            cell: (row) => isOwnAuthority(row) ? t.ownAuthority : <Text of={contentOf(row)} most={64} />
+          },
+          { title: c.expires, cell: ({ certificate }) => certificate && <Time at={certificate.expires_at} /> },
+          { title: t.usedBy, cell: (row) => row.used_by.join(", ") || "–" },
+          { title: c.actions, kind: "actions", cell: (row) => !isOwnAuthority(row) && actionFor(row) }
+        ]}
+      />
+    </Card>
+  )
+}

@@ -1,0 +1,114 @@
+// The message rules and their sinks, and what the sinks have done with the results.
+import type { Config } from "../../manage/config/api.ts"
+import type { ListedMessageRule, MessageRulesList } from "../../manage/messageRules/api.ts"
+import { AddButton, FormLink, ListOrForm } from "../forms/ListOrForm.tsx"
+import { inPath } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
+import { route } from "../state/route.ts"
+import { useShared } from "../state/Shared.ts"
+import { countsText } from "../system/State.tsx"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { ctl } from "../widgets/Copy.tsx"
+import { Action } from "../widgets/Dialog.tsx"
+import { Sql } from "../widgets/Sql.tsx"
+import { Table } from "../widgets/Table.tsx"
+import { RuleForm } from "./RuleForm.tsx"
+import { RuleState } from "./RuleState.tsx"
+import { SinkForm } from "./SinkForm.tsx"
+
+const t = texts.messageRules
+const c = texts.columns
+const ofSinks = { table: "sinks" }
+
+export const MessageRules = () => {
+  const isSink = useShared(route).parameters.get("table") === ofSinks.table
+  return (
+    <ListOrForm kind={isSink ? "sinks" : "message_rules"} form={isSink ? SinkForm : RuleForm}>
+      <Lists />
+    </ListOrForm>
+  )
+}
+
+const actionFor = ({ name, set_aside }: ListedMessageRule) =>
+  set_aside > 0 && (
+    <Action
+      words={t.retry(set_aside)}
+      subject={name}
+      run={() => change("POST", `message-rules/${inPath(name)}/set-aside/retry`)}
+    />
+  )
+
+const Lists = () => {
+  const answer = useLive<MessageRulesList>("message-rules")
+  const rules = answer.value?.rules
+  const { fault, value: config } = useLive<Config>("config")
+  const values = new Map(config && [...config.stored, ...config.fixed].map(({ key, value }) => [key, value]))
+  const textAt = (key: string) => String(values.get(key) ?? "")
+  const sinks = config &&
+    [...values.keys()].flatMap((key) => /^sinks\.([^.]+)\.type$/.exec(key)?.[1] ?? []).map((name) => ({ name }))
+  return (
+    <>
+      <Card
+        title={t.title}
+        count={rules?.length}
+        command={ctl("message-rules", "list")}
+        tools={<AddButton verb={t.add} />}
+      >
+        <Table
+          stacks
+          answer={answer}
+          rows={rules}
+          keyOf={(row) => row.name}
+          empty={t.none}
+          columns={[
+            {
+              title: c.name,
+              cell: ({ name }) => (
+                <>
+                  <FormLink name={name} />
+                  <p class="statement">
+                    <Sql of={textAt(`message_rules.${name}.sql`).trim()} />
+                  </p>
+                </>
+              )
+            },
+            { title: c.state, cell: (row) => <RuleState of={row} /> },
+            { title: t.sink, kind: "minor", cell: (row) => row.sink || t.republish },
+            { title: t.matched, kind: "number minor", cell: (row) => row.matched },
+            { title: t.written, kind: "number minor", cell: (row) => row.written },
+            { title: c.waiting, kind: "number", cell: (row) => row.stored },
+            { title: t.refused, kind: "number minor", cell: (row) => row.set_aside },
+            { title: c.dropped, kind: "minor", cell: (row) => countsText(row.dropped) },
+            { title: c.actions, kind: "actions", cell: actionFor }
+          ]}
+        />
+      </Card>
+      <Card
+        title={texts.sinks.title}
+        count={sinks?.length}
+        tools={<AddButton verb={texts.sinks.add} parameters={ofSinks} isMinor />}
+      >
+        <Table
+          stacks
+          answer={fault === undefined ? {} : { fault }}
+          rows={sinks}
+          keyOf={(row) => row.name}
+          empty={texts.sinks.none}
+          columns={[
+            { title: c.name, cell: ({ name }) => <FormLink name={name} parameters={ofSinks} /> },
+            {
+              title: texts.sinks.target,
+              cell: ({ name }) => textAt(`sinks.${name}.url`) || textAt(`sinks.${name}.path`)
+            },
+            { title: texts.listeners.type, cell: ({ name }) => textAt(`sinks.${name}.type`) },
+            {
+              title: texts.files.usedBy,
+              cell: ({ name }) => rules?.filter(({ sink }) => sink === name).map((rule) => rule.name).join(", ") || "–"
+            }
+          ]}
+        />
+      </Card>
+    </>
+  )
+}

@@ -1,0 +1,108 @@
+// Shows what the message rule in the form makes of recent messages, and of a message that the user types.
+import { useState } from "preact/hooks"
+import type { RuleDraft, RuleRemark, RuleTrial, TriedMessage } from "../../manage/trials/api.ts"
+import { plainText } from "../forms/Control.tsx"
+import type { Trial } from "../forms/useTrial.ts"
+import { messageOf } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { Fault } from "../widgets/notices.tsx"
+import { Text } from "../widgets/Text.tsx"
+
+const t = texts.results
+
+export type Example = NonNullable<RuleDraft["messages"]>[number]
+
+export const remarkText = ({ column = 1, line, message }: RuleRemark): string =>
+  line === undefined ? message : texts.messageRules.place(line, column, message)
+
+interface Props {
+  readonly trial: Trial<RuleTrial>
+  readonly onExample: (example: Example | undefined) => void
+}
+
+export const Results = ({ onExample, trial: { fault, value } }: Props) => {
+  // This request makes the broker remember the latest message of each topic.
+  useLive("topics/tree")
+  const [typed, setTyped] = useState<Partial<Example>>({})
+  const fitting = value?.topic_filters[0]?.replace(/[+#]/g, "example") ?? ""
+  const enter = (part: Partial<Example>) => {
+    const next = { topic: fitting, payload: "", ...typed, ...part }
+    setTyped(next)
+    onExample(next.topic === "" || next.payload === "" ? undefined : next)
+  }
+  const empty = () =>
+    value === undefined ? texts.page.loading : value.faults.length > 0 ? t.faulty : t.none(value.topic_filters)
+  return (
+    <Card title={t.title}>
+      {value?.warnings.map(remarkText).map((warning) => (
+        <p key={warning} class="note warn">
+          <Text of={warning} />
+        </p>
+      ))}
+      {fault !== undefined
+        ? <Fault of={messageOf(fault)} />
+        : value?.messages.length
+        ? (
+          <ol class="results scroll" tabIndex={0}>
+            {value.messages.map((message, at) => <Tried key={at} of={message} />)}
+          </ol>
+        )
+        : (
+          <p class="empty">
+            <Text of={empty()} />
+          </p>
+        )}
+      <details class="more">
+        <summary>{t.own}</summary>
+        <div class="fields inset">
+          <label class="field wide">
+            {texts.columns.topic}
+            <input
+              {...plainText}
+              value={typed.topic ?? fitting}
+              onInput={(event) => enter({ topic: event.currentTarget.value })}
+            />
+          </label>
+          <label class="field wide">
+            {t.payload}
+            <textarea
+              {...plainText}
+              placeholder={`{"temp": 21.5}`}
+              onInput={(event) => enter({ payload: event.currentTarget.value })}
+            />
+          </label>
+        </div>
+      </details>
+    </Card>
+  )
+}
+
+const Tried = (
+  { of: { payload, problem, results, shortened, source, topic, total_results } }: { readonly of: TriedMessage }
+) => (
+  <li>
+    <p>
+      <b>
+        <Text of={topic} most={80} />
+      </b>
+      <span class="count">{t.sources[source]}</span>
+    </p>
+    <code class="quiet">
+      <Text of={payload} most={160} />
+    </code>
+    {results.map(({ json }, at) => (
+      <code key={at} class="effect good">
+        <Text of={json} />
+      </code>
+    ))}
+    {problem !== undefined && (
+      <p class="effect warn">
+        <Text of={problem} />
+      </p>
+    )}
+    {problem === undefined && total_results === 0 && <p class="effect idle">{t.noResult}</p>}
+    {shortened && <p class="quiet small">{t.shortened(total_results)}</p>}
+  </li>
+)

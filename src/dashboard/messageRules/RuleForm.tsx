@@ -1,0 +1,175 @@
+// The form for a message rule. It shows the results for recent messages while the user types, makes a new sink in the
+// same change, and proposes the table and the template for a database.
+import { useState } from "preact/hooks"
+import type { ListedMessageRule } from "../../manage/messageRules/api.ts"
+import type { ProposedTable, RuleRemark, RuleTrial } from "../../manage/trials/api.ts"
+import { type OpenDraft, useBasis, useDraft } from "../forms/basis.tsx"
+import { type ControlProps, plainText } from "../forms/Control.tsx"
+import { namesOf } from "../forms/draft.ts"
+import { Editor } from "../forms/Editor.tsx"
+import { FieldRow, Fields, MoreFields, NameField, SettingField } from "../forms/Fields.tsx"
+import type { FormProps } from "../forms/ListOrForm.tsx"
+import { type Trial, useTrial } from "../forms/useTrial.ts"
+import { nameFor } from "../format/names.ts"
+import { inPath, mayChange, messageOf } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
+import { route } from "../state/route.ts"
+import { texts } from "../texts.ts"
+import { Command } from "../widgets/Copy.tsx"
+import { Sql, SqlInput } from "../widgets/Sql.tsx"
+import { type Example, remarkText, Results } from "./Results.tsx"
+import { RuleState } from "./RuleState.tsx"
+import { SinkFields, SinkTest, useSink } from "./SinkForm.tsx"
+
+const t = texts.messageRules
+
+/** These values of the choice "Write results to" cannot be the name of a sink. */
+const [newSink, anotherTopic] = ["(new)", "(topic)"]
+const forTopic = ["publish_topic", "publish_qos", "publish_retain"]
+const repeatMillis = 2_000
+
+const sqlFor = (filter: string): string =>
+  `SELECT topic, payload, clientid, timestamp\nFROM "${filter.replaceAll(`"`, `""`)}"`
+
+const sqlControl = ({ enter, entry, ties }: ControlProps) => (
+  <SqlInput value={String(entry)} ties={ties} enter={enter} />
+)
+
+const textControl = ({ enter, entry, ties }: ControlProps) => (
+  <textarea
+    {...ties}
+    {...plainText}
+    rows={2}
+    value={String(entry)}
+    onInput={(event) => enter(event.currentTarget.value)}
+  />
+)
+
+export const RuleForm = ({ name }: FormProps) => {
+  const sinks = namesOf(useBasis(), "sinks")
+  const filter = route.value.parameters.get("filter") ?? "sensors/#"
+  const typed = useDraft("message_rules", name, () => ({ name: nameFor(filter), entries: { sql: sqlFor(filter) } }))
+  const [target, setTarget] = useState(typed.isNew ? sinks[0] ?? newSink : typed.text("sink") || anotherTopic)
+  const [fresh, present] = [useSink(undefined), useSink(target)]
+  const sink = target === newSink ? fresh : target === anotherTopic ? undefined : present
+  const type = sink?.text("type")
+  const isDatabase = type === "postgres" || type === "mysql"
+
+  const [example, setExample] = useState<Example>()
+  const [typedTable, setTable] = useState<string>()
+  const table = typedTable ?? typed.name.toLowerCase().replaceAll("-", "_")
+  const tried = { sql: typed.text("sql"), messages: example ? [example] : [] }
+  const proposal = useTrial<ProposedTable>(
+    "POST",
+    "trials/table",
+    isDatabase && mayChange() ? { ...tried, type, table } : undefined,
+    repeatMillis
+  )
+
+  // The template of a new message rule follows the proposal until the user changes it.
+  const template = typed.isNew && isDatabase ? proposal.value?.template : undefined
+  const entries = { ...template === undefined ? {} : { template }, ...typed.entries, sink: sink?.name ?? "" }
+  const rule: OpenDraft = { ...typed, entries }
+  const templateText = typed.entries["template"] === undefined && template !== undefined
+    ? template
+    : typed.text("template")
+  const trial = useTrial<RuleTrial>(
+    "POST",
+    "trials/rule",
+    mayChange() ? { ...tried, template: templateText } : undefined,
+    repeatMillis
+  )
+  const faultsAt = (key: RuleRemark["key"]) =>
+    trial.value?.faults.filter((one) => one.key === key).map(remarkText) ?? []
+
+  const testers = (
+    <>
+      <Results trial={trial} onExample={setExample} />
+      {sink && <SinkTest of={sink} template={templateText} />}
+    </>
+  )
+  const sinkControl = ({ ties }: ControlProps) => (
+    <select
+      {...ties}
+      value={target}
+      onChange={(event) => setTarget(event.currentTarget.value)}
+    >
+      {sinks.map((one) => <option key={one} value={one}>{t.targets.sink(one)}</option>)}
+      <option value={newSink}>{t.targets.newSink}</option>
+      <option value={anotherTopic}>{t.targets.topic}</option>
+    </select>
+  )
+  const usual = [...sink ? [] : forTopic, ...typed.isNew ? [] : ["enabled"]]
+  return (
+    <Editor
+      title={name === undefined ? t.new : t.one(name)}
+      drafts={sink === fresh ? [rule, fresh] : [rule]}
+      removal={t.remove}
+      testers={testers}
+      isWaiting={typed.isNew && proposal.isStale}
+    >
+      {name !== undefined && <PresentState name={name} />}
+      <NameField of={rule} />
+      <SettingField of={rule} name="sql" control={sqlControl} faults={faultsAt("sql")} />
+      <SettingField of={rule} name="sink" label={t.target} control={sinkControl} explanation={[]} />
+      {sink === fresh && (
+        <div class="nested">
+          <SinkFields of={fresh} />
+        </div>
+      )}
+      {isDatabase && mayChange() && (
+        <TableField
+          name={table}
+          rename={setTable}
+          proposal={faultsAt("sql").length > 0 ? { isStale: false } : proposal}
+          template={templateText}
+          adopt={(template) => typed.enter({ template })}
+        />
+      )}
+      <SettingField
+        of={rule}
+        name="template"
+        control={isDatabase ? sqlControl : textControl}
+        faults={faultsAt("template")}
+      />
+      <Fields of={rule} names={usual} />
+      <MoreFields of={rule} besides={["sql", "sink", "template", ...usual]} />
+    </Editor>
+  )
+}
+
+const PresentState = ({ name }: { readonly name: string }) => {
+  const { value } = useLive<ListedMessageRule>(`message-rules/${inPath(name)}`)
+  return <div class="inset">{value && <RuleState of={value} />}</div>
+}
+
+interface TableProps {
+  readonly name: string
+  readonly rename: (name: string) => void
+  readonly proposal: Trial<ProposedTable>
+  /** The template that the form has now. */
+  readonly template: string
+  readonly adopt: (template: string) => void
+}
+
+const TableField = ({ adopt, name, proposal: { fault, value }, rename, template }: TableProps) => {
+  const guessed = value?.columns.filter((column) => column.guessed).map((column) => column.name) ?? []
+  const help = value && (
+    <>
+      <p>{t.tableHint} {guessed.length > 0 && t.guessed(guessed)}</p>
+      <Command text={value.create_table}>
+        <Sql of={value.create_table} />
+      </Command>
+      {template !== value.template && (
+        <p>
+          <button type="button" class="link" onClick={() => adopt(value.template)}>{t.useTemplate}</button>
+        </p>
+      )}
+    </>
+  )
+  return (
+    <FieldRow label={t.table} faults={fault === undefined ? [] : [messageOf(fault)]} help={help}>
+      {(ties) => <input {...ties} {...plainText} value={name} onInput={(event) => rename(event.currentTarget.value)} />}
+    </FieldRow>
+  )
+}

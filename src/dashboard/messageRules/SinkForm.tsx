@@ -1,0 +1,58 @@
+// The form for a sink. The form of a message rule has the same fields and the same test.
+import type { SinkTrial } from "../../manage/trials/api.ts"
+import { type OpenDraft, useDraft } from "../forms/basis.tsx"
+import type { Draft } from "../forms/draft.ts"
+import { Editor } from "../forms/Editor.tsx"
+import { Fields, MoreFields, NameField } from "../forms/Fields.tsx"
+import type { FormProps } from "../forms/ListOrForm.tsx"
+import { Steps, Tester } from "../forms/Tester.tsx"
+import { texts } from "../texts.ts"
+
+const t = texts.sinks
+
+/** Each type of sink that is not a database has other usual fields. */
+const usualFields = new Map([["file", ["path"]], ["http", ["url", "headers"]]])
+
+const exampleUrls = new Map([
+  ["postgres", "postgres://user@host/database"],
+  ["mysql", "mysql://user@host/database"],
+  ["redis", "redis://host"]
+])
+
+export const useSink = (name: string | undefined): OpenDraft =>
+  useDraft("sinks", name, (entered) => {
+    const type = String(entered["type"] || "postgres")
+    return { name: type, entries: { type } }
+  })
+
+export const SinkFields = ({ of }: { readonly of: OpenDraft }) => {
+  const usual = usualFields.get(of.text("type")) ?? ["url", "password"]
+  return (
+    <>
+      <Fields of={of} names={["type"]} />
+      <NameField of={of} label={t.name} />
+      <Fields of={of} names={usual} examples={{ url: exampleUrls.get(of.text("type")), path: "results.jsonl" }} />
+      <MoreFields of={of} besides={["type", ...usual]} title={t.more} />
+    </>
+  )
+}
+
+export const SinkTest = ({ of, template }: { readonly of: Draft; readonly template?: string }) => (
+  <Tester<SinkTrial> words={t.test} path="trials/sink" of={of} more={template ? { template } : {}}>
+    {({ steps }) => <Steps of={steps} />}
+  </Tester>
+)
+
+export const SinkForm = ({ name }: FormProps) => {
+  const sink = useSink(name)
+  return (
+    <Editor
+      title={name === undefined ? t.new : t.one(name)}
+      drafts={[sink]}
+      removal={t.remove}
+      testers={<SinkTest of={sink} />}
+    >
+      <SinkFields of={sink} />
+    </Editor>
+  )
+}

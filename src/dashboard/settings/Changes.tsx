@@ -1,0 +1,93 @@
+// The revisions of the stored settings, the latest first, and the revision that each node has.
+import type { Config, ConfigExport, ConfigHistory, RevisionEntry } from "../../manage/config/api.ts"
+import { Differences } from "../forms/Differences.tsx"
+import { saveChange } from "../forms/saveChange.tsx"
+import { ask, mayChange } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { ctl } from "../widgets/Copy.tsx"
+import { Badge, Fault, tellFault } from "../widgets/notices.tsx"
+import { save } from "../widgets/Payload.tsx"
+import { Table } from "../widgets/Table.tsx"
+import { Text, Time } from "../widgets/Text.tsx"
+
+const t = texts.changes
+const c = texts.columns
+
+const exportToml = () => ask<ConfigExport>("config/export").then(({ toml }) => save("stored.toml", toml), tellFault)
+
+const restore = ({ id, revision }: RevisionEntry) =>
+  saveChange({ restore: id }, { asks: { words: t.restore, subject: t.revision(revision) } }).catch(tellFault)
+
+export const Changes = () => {
+  const answer = useLive<Config>("config")
+  const { fault, value } = useLive<ConfigHistory>("config/history")
+  const config = answer.value
+  return (
+    <>
+      <Card title={t.nodes}>
+        {config?.read_only_because !== undefined && (
+          <p class="note">
+            <Text of={config.read_only_because} />
+          </p>
+        )}
+        <Table
+          stacks
+          answer={answer}
+          rows={config?.nodes}
+          keyOf={(row) => row.node}
+          columns={[
+            { title: c.node, cell: (row) => row.node },
+            {
+              title: c.state,
+              cell: ({ faults, need_restart, revision }) => (
+                <>
+                  {revision === config?.revision && faults.length === 0
+                    ? <Badge tone="good">{t.upToDate}</Badge>
+                    : <Badge tone="bad">{t.behind}</Badge>}
+                  {[...faults, ...need_restart.length > 0 ? [texts.outcome.needRestart(need_restart)] : []].map((
+                    line
+                  ) => (
+                    <p key={line} class="quiet">
+                      <Text of={line} />
+                    </p>
+                  ))}
+                </>
+              )
+            },
+            { title: t.number, kind: "number", cell: (row) => row.revision }
+          ]}
+        />
+      </Card>
+      <Card
+        title={t.title}
+        count={value?.revisions.length}
+        command={ctl("config", "history")}
+        tools={<button onClick={exportToml}>{t.export}</button>}
+      >
+        <Fault of={fault} />
+        {value?.revisions.length === 0 && <p class="empty">{t.none}</p>}
+        <ol class="revisions" aria-busy={value === undefined && fault === undefined}>
+          {value?.revisions.map((entry) => (
+            <li key={entry.id}>
+              <div class="row">
+                <b>{t.revision(entry.revision)}</b>
+                {entry.state !== "earlier" && (
+                  <Badge tone={entry.state === "lost" ? "warn" : "good"}>{t.states[entry.state]}</Badge>
+                )}
+                <span class="quiet">
+                  <Time at={entry.time} /> <Text of={t.by(entry.author, entry.node)} />
+                </span>
+                {entry.state !== "current" && mayChange() && config?.writable && (
+                  <button onClick={() => restore(entry)}>{t.restore.verb}</button>
+                )}
+              </div>
+              <Differences of={entry.difference} />
+            </li>
+          ))}
+        </ol>
+      </Card>
+    </>
+  )
+}

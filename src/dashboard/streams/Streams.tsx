@@ -1,0 +1,99 @@
+// The streams, which keep the history of topics, and the form for one of them.
+import type { ListedStream, StreamsList } from "../../manage/streams/api.ts"
+import { commandText, nameFor } from "../format/names.ts"
+import { bytesText, spanText } from "../format/numbers.ts"
+import { useDraft } from "../forms/basis.tsx"
+import { Editor } from "../forms/Editor.tsx"
+import { Fields, MoreFields, NameField } from "../forms/Fields.tsx"
+import { AddButton, FormLink, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
+import { inPath, login } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
+import { route } from "../state/route.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { Command, ctl } from "../widgets/Copy.tsx"
+import { Table } from "../widgets/Table.tsx"
+import { Time } from "../widgets/Text.tsx"
+
+const t = texts.streams
+const c = texts.columns
+const usual = ["filters", "max_age", "max_bytes"]
+
+export const Streams = () => (
+  <ListOrForm kind="streams" form={StreamForm}>
+    <List />
+  </ListOrForm>
+)
+
+const limitsOf = ({ max_age_seconds: age, max_bytes }: ListedStream): string =>
+  t.limits(age === null ? undefined : spanText(age), bytesText(max_bytes))
+
+/** The browser writes a download to the disk as it comes, so an export may have any size. */
+const exportLinks = ({ name }: ListedStream) =>
+  login.value?.payloads && ["csv", "jsonl"].map((format) => (
+    // oxlint-disable-next-line react/forbid-dom-props -- a fixed address with an encoded name
+    <a
+      key={format}
+      class="plain"
+      href={`api/v1/streams/${inPath(name)}/export?format=${format}`}
+      download={`${name}.${format}`}
+    >
+      {t.export(format)}
+    </a>
+  ))
+
+const List = () => {
+  const answer = useLive<StreamsList>("streams")
+  const streams = answer.value?.streams
+  return (
+    <Card
+      title={texts.parts.streams}
+      count={streams?.length}
+      command={ctl("streams", "list")}
+      tools={<AddButton verb={t.add} />}
+    >
+      <Table
+        stacks
+        answer={answer}
+        rows={streams}
+        keyOf={(row) => row.name}
+        empty={t.none}
+        columns={[
+          { title: c.name, cell: (row) => <FormLink name={row.name} /> },
+          { title: texts.parts.topics, cell: (row) => row.filters.join(", ") },
+          { title: t.keeps, cell: limitsOf },
+          { title: t.messages, kind: "number", cell: (row) => row.messages },
+          { title: c.size, kind: "number", cell: (row) => bytesText(row.bytes) },
+          {
+            title: t.oldest,
+            kind: "number",
+            cell: ({ oldest_at }) => oldest_at === null ? "–" : <Time at={oldest_at} />
+          },
+          { title: t.readers, kind: "number minor", cell: (row) => row.readers },
+          { title: c.actions, kind: "actions", cell: exportLinks }
+        ]}
+      />
+    </Card>
+  )
+}
+
+const StreamForm = ({ name }: FormProps) => {
+  const stream = useDraft("streams", name, (entered) => {
+    const filters = String(entered["filters"] ?? route.value.parameters.get("filter") ?? "")
+    return { name: nameFor(filters), entries: { filters } }
+  })
+  const reading = (
+    <Card title={t.read}>
+      <div class="inset">
+        <Command text={commandText(["mosquitto_sub", "-v", "-t", `$stream/${stream.name}@1h`])} />
+      </div>
+    </Card>
+  )
+  return (
+    <Editor title={name === undefined ? t.new : t.one(name)} drafts={[stream]} removal={t.remove} testers={reading}>
+      <NameField of={stream} />
+      <Fields of={stream} names={usual} examples={{ filters: "sensors/#" }} />
+      <MoreFields of={stream} besides={usual} />
+    </Editor>
+  )
+}
