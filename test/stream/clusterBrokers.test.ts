@@ -44,6 +44,15 @@ describe("a stream in a cluster", () => {
     assert.deepInclude(await readAll(a.broker, "#", before.position), { payloads: ["b"], missing: [] })
   })
 
+  it("names the members that it remembers after a restart of all", async () => {
+    const [a, b] = await start()
+    await publishAll(await b.connect(5), "t/a", ["0"])
+    await publishAll(await a.connect(5), "t/a", ["1"])
+    for (const name of ["a", "b", "c"]) await cluster.kill(name)
+    const { payloads: alone, missing } = await readAll((await cluster.startOne("a")).broker, "#")
+    assert.deepStrictEqual([alone, missing?.sort()], [["1"], ["b", "c"]])
+  })
+
   it("lets a durable reader take its position to another node, with messages larger than a frame", async () => {
     const [a, b, c] = await start()
     const publisher = await a.connect(5)
