@@ -72,7 +72,7 @@ const readsOwnJson = [
   "store/postgres/MemberStores.ts",
   "store/postgres/cluster/PgOwnerTable.ts",
   "messageRules/storedJson.ts",
-  "session/will/storedSubject.ts",
+  "publish/storedSubject.ts",
   "store/transfer/lines.ts",
   "store/workers/storedMember.ts",
   // Answers of the management API.

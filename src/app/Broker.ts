@@ -41,6 +41,7 @@ import { NodeSettings } from "./settings/NodeSettings.ts"
 import { SettingsPeers } from "./settings/SettingsPeers.ts"
 import { Shutdown } from "./Shutdown.ts"
 import { type Core, startCore } from "./startCore.ts"
+import { startDelayedPublisher } from "./startDelayedPublisher.ts"
 import { startSystemTopics } from "./startSystemTopics.ts"
 import { startTelemetry } from "./telemetry/startTelemetry.ts"
 import { openStore } from "./store/openStore.ts"
@@ -242,6 +243,7 @@ export class Broker {
       clusteredNode?.serveApi(broker.settingsPeers.serve(lazyApi(broker, "refuse")))
       yield* broker.settingsPeers.catchUp
       yield* listeners.startAll
+      startDelayedPublisher(core, clusteredNode, shutdown)
       yield* broker.nodeSettings.follow
       if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, broker)
       const { keys } = access.builtIn
@@ -371,6 +373,7 @@ export class Broker {
       this.overload.limit(next.limits)
       this.services.bans.change(next.bans)
       this.current = withLiveTables(this.settings, next)
+      this.services.detours.change(this.current)
       this.clusteredNode?.shareSettings(this.current)
       if (this.http !== undefined) {
         const keys = Effect.map(loadKeysFile(next), (found) => this.builtIn.keys.useFile(found))

@@ -10,6 +10,8 @@ import { Supervisor } from "../otp/Supervisor.ts"
 import { type Timed, TimerWheel } from "../otp/TimerWheel.ts"
 import { collectGarbage } from "../platform/collectGarbage.ts"
 import { BridgeMarks, type BridgeMarksParts } from "../publish/BridgeMarks.ts"
+import { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
+import { Detours } from "../publish/Detours.ts"
 import { makePublish } from "../publish/publish.ts"
 import { SparkplugBirths } from "../publish/SparkplugBirths.ts"
 import { limitNames, Retainer } from "../retain/Retainer.ts"
@@ -163,10 +165,15 @@ const makeServices = (
 ): ConnectionServices => {
   const { counters, log, scheduler, settings, topics } = foundation
   const { node, sys } = settings
-  const publish = makePublish({ ...made, journal: store.journal, counters, log })
+  const direct = makePublish({ ...made, journal: store.journal, counters, log })
+  const delayed = new DelayedMessages({ journal: store.journal, topics, counters, log }, settings.delayed)
+  const detours = new Detours({ direct, delayed, topics, counters, log }, settings)
+  const { publish } = detours
   return {
     ...made,
     publish,
+    detours,
+    delayed,
     zone: "",
     settings,
     rules: rules.inForce,

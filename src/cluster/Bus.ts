@@ -108,6 +108,10 @@ export const FrameKind = {
   StopNoted: 0x8a,
   RollCall: 0x8b,
   RollCallAnswer: 0x8c,
+  /** DelayedHandOver.ts: the delayed messages of a node that leaves. 0xc8 to 0xcf */
+  TakesDelayed: 0xc8,
+  DelayedParcel: 0xc9,
+  DelayedAnswer: 0xca,
   /** Ownership by the database. 0x80 to 0x87 */
   OwnerOrder: 0x80,
   OwnerRefused: 0x81,

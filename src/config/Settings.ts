@@ -12,11 +12,13 @@ import { authLdap } from "./sections/authLdap.ts"
 import { authScram, authUsers } from "./sections/authUsers.ts"
 import { authentication } from "./sections/authentication.ts"
 import { authorization } from "./sections/authorization.ts"
+import { autoSubscribe } from "./sections/autoSubscribe.ts"
 import { bans } from "./sections/bans.ts"
 import { bridges } from "./sections/bridges.ts"
 import { cluster } from "./sections/cluster.ts"
 import { connection } from "./sections/connection.ts"
 import { databaseSections } from "./sections/databases.ts"
+import { delayed } from "./sections/delayed.ts"
 import { history } from "./sections/history.ts"
 import { http, httpListeners } from "./sections/http.ts"
 import { limits } from "./sections/limits.ts"
@@ -29,6 +31,7 @@ import { overload } from "./sections/overload.ts"
 import { plugins, pluginSettings } from "./sections/plugins.ts"
 import { queue } from "./sections/queue.ts"
 import { retain } from "./sections/retain.ts"
+import { rewrite } from "./sections/rewrite.ts"
 import { router } from "./sections/router.ts"
 import { session } from "./sections/session.ts"
 import { shared } from "./sections/shared.ts"
@@ -113,6 +116,9 @@ const declared = {
   router,
   retain,
   will,
+  delayed,
+  rewrite,
+  auto_subscribe: autoSubscribe,
   sparkplug,
   store,
   cluster,

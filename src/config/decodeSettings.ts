@@ -14,6 +14,7 @@ import { knownKeys, SettingsSchema } from "./SettingsSchema.ts"
 import { mergeTrees, type Path, type SettingsSource, type Tree, valueAt, withoutPaths } from "./SettingsSource.ts"
 import { streamFaults } from "./streamFaults.ts"
 import { nearest } from "./suggest.ts"
+import { topicFaults } from "./topicFaults.ts"
 import { zonedSettings } from "./zonedSettings.ts"
 
 export interface SettingFault {
@@ -105,6 +106,7 @@ const faultsAcross = (settings: Settings): ReadonlyArray<FaultAcross> => {
     ...httpFaults(settings),
     ...clusterFaults(settings),
     ...streamFaults(settings),
+    ...topicFaults(settings),
     ...bridgeFaults(settings)
   ]
   for (const zone of ["", ...settings.zones.map(({ name }) => name)]) {

@@ -16,7 +16,7 @@ const signs: ReadonlyArray<readonly [kind: OtherBroker, sign: RegExp]> = [
   ["emqx", /^[ \t]*(?:rule_engine\.rules|(?:connectors|actions|sources)\.\w+)\.[\w"-]+\.\w/m],
   [
     "emq",
-    /^[ \t]*(?:listener\.(?:tcp|ssl|ws|wss)\.\w+|mqtt\.\w+(?:\.\w+)*|node\.cookie|cluster\.discovery|allow_anonymous|acl_nomatch)[ \t]*=/m
+    /^[ \t]*(?:listener\.(?:tcp|ssl|ws|wss)\.\w+|mqtt\.\w+(?:\.\w+)*|module\.(?:rewrite|subscription)[\w.]*|node\.cookie|cluster\.discovery|allow_anonymous|acl_nomatch)[ \t]*=/m
   ],
   [
     "emqx",

@@ -12,6 +12,7 @@ import { FrameReader } from "../mqtt/FrameReader.ts"
 import { type Auth, type Connect, type ControlPacket, PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { RequestDecoder } from "../mqtt/RequestDecoder.ts"
 import { Actor } from "../otp/Actor.ts"
 import type { Timed } from "../otp/TimerWheel.ts"
 import { invariant } from "../otp/invariant.ts"
@@ -36,6 +37,7 @@ import { crashedEnding, endedFor, type Ending, endingOf, Phase, secondConnect, w
 import { Incoming, type Publisher } from "./publish/Incoming.ts"
 import type { Refusal } from "./Refusal.ts"
 import { type OtherAnswer, RuleAsking } from "./RuleAsking.ts"
+import { autoSubscribe } from "./subscribe/autoSubscribe.ts"
 import { FilterRequest } from "./subscribe/FilterRequest.ts"
 import { takeFrames } from "./takeFrames.ts"
 
@@ -344,16 +346,21 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       case PacketType.Pubrel:
         return this.publishing(session).onPubrel(decodeAcknowledgement(this.reader, this.version))
       case PacketType.Subscribe:
+        return this.onRequest(session, "Subscribe")
       case PacketType.Unsubscribe:
-        invariant(this.request === null, "a request is answered before the next packet is read")
-        this.phase = Phase.Waiting
-        this.request = new FilterRequest(this, session, this.incoming, this.reader)
-        if (!this.hasRequested) this.request.joinBatch()
-        this.hasRequested = true
-        return this.request.goOn()
+        return this.onRequest(session, "Unsubscribe")
       default:
         return this.onControl(decodeControl(this.reader, this.version))
     }
+  }
+
+  private onRequest(session: SessionHandle, tag: "Subscribe" | "Unsubscribe"): void {
+    invariant(this.request === null, "a request is answered before the next packet is read")
+    this.phase = Phase.Waiting
+    this.request = new FilterRequest(this, session, this.incoming, new RequestDecoder(this.reader, this.version, tag))
+    if (!this.hasRequested) this.request.joinBatch()
+    this.hasRequested = true
+    this.request.goOn()
   }
 
   private publishing(session: SessionHandle): Incoming {
@@ -431,6 +438,10 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.idle.idleMillis = attempt.keepAliveSeconds * 1000 * settings.connection.keepAliveMultiplier || Infinity
     this.idle.endsAt = this.scheduler.clock.fromSystemTime(attempt.allowed?.expiresAt ?? Infinity)
     this.idle.set(this.dueAt)
+    const packet = autoSubscribe(this)
+    if (packet === undefined) return
+    this.phase = Phase.Waiting
+    this.request = new FilterRequest(this, session, null, { packet, read: () => true })
   }
 
   /** MQTT 5 clients that are bridges get the marks of messages. The older versions have no properties. */
@@ -510,7 +521,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     if (bytes.length > this.maximumPacketSize) {
       return this.disconnect(ReasonCode.PacketTooLarge, "the answer is larger than the client takes")
     }
-    this.outlet.appendBytes(bytes)
+    if (bytes.length > 0) this.outlet.appendBytes(bytes)
     this.phase = Phase.Connected
     this.idle.lastReceivedAt = this.scheduler.now
   }

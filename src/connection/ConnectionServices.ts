@@ -6,6 +6,8 @@ import type { Scram } from "../access/scram/Scram.ts"
 import type { Settings } from "../config/Settings.ts"
 import { zonedSettings } from "../config/zonedSettings.ts"
 import type { PublishLimits } from "../mqtt/PublishDecoder.ts"
+import type { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
+import type { Detours } from "../publish/Detours.ts"
 import { type Arena, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
 import type { ClientHooks } from "./ClientHooks.ts"
 import type { Presence } from "../session/Presence.ts"
@@ -17,6 +19,9 @@ export interface ConnectionServices extends SessionServices {
   readonly bans: Bans
   readonly arena: Arena
   readonly publishLimits: PublishLimits
+  /** Rewrites topics, and finds the messages for `delayed`. */
+  readonly detours: Detours
+  readonly delayed: DelayedMessages
   /** Called when clients connect and disconnect. Null: `sys.presence` is off. */
   readonly presence: Presence | null
   /** The plugins of this node put their hooks here. */

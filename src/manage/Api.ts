@@ -15,6 +15,7 @@ import { ClusterApi } from "./cluster/api.ts"
 import { alone, type Combining } from "./combining.ts"
 import { ConfigApi } from "./config/api.ts"
 import { DashboardApi } from "./dashboard/api.ts"
+import { DelayedApi } from "./delayed/api.ts"
 import { combiningOf } from "./endpoint.ts"
 import { EventsApi } from "./events/api.ts"
 import { Invalid } from "./faults.ts"
@@ -56,6 +57,7 @@ export const resources = [
   resource(TopicsApi, () => import("./topics/handlers.ts")),
   resource(TopicTreeApi, () => import("./topicTree/handlers.ts")),
   resource(RetainedApi, () => import("./retained/handlers.ts")),
+  resource(DelayedApi, () => import("./delayed/handlers.ts")),
   resource(StreamsApi, () => import("./streams/handlers.ts")),
   resource(BansApi, () => import("./bans/handlers.ts")),
   resource(UsersApi, () => import("./users/handlers.ts")),

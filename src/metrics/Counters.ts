@@ -190,6 +190,17 @@ export class Counters {
   subscriptions_denied_total = 0
   wills_published_total = 0
   wills_denied_total = 0
+  messages_rewritten_total = 0
+  subscriptions_rewritten_total = 0
+  /** Each of these is later published, dropped, cancelled or handed over to another node. */
+  messages_delayed_total = 0
+  delayed_published_total = 0
+  /** Refused by a ban, an access rule or a plugin when they were due. */
+  delayed_dropped_total = 0
+  delayed_cancelled_total = 0
+  delayed_handed_over_total = 0
+  /** Not accepted because of a limit of `[delayed]`, or because the store takes nothing. */
+  delayed_refused_total = 0
   router_restarts_total = 0
 
   /** How often the broker stopped reading from a client until the store had saved its changes. */

@@ -30,6 +30,8 @@ export interface Will {
   readonly retain: boolean
   readonly delayIntervalSeconds: number
   readonly properties: PublishProperties | null
+  /** Set by the connection if the will is rewritten or delayed: the topics that the access rules judge in its place. */
+  readonly judgedTopics?: ReadonlyArray<string>
 }
 
 export interface Connect {
@@ -72,6 +74,8 @@ export interface SubscriptionRequest {
   readonly retainHandling: 0 | 1 | 2
   /** Set by the connection if the access rules deny this subscription. The SUBACK says so. */
   readonly denied?: true
+  /** Set by the connection if `[rewrite]` has changed the filter: the one that the client wrote, without prefixes. */
+  readonly replaced?: string
   /** Set by the connection if the client reads a stream. `topicFilter` is then the inner filter. */
   readonly stream?: StreamRequest
   /** Set by the connection if the filter should read a stream and cannot. It says why. */

@@ -42,6 +42,12 @@ interface Waiting {
   wake: (() => void) | undefined
 }
 
+/**
+ * Messages that plugins have published skip the hooks, also after a rewrite or a delay. Otherwise a plugin could keep
+ * itself busy for ever. A client cannot pass for a plugin, because its origin is never a text.
+ */
+const isOfPlugin = ({ origin }: Message): boolean => typeof origin === "string" && origin.startsWith("plugin:")
+
 export class MessageJudge implements MessageHooks {
   batchSize = 1
   private readonly parts: MessageJudgeParts
@@ -49,8 +55,6 @@ export class MessageJudge implements MessageHooks {
   /** Shared by all topics that no plugin wants. */
   private none = new Hooked([], [])
   private readonly waiting = new WeakMap<object, Waiting>()
-  /** Messages that plugins have published skip the hooks. Otherwise a plugin could keep itself busy for ever. */
-  private readonly own = new WeakSet<Message>()
 
   constructor(parts: MessageJudgeParts) {
     this.parts = parts
@@ -71,11 +75,6 @@ export class MessageJudge implements MessageHooks {
     return this.all.some(({ facts }) => facts.topics.some(isSystemTopic))
   }
 
-  /** The message is from a plugin, so no plugin gets it. */
-  passes(message: Message): void {
-    this.own.add(message)
-  }
-
   wants(topicName: TopicName): boolean {
     return this.hookedBy(topicName).plugins.length > 0
   }
@@ -92,7 +91,7 @@ export class MessageJudge implements MessageHooks {
       // message.
       if (waiting.judged !== undefined && waiting.asked === message) return waiting.judged
     }
-    return !this.wants(message.topicName) || this.own.has(message) ? message : this.judgeOne(message, source)
+    return !this.wants(message.topicName) || isOfPlugin(message) ? message : this.judgeOne(message, source)
   }
 
   judgeAll(messages: ReadonlyArray<Message>, done: (judgements: ReadonlyArray<Judgement>) => void): void {

@@ -241,7 +241,6 @@ export class Plugins implements Extension {
       counters.messages_refused_total++
       return refused(excess)
     }
-    this.judge.passes(message)
     this.queue.push(message, ({ reasonCode }) => {
       if (reasonCode >= 0x80) refused(reasonName(reasonCode))
     })

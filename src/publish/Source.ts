@@ -21,7 +21,9 @@ export interface Source {
    * The access step asks these rules. It is null for the broker itself, which may publish everything. If
    * `permissions.publish` returns `awaited`, the answer comes later, and `permissions.fetch` reports its arrival.
    */
-  readonly permissions: Pick<Permissions, "publish" | "fetch" | "settle"> | null
+  readonly permissions:
+    | (Pick<Permissions, "publish" | "fetch" | "settle"> & Partial<Pick<Permissions, "subject">>)
+    | null
   /** The mount point, with which all topics of this publisher begin. */
   readonly mountpoint: string
   readonly answer: Answer

@@ -42,9 +42,9 @@ export interface PublishResult {
 export interface Publish {
   /**
    * The result is one object, used again for the next message: read it at once. `judgement` is the answer of the
-   * plugins, if they have seen the message already.
+   * plugins, if they have seen the message already. A delayed message is only judged now, and then `keep` takes it.
    */
-  (message: Message, source: Source, judgement?: Judgement): PublishResult
+  (message: Message, source: Source, judgement?: Judgement, keep?: () => PublishResult): PublishResult
   /** The plugins and the topic tree put their hooks here. */
   readonly hooks: HookPlace
 }
@@ -112,7 +112,12 @@ export const makePublish = (parts: PublishParts): Publish => {
   }
   const hooks: HookPlace = { messages: null, counter: null, preparer: null, births: null }
 
-  const publish = (message: Message, source: Source, judgement?: Judgement): PublishResult => {
+  const publish = (
+    message: Message,
+    source: Source,
+    judgement?: Judgement,
+    keep?: () => PublishResult
+  ): PublishResult => {
     // 1. Access
     if (source.permissions !== null) {
       const decision = decisionOf(source.permissions, source.mountpoint, message)
@@ -121,7 +126,7 @@ export const makePublish = (parts: PublishParts): Publish => {
 
     // 2. Hooks: plugins may change the message or drop it. Message rules may need time for a large one.
     const arrived = message
-    const { preparer } = hooks
+    const preparer = keep === undefined ? hooks.preparer : null
     if (preparer !== null) judgement = preparer.resume(arrived, source) ?? judgement
     if (hooks.messages !== null || judgement !== undefined) {
       const judged = judgement ?? hooks.messages?.judge(message, source)
@@ -140,6 +145,7 @@ export const makePublish = (parts: PublishParts): Publish => {
       const refusal = source.answer === Answer.ReasonCode ? refusalOf(parts, message) : undefined
       if (refusal !== undefined) return refusal
     }
+    if (keep !== undefined) return keep()
     const { changes } = journal
 
     // 4. Bridges: a message is delivered once, even if it arrives by several paths. No later step refuses it.

@@ -146,6 +146,8 @@ export interface SessionHandle {
   readonly isBehind: boolean
   /** True if the options of its subscriptions suggest that the client is a bridge of another broker. */
   readonly isForBridge: boolean
+  /** The connection reads them only between two requests. */
+  readonly subscriptions: { get(topicFilter: string): Subscription | undefined } | null
   /**
    * The client has sent PUBACK, PUBREC or PUBCOMP. `packed` is packet identifier | reason code << 16 | packet type <<
    * 24.

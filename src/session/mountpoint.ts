@@ -3,10 +3,11 @@
 // costs one comparison. Plain functions. Invariant: within the broker every topic is complete; the prefix is removed
 // only on the way to the client.
 import type { Settings } from "../config/Settings.ts"
-import { Message } from "../mqtt/Message.ts"
+import type { Message } from "../mqtt/Message.ts"
 import type { Connect, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"
 import { parseSharedFilter, validateTopicFilter } from "../mqtt/Topic.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
+import { renamedMessage } from "../publish/renamedMessage.ts"
 import type { Translation } from "./Translation.ts"
 
 /**
@@ -86,19 +87,4 @@ export class MountTranslation implements Translation {
   toBroker(message: Message): Message {
     return renamedMessage(message, this.mountpoint + message.topic, this.topics)
   }
-}
-
-/**
- * Returns an independent message, which may be published. Throws ProtocolError if the topic is too long or not valid.
- */
-export const renamedMessage = (
-  message: Message,
-  topic: string,
-  topics: TopicTable,
-  retain = message.retain
-): Message => {
-  const { mark, origin: publisher, payload, properties, qos, receivedAt: now } = message
-  const renamed = Message.make({ topic: topics.of(topic), payload, qos, retain, publisher, properties, now })
-  renamed.mark = mark
-  return renamed
 }

@@ -19,9 +19,13 @@ const read = (file: string): string => fs.readFileSync(path.join(root, file), "u
 const manual = read("etc/emqttd.toml")
 const isSetting = /^#([a-z][a-z0-9_]* = )/
 /** There is no bridge by default, so the headers of their tables are comments too. */
-const isTableHeader = /^#(\[{1,2}(?:bridges\.cloud|message_rules\.|sinks\.|plugin_settings\.))/
+const isTableHeader =
+  /^#(\[{1,2}(?:bridges\.cloud|rewrite\.|auto_subscribe\.|message_rules\.|sinks\.|plugin_settings\.))/
 const uncommented = manual.split("\n").map((line) => line.replace(isSetting, "$1").replace(isTableHeader, "$1"))
-  .join("\n").replace("addresses = []", 'addresses = ["mqtt://broker.invalid"]').replace('filter = ""', 'filter = "a"')
+  .join("\n").replace("addresses = []", 'addresses = ["mqtt://broker.invalid"]').replace(
+    /^(filter|to) = ""/gm,
+    '$1 = "a"'
+  )
 
 /** The settings of the manual if all its lines are active. */
 const complete: Settings = {
@@ -32,6 +36,8 @@ const complete: Settings = {
     addresses: ["mqtt://broker.invalid"],
     topics: [{ ...bridgeTopicDefaults, filter: "a" }]
   }],
+  rewrite: { rules: [{ action: "all", filter: "a", pattern: "", to: "a" }] },
+  auto_subscribe: { topics: [{ filter: "a", qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 }] },
   message_rules: [{ ...messageRuleDefaults, name: "temperatures", sql: "" }],
   sinks: [{ ...sinkDefaults, name: "database", type: "postgres" }],
   plugin_settings: [{ name: "humidity", inProcess: false, values: {} }]
@@ -86,7 +92,7 @@ describe("etc/emqttd.toml", () => {
       // The keys of [http_listeners.*] are described in [http], and `topics` is a list of tables.
       [...knownKeys].filter(([table]) => table !== "http_listeners.*").flatMap(([table, keys]) =>
         keys.map((key) => `${table}.${key}`)
-      ).filter((key) => key !== "bridges.*.topics").toSorted()
+      ).filter((key) => !["bridges.*.topics", "rewrite.rules", "auto_subscribe.topics"].includes(key)).toSorted()
     )
   })
 

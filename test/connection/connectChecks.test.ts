@@ -13,9 +13,13 @@ import { ConnectAttempt, type Connecting } from "../../src/connection/connect/Co
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import type { Connect, Will } from "../../src/mqtt/Packet.ts"
+import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
+import { DelayedMessages } from "../../src/publish/delayed/DelayedMessages.ts"
+import { Detours } from "../../src/publish/Detours.ts"
 import { noMarks, Router } from "../../src/router/Router.ts"
 import { Journal } from "../../src/store/Journal.ts"
+import { fakePublish } from "../publish/fakes.ts"
 
 const will: Will = {
   topic: "will",
@@ -92,12 +96,8 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
       return () => fiber.interruptUnsafe()
     }
   })
-  const bans = new Bans(settings.bans, {
-    journal: new Journal({ scheduler, counters, enabled: false }),
-    counters,
-    log,
-    now: () => 0
-  })
+  const journal = new Journal({ scheduler, counters, enabled: false })
+  const bans = new Bans(settings.bans, { journal, counters, log, now: () => 0 })
   for (const [kind, value] of scene.banned) {
     bans.restore({ kind, value, reason: "", by: "test", since: 0, until: Infinity })
   }
@@ -105,7 +105,21 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
   const clientHooks = { connecting: scene.hook, subscribing: null }
   const marks = { ...noMarks, isOwnName: (name: string) => name === "7f3a9c01" }
   const router = new Router({ scheduler, marks, subscriptionsOfSessions: () => [] })
-  const services = { authentication: { chain }, bans, clientHooks, counters, log, router, scheduler, scram, settings }
+  const parts = { journal, counters, log, topics: new TopicTable({ slots: 2 }) }
+  const delayed = new DelayedMessages(parts, settings.delayed)
+  const detours = new Detours({ ...parts, delayed, direct: fakePublish().publish }, settings)
+  const services = {
+    authentication: { chain },
+    bans,
+    clientHooks,
+    counters,
+    detours,
+    log,
+    router,
+    scheduler,
+    scram,
+    settings
+  }
   const { refusal, socket } = scene
   return new ConnectAttempt({ ...scene.connect, will: scene.will }, scene.listener, { services, socket, refusal, wake })
 }
@@ -227,6 +241,12 @@ const faults: ReadonlyArray<Fault> = [
     put: both(onListener({ mountpoint: "%u/" }), answering({ ...allowed, userName: "a/b" })),
     reasonCode: 0x86,
     reason: /^no name for listeners\.\w+\.mountpoint: empty, with/
+  },
+  {
+    check: "checkWillDestination",
+    put: (scene) => ({ ...scene, will: { ...scene.will, topic: "$delayed/soon" } }),
+    reasonCode: 0x90,
+    reason: /^the will topic: expected \$delayed\/SECONDS\/TOPIC/
   },
   {
     check: "mountWill",

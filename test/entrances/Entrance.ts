@@ -22,6 +22,9 @@ export interface Entrance {
   readonly ways: ReadonlyArray<Way>
 }
 
+/** Writes something before the topic. The site rewrites `alias/TOPIC` to TOPIC. */
+export const prefixed = (prefix: string, attempt: Attempt): Attempt => ({ ...attempt, topic: prefix + attempt.topic })
+
 export const repeat = async (times: number, step: (index: number) => Promise<unknown>): Promise<void> => {
   for (let index = 0; index < times; index++) await step(index)
 }

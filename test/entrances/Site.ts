@@ -5,10 +5,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { streamDefaults } from "../../src/config/sections/streams.ts"
 import type { BridgeSettings, Settings } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { PublishQueue } from "../../src/publish/PublishQueue.ts"
 import { brokerSource } from "../../src/publish/Source.ts"
+import { eventually } from "../support/eventually.ts"
 import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
@@ -99,7 +101,9 @@ export class Site {
         ...settings,
         listeners: settings.listeners.flatMap((one) => [one, { ...one, name: "observers" }]),
         plugins: { ...settings.plugins, directory, timeLimitMillis: 30_000 },
-        message_rules: [rule]
+        message_rules: [rule],
+        rewrite: { rules: [{ action: "all", filter: "alias/#", pattern: "^alias/(.+)$", to: "$1" }] },
+        streams: [{ ...streamDefaults, name: "all", filters: ["#"] }]
       }, directory)
     )
     const peer = await startInnerBrokerWithoutStore((settings) => ({
@@ -115,6 +119,7 @@ export class Site {
 
   /** Returns the messages that got in since the last call. */
   async seen(): Promise<ReadonlyArray<Seen>> {
+    await eventually("no delayed message waits", () => this.at.broker.services.delayed.size === 0)
     await inject(this.at, "end", "the end")
     return readUntil(this.observer, "the end")
   }

@@ -18,3 +18,13 @@ export const overDashboard: Connect = async ({ at }, clientId) => {
 export const answered = async (client: TestClient, packets: number): Promise<void> => {
   for (let left = packets; left > 0 && await client.nextOrClosed() !== undefined; left--);
 }
+
+/** Returns the payloads that a reader of a stream gets before the notice that its range is over. */
+export const readToTheEnd = async (client: TestClient): Promise<ReadonlyArray<string>> => {
+  const payloads: Array<string> = []
+  for (;;) {
+    const { payload, topic } = await client.receive("publish")
+    if (topic === "$SYS/streams/all/end") return payloads
+    payloads.push(String(payload))
+  }
+}

@@ -1,10 +1,14 @@
 // The entrances through which messages get into the broker.
+import { Permissions } from "../../src/access/rules/Permissions.ts"
+import { nobodyKnown } from "../../src/access/rules/Rule.ts"
+import { Message } from "../../src/mqtt/Message.ts"
+import { brokerSource } from "../../src/publish/Source.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { eventually } from "../support/eventually.ts"
 import type { HttpBroker } from "../support/httpBroker.ts"
 import { answered, type Connect, overDashboard, overListener } from "./clients.ts"
-import { type Attempt, type Entrance, repeat, type Way } from "./Entrance.ts"
+import { type Attempt, type Entrance, prefixed, repeat, type Way } from "./Entrance.ts"
 import { ann, inject, type Site } from "./Site.ts"
 
 const observed = (send: (site: Site, attempt: Attempt) => Promise<void>): Way => async (site, attempt) => {
@@ -120,6 +124,30 @@ const ofPlugin = (to: "plugin" | "change"): Way =>
     await order(site, to, attempt)
   })
 
+/** The ways of ann to publish, with this text before each topic. */
+const behind = (prefix: string): ReadonlyArray<Way> =>
+  [publishing(overListener), posting("user", "/api/v1/publish", one)]
+    .map((way) => (site, attempt) => way(site, prefixed(prefix, attempt)))
+
+/** The broker has accepted these messages earlier, when no guard was strict. */
+const due: Way = observed(async ({ at: { broker } }, { ready, text: payload, times, topic }) => {
+  const { delayed, rules, scheduler: { now } } = broker.services
+  const mountpoint = broker.currentSettings.listeners[0]?.mountpoint ?? ""
+  const publisher = { ...nobodyKnown("device"), userName: ann.username, address: "127.0.0.1" }
+  const source = { ...brokerSource, permissions: new Permissions(rules, publisher, 0), mountpoint }
+  const content = {
+    topic: mountpoint + topic,
+    payload,
+    qos: 1,
+    retain: false,
+    publisher,
+    properties: null,
+    now
+  } as const
+  await ready("device")
+  for (let left = times; left > 0; left--) delayed.keep(Message.make(content), source, now)
+})
+
 export const waysIn: ReadonlyArray<Entrance> = [
   { name: "MQTT PUBLISH", ways: [publishing(overListener)] },
   { name: "will", ways: [will] },
@@ -129,6 +157,9 @@ export const waysIn: ReadonlyArray<Entrance> = [
   { name: "compatible endpoints, user", ways: compatible("user") },
   { name: "compatible endpoints, key", ways: compatible("publisher") },
   { name: "`emqttd ctl publish`", ways: [ctl] },
+  { name: "rewritten message of a user", ways: behind("alias/") },
+  { name: "delayed message of a user", ways: behind("$delayed/0/") },
+  { name: "the same when it is due", ways: [due] },
   { name: "bridge, from its peer", ways: [fromPeer] },
   { name: "message rule that publishes", ways: [ofRule] },
   { name: "plugin that publishes", ways: [ofPlugin("plugin")] },

@@ -1,9 +1,11 @@
 // The entrances through which somebody reads messages. The broker publishes each message twice, with and without the
 // mount point, and the payload says which one a reader has got.
+import { Effect } from "effect"
 import { adminCall } from "../support/adminCall.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { eventually } from "../support/eventually.ts"
-import { answered, type Connect, overDashboard, overListener } from "./clients.ts"
+import type { TestClient } from "../support/TestClient.ts"
+import { answered, type Connect, overDashboard, overListener, readToTheEnd } from "./clients.ts"
 import { type Attempt, type Entrance, repeat, type Way } from "./Entrance.ts"
 import { mountpoint } from "./guards.ts"
 import { ann, connectObserver, inject, readUntil, type Site } from "./Site.ts"
@@ -27,10 +29,10 @@ const finish = async ({ at }: Site): Promise<void> => {
   for (const prefix of ["", mountpoint]) await inject(at, `${prefix}last`, "the last one")
 }
 
-const subscribing = (connect: Connect): Way => async (site, attempt) => {
+const subscribing = (connect: Connect, prefix = ""): Way => async (site, attempt) => {
   const client = await connect(site, "reader")
   await attempt.ready("reader")
-  const subscriptions = ["last", attempt.topic, ballast(attempt)].map((topic) => ({ topic, qos: 0 } as const))
+  const subscriptions = ["last", prefix + attempt.topic, ballast(attempt)].map((topic) => ({ topic, qos: 0 } as const))
   client.send({ cmd: "subscribe", messageId: 1, subscriptions })
   const isSuback = (await client.nextOrClosed())?.[0] === 0x90
   await offer(site, attempt)
@@ -41,21 +43,51 @@ const subscribing = (connect: Connect): Way => async (site, attempt) => {
   return found(seen.map(({ payload }) => payload).join(" "), attempt)
 }
 
-const byAdministrator: Way = async (site, attempt) => {
+const atConnect: Way = async (site, attempt) => {
+  const { broker } = site.at
+  const before = broker.currentSettings
+  const options = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const
+  const topics = ["last", attempt.topic, ballast(attempt)].map((filter) => ({ ...options, filter }))
+  await Effect.runPromise(broker.change({ ...before, auto_subscribe: { topics } }))
   const client = await overListener(site, "reader")
-  await client.subscribe("last")
+  await Effect.runPromise(broker.change(before))
   await attempt.ready("reader")
-  // A ban has ended the connection by now.
+  return readIfConnected(site, client, attempt)
+}
+
+/** A ban has ended the connection by now. */
+const readIfConnected = async (site: Site, client: TestClient, attempt: Attempt): Promise<ReadonlyArray<string>> => {
   const isConnected = await client.ping().then(() => true, () => false)
-  for (const topic_filter of [ballast(attempt), attempt.topic]) {
-    const { status } = await adminCall(site.at, "POST", "/api/v1/subscriptions/", { client_id: "reader", topic_filter })
-    if (status >= 300) break
-  }
   await offer(site, attempt)
   await finish(site)
   const seen = isConnected ? await readUntil(client, "the last one") : []
   client.drop()
   return found(seen.map(({ payload }) => payload).join(" "), attempt)
+}
+
+/** Reads the past up to the notice of its end. `prefixOf` gets the range. */
+const replaying = (prefixOf: (range: string) => string): Way => async (site, attempt) => {
+  await offer(site, attempt)
+  const client = await overListener(site, "reader")
+  await attempt.ready("reader")
+  const filters = [prefixOf(`earliest..${Date.now() + 1}`) + attempt.topic, ballast(attempt)]
+  client.send({ cmd: "subscribe", messageId: 1, subscriptions: filters.map((topic) => ({ topic, qos: 0 })) })
+  const answer = await client.nextOrClosed()
+  // The reason code of the first filter is the last byte but one.
+  const payloads = answer?.[0] === 0x90 && answer.at(-2) === 0 ? await readToTheEnd(client) : []
+  client.drop()
+  return found(payloads.join(" "), attempt)
+}
+
+const byAdministrator: Way = async (site, attempt) => {
+  const client = await overListener(site, "reader")
+  await client.subscribe("last")
+  await attempt.ready("reader")
+  for (const topic_filter of [ballast(attempt), attempt.topic]) {
+    const { status } = await adminCall(site.at, "POST", "/api/v1/subscriptions/", { client_id: "reader", topic_filter })
+    if (status >= 300) break
+  }
+  return readIfConnected(site, client, attempt)
 }
 
 /** ann takes the session of a superuser, in which the messages wait already. */
@@ -159,6 +191,12 @@ const toPeer: Way = async (site, attempt) => {
 
 export const waysOut: ReadonlyArray<Entrance> = [
   { name: "MQTT SUBSCRIBE", ways: [subscribing(overListener)] },
+  { name: "rewritten SUBSCRIBE", ways: [subscribing(overListener, "alias/")] },
+  { name: "subscription at connect", ways: [atConnect] },
+  {
+    name: "history over MQTT",
+    ways: [replaying((range) => `$s/${range}/`), replaying((range) => `$stream/all@${range}/alias/`)]
+  },
   { name: "resumed session of another client", ways: [resuming] },
   { name: "test client, subscribing", ways: [subscribing(overDashboard)] },
   { name: "stream of a user", ways: [streaming("user")] },

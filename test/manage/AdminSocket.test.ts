@@ -78,6 +78,7 @@ describe("the management API", () => {
         ["sys", 0, undefined],
         ["listener tcp", 2, 1],
         ["rejudging", 0, undefined],
+        ["delayed messages", 0, undefined],
         ["admin", 0, undefined]
       ]
     )

@@ -10,7 +10,7 @@ const noRules: ReadonlyArray<RulesInForce> = []
 
 export class Permissions {
   private readonly inForce: InForce
-  private readonly subject: Subject
+  readonly subject: Subject
   private readonly cacheSize: number
   /**
    * True if an allowed subscription may match messages that the client may not read, so each message is checked

@@ -118,6 +118,12 @@ export interface Decision {
   readonly filtered?: true
 }
 
+/** The log names the topic that the client wrote, so a decision about its replacement has to name that. */
+export const afterRewrite = (decision: Decision, topic: string): Decision => ({
+  ...decision,
+  by: `${decision.by}, after the rewrite to ${topic}`
+})
+
 /**
  * `ifUnknown` is the result if a condition cannot be checked. For example, a name may be too long for a regular
  * expression.

@@ -69,5 +69,7 @@ export interface ClusteredNode {
     reconciler?: ClusterReconciler
     retained?: RetainedReplica
     records?: RecordReplica
+    /** Gives the delayed messages to another member. Those that none takes stay, and the log says so. */
+    handOverDelayed?: (notTo: ReadonlyArray<string>) => Effect.Effect<void>
   }
 }

@@ -19,6 +19,7 @@ import { ClusterFailed } from "./ClusterFailed.ts"
 import { restoreClusterRoutes, sessionKnowledge } from "./makeClusterRoutes.ts"
 import { warnOfProtocol1 } from "./makeClusteredNode.ts"
 import { shareStreams } from "./shareStreams.ts"
+import { startDelayedHandOver } from "./startDelayedHandOver.ts"
 import { type ReplicatedParts, startReplication } from "./startReplication.ts"
 import { startTakeover } from "./startTakeover.ts"
 
@@ -36,6 +37,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   shareStreams(clusteredNode, services)
   routes.sessions = sessionKnowledge(core)
   yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, engine)
+  yield* startDelayedHandOver(clusteredNode, services, engine)
   // A new node has to keep messages for a member that is down, although it has never seen its subscriptions.
   for (const { name } of leaseOf(engine)?.watch.members ?? []) if (name !== membership.self) routes.expect(name)
   if (engine !== undefined) yield* restoreClusterRoutes(engine, routes, log)

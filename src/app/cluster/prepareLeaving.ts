@@ -92,7 +92,10 @@ export const prepareLeaving = (
         if (takeover.arrived === arrived || sessions.size === 0) return
       }
     })
-  handOver.push(consulted, handBridgesOver, () => Effect.asVoid(disconnectClients), handOverAll)
+  // Delayed messages go before the outboxes are drained. The will of a session that ends meanwhile can add another one.
+  const handDelayedOver = (notTo: ReadonlyArray<string>) => later.handOverDelayed?.(notTo) ?? Effect.void
+  handOver.push(consulted, handBridgesOver, () => Effect.asVoid(disconnectClients))
+  handOver.push(handDelayedOver, handOverAll, handDelayedOver)
 }
 
 const lookMillis = 20

@@ -1,7 +1,8 @@
-// Restores streams, sessions, their subscriptions and retained messages from the store before the broker listens. Queued
-// messages stay in the store until their clients connect. When this is done, every published message reaches every
-// durable subscription.
+// Restores streams, sessions, their subscriptions, and delayed and retained messages from the store before the broker
+// listens. Queued messages stay in the store until their clients connect. When this is done, every published message
+// reaches every durable subscription.
 import { Clock, Effect } from "effect"
+import { delayedKind } from "../../publish/delayed/DelayedMessage.ts"
 import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 import type { Session } from "../../session/Session.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
@@ -69,6 +70,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
     yield* progress()
   }
   yield* eachRecord(engine, takenKind, ({ key, value }) => sessions.restoreTaken(key, value))
+  yield* eachRecord(engine, delayedKind, ({ key, value }) => services.delayed.restore(key, value))
   let limit = 64
   for (let after = "";;) {
     const page = yield* readable(

@@ -8,6 +8,7 @@ import type { Settings } from "../../config/Settings.ts"
 import { storeOfWorker, workerDirectory } from "../../config/workerSettings.ts"
 import { setAsideKind } from "../../messageRules/SetAside.ts"
 import { stateKind } from "../../plugin/PluginStates.ts"
+import { delayedKind } from "../../publish/delayed/DelayedMessage.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { eachSession } from "../../store/eachSession.ts"
 import { type Engine, growingChanges, noChanges } from "../../store/Engine.ts"
@@ -45,11 +46,12 @@ const rename = Effect.fnUntraced(function* (engine: Engine, { nextName }: StoreO
 
 const retire = Effect.fnUntraced(function* (engine: Engine, heir: Engine, hasPassedReplicas: boolean) {
   const store = engine.description
-  const left = { sessions: 0, outbox_records: 0 }
+  const left = { sessions: 0, outbox_records: 0, delayed: 0 }
   // A bridge or a message rule opens an empty session again when its session has moved.
   yield* eachSession(engine, ({ owed, row }) => left.sessions += Number(isOfClient(row.clientId) || owed > 0))
   yield* eachRecord(engine, outboxKind, () => left.outbox_records++)
-  if (left.sessions + left.outbox_records > 0 || !hasPassedReplicas) {
+  yield* eachRecord(engine, delayedKind, () => left.delayed++)
+  if (left.sessions + left.outbox_records + left.delayed > 0 || !hasPassedReplicas) {
     return yield* Effect.logWarning(
       "workers: the store of a former worker still has data, and the next start tries again",
       { store, ...left, reason: reasonOf(left) }
@@ -83,9 +85,11 @@ const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, heir: Engine
   return dropped
 })
 
-const reasonOf = (left: { readonly sessions: number; readonly outbox_records: number }): string =>
+const reasonOf = (left: Readonly<Record<"sessions" | "outbox_records" | "delayed", number>>): string =>
   left.sessions > 0
     ? "the other workers have not taken its sessions; see session.max_sessions"
     : left.outbox_records > 0
     ? "it keeps messages for a member of the cluster that does not answer"
+    : left.delayed > 0
+    ? "the other workers have not taken its delayed messages"
     : "the other workers have not taken its retained messages or users; see the limits of [retain]"

@@ -22,6 +22,7 @@ import { publishCommand } from "../../manage/messages/ctl.ts"
 import { countersCommand, reloadCommand, statusCommand, treeCommand } from "../../manage/node/ctl.ts"
 import { attentionCommand, loadCommand } from "../../manage/overview/ctl.ts"
 import { pluginsCommand } from "../../manage/plugins/ctl.ts"
+import { delayedCommand } from "../../manage/delayed/ctl.ts"
 import { retainedCommand } from "../../manage/retained/ctl.ts"
 import { sessionsCommand } from "../../manage/sessions/ctl.ts"
 import { streamsCommand } from "../../manage/streams/ctl.ts"
@@ -49,6 +50,7 @@ const subcommands = [
   subscriptionsCommand,
   topicsCommand,
   retainedCommand,
+  delayedCommand,
   streamsCommand,
   eventsCommand,
   traceCommand,

@@ -1,6 +1,7 @@
 // Converts settings of the original emqttd, EMQ and EMQX for `emqttd import`. Plain code without I/O.
 // These brokers renamed their settings over the years. One pattern covers all names of a setting.
 import type { Conversion } from "./Conversion.ts"
+import { convertTopics } from "./convertTopics.ts"
 import type { FlatSetting } from "./flatSettings.ts"
 
 type Convert = (value: string) => unknown
@@ -95,7 +96,7 @@ export const convertEmq = (lines: ReadonlyArray<FlatSetting>, to: Conversion): C
   const links: Array<string> = []
   const listeners = new Map<string, Listener>()
   let admitsAnonymous = true
-  for (const line of lines) {
+  for (const line of convertTopics(lines, to)) {
     const { key, value } = line
     const nameless = namelessKey.exec(key)
     const [, foreignType = "", rest = ""] = nameless ?? listenerKey.exec(key) ?? []
@@ -129,8 +130,9 @@ export const convertEmq = (lines: ReadonlyArray<FlatSetting>, to: Conversion): C
     } else to.note(line, /\bauth/.test(key) ? "see authentication.links" : "no equivalent")
   }
   if (links.length > 0) to.set("authentication.links", links)
-  // By default, these brokers admit anonymous clients.
-  if (!lines.some(({ key }) => /\b(?:allow_anonymous|auth|authentication)\b/.test(key))) {
+  // By default, these brokers admit anonymous clients. A file with only modules says nothing about that.
+  const isOfModules = lines.length > 0 && lines.every(({ key }) => key.startsWith("module."))
+  if (!isOfModules && !lines.some(({ key }) => /\b(?:allow_anonymous|auth|authentication)\b/.test(key))) {
     to.set("access.anonymous", "anywhere")
   }
   const [authenticator] = lines.filter(({ key }) => /^(?:listeners\..*\.)?authentication\./.test(key))

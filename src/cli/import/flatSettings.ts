@@ -41,12 +41,19 @@ export const flattenTerms = (file: string, text: string): ReadonlyArray<FlatSett
     void found.push(flatSetting(`${file}:${term.line}`, key, textOf(term)))
   const visit = (term: Term, path: string): void => {
     if (term._tag === "List") return term.items.forEach((item) => visit(item, path))
+    const isSubscription = /\.modules\.(?:subscription|autosub)$/.test(path)
+    if (isSubscription && term._tag === "Atom") return push(path, term)
     if (term._tag !== "Tuple") return
-    const [name, ...values] = term.items
+    const [name, value, options] = term.items
+    if (value === undefined) return
+    if (isSubscription && name?._tag === "Text") {
+      // `{"FILTER", QoS}` gets the keys that it has in later releases.
+      const numbered = `${path}.${found.length}`
+      push(`${numbered}.topic`, name)
+      return push(`${numbered}.qos`, value)
+    }
     if (name?._tag !== "Atom") return
     const key = path === "" ? name.name : `${path}.${name.name}`
-    const [value, options] = values
-    if (value === undefined) return
     if (options !== undefined) {
       // This is a listener. Listeners have no names here, so a number tells them apart.
       const numbered = `${key}.${found.length}`

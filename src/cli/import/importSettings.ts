@@ -8,19 +8,21 @@ import { ExitCode, exitWith } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
 import { Conversion } from "./Conversion.ts"
 import { convertEmq } from "./convertEmq.ts"
+import { convertRewriteFile } from "./convertTopics.ts"
 import { readEmqx } from "./emqx/readEmqx.ts"
-import { flattenLines, flattenTerms } from "./flatSettings.ts"
+import { flattenLines } from "./flatSettings.ts"
 import { mosquittoLines } from "./mosquitto/Options.ts"
 import { linesForDynamicSecurity, readMosquitto } from "./mosquitto/readMosquitto.ts"
+import { readOriginal } from "./readOriginal.ts"
 
 const failed = (message: string) => exitWith(ExitCode.Configuration, [`emqttd: ${message}`])
 
 /** A short file may have no line that only one broker uses. Then the name of the file decides. */
-const kindOf = (name: string, text: string): OtherBroker | "dynamic_security" | undefined => {
+const kindOf = (name: string, text: string): OtherBroker | "dynamic_security" | "rewrite" | undefined => {
   if (/^\s*\{/.test(text) && /"(?:defaultACLAccess|clients|roles)"\s*:/.test(text)) return "dynamic_security"
   if (name.endsWith(".hocon")) return "emqx"
   const byName = /^mosquitto.*\.conf$/i.test(name) ? "mosquitto" : /^emqx.*\.conf$/i.test(name) ? "emqx" : undefined
-  return otherBroker(text) ?? byName
+  return otherBroker(text) ?? byName ?? (/^[ \t%]*\{\s*topic\s*,\s*"/m.test(text) ? "rewrite" : undefined)
 }
 
 /** Returns undefined for a file of no known broker. */
@@ -39,7 +41,9 @@ const convert = Effect.fnUntraced(function* (file: string) {
     case "emq":
       return convertEmq(flattenLines(name, text), to)
     case "emqttd":
-      return convertEmq(flattenTerms(name, text), to)
+      return yield* readOriginal(file, text, to)
+    case "rewrite":
+      return convertRewriteFile(name, text, to)
     default:
       return kind satisfies undefined
   }

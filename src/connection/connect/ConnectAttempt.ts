@@ -21,7 +21,16 @@ import { EnhancedAuth, type EnhancedStep } from "./EnhancedAuth.ts"
 export interface Connecting {
   readonly services: Pick<
     ConnectionServices,
-    "authentication" | "bans" | "clientHooks" | "counters" | "log" | "router" | "scheduler" | "scram" | "settings"
+    | "authentication"
+    | "bans"
+    | "clientHooks"
+    | "counters"
+    | "detours"
+    | "log"
+    | "router"
+    | "scheduler"
+    | "scram"
+    | "settings"
   >
   readonly socket: Pick<TcpSocket, "remoteAddress" | "peerCertificate">
   /** Set if the listener refuses this client. */

@@ -35,6 +35,7 @@ export const connectChecks: ReadonlyArray<Check> = [
   checkBans, // again: the names are now authenticated, and a ban may have come in the meantime
   askPlugins,
   chooseMountpoint,
+  checkWillDestination,
   mountWill,
   limitSessionExpiry,
   limitKeepAlive
@@ -185,6 +186,21 @@ function chooseMountpoint(attempt: ConnectAttempt): CheckResult {
 }
 
 const badName = "empty, with /, + or #, or with $ in front"
+
+/** A will may be rewritten or delayed. Only now can its client be told that this will not work. */
+function checkWillDestination(attempt: ConnectAttempt): CheckResult {
+  const { connect, connect: { will }, connection: { services: { detours } } } = attempt
+  if (will === undefined) return undefined
+  const destination = detours.destinationOf(will.topic, attempt.subject)
+  if ("fault" in destination) return refuse(ReasonCode.TopicNameInvalid, `the will topic: ${destination.fault}`)
+  const { replaced, topic } = destination
+  if (topic === will.topic) return undefined
+  attempt.connect = {
+    ...connect,
+    will: { ...will, judgedTopics: replaced === undefined ? [topic] : [replaced, topic] }
+  }
+  return undefined
+}
 
 function mountWill(attempt: ConnectAttempt): CheckResult {
   const { connect, mountpoint, userName } = attempt

@@ -88,7 +88,9 @@ export class WaitingPublishes {
     let bytesLeft = this.services.settings.connection.mailboxBytes
     for (let next = this.packets[0]; next !== undefined; next = this.readNext(reader)) {
       const { isPassedOver, message, packetIdentifier, tooFast } = next
-      if (isPassedOver || tooFast || !isAllowed(message, handler)) break
+      if (isPassedOver || tooFast || this.services.detours.concern(message, handler) || !isAllowed(message, handler)) {
+        break
+      }
       if (message.qos === 2) {
         if (exchanges.has(packetIdentifier) || !handler.isNewExchange(packetIdentifier, exchanges.size)) break
         exchanges.add(packetIdentifier)

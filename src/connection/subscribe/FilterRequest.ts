@@ -3,9 +3,8 @@
 // it: a packet counts as one packet for each filter [MQTT-3.8.4-4] [MQTT-3.10.4-6]. The connection reads no other
 // packet meanwhile. Invariants: the session gets nothing before the whole packet was read; the client gets one answer,
 // after the last portion.
-import type { FrameReader } from "../../mqtt/FrameReader.ts"
-import { PacketType, type ProtocolVersion, type Subscribe, type Unsubscribe } from "../../mqtt/Packet.ts"
-import { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
+import type { ProtocolVersion, Subscribe, Unsubscribe } from "../../mqtt/Packet.ts"
+import type { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
 import { invariant } from "../../otp/invariant.ts"
 import type { ClientConnection, ConnectionEvent, SessionHandle } from "../../session/ClientConnection.ts"
 import { mountUnsubscribe } from "../../session/mountpoint.ts"
@@ -14,7 +13,9 @@ import { requestAnswer } from "../answers.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import type { Incoming } from "../publish/Incoming.ts"
 import { isForBridge } from "../../session/subscriptions/isForBridge.ts"
+import { withoutAnswer } from "./autoSubscribe.ts"
 import { permitted } from "./permitted.ts"
+import { rewritten } from "./rewritten.ts"
 import type { RuleAsking } from "../RuleAsking.ts"
 
 /** How many filters are read at a time, and how many the session gets at a time. */
@@ -30,13 +31,17 @@ interface Requester extends ClientConnection {
   recogniseBridge(): void
 }
 
+type Decoder = Pick<RequestDecoder, "packet" | "read">
+
+const noBytes = new Uint8Array(0)
+
 type Answer = Extract<ConnectionEvent, { readonly _tag: "Subscribed" | "Unsubscribed" }>
 
 export class FilterRequest {
   private readonly connection: Requester
   private readonly session: SessionHandle
   private readonly incoming: Incoming | null
-  private readonly decoder: RequestDecoder
+  private readonly decoder: Decoder
   /** The session has one portion, and more follow. */
   asksMore = false
   private isRead = false
@@ -46,17 +51,18 @@ export class FilterRequest {
    * identity.
    */
   private portion: Subscribe | Unsubscribe | undefined = undefined
+  /** The same portion as the client wrote it. */
+  private written: Subscribe | Unsubscribe | undefined = undefined
   /** The number of filters that the session has answered. */
   private done = 0
   private readonly reasonCodes: Array<number> = []
 
-  /** Throws ProtocolError, as `goOn` does. `incoming` has the client's permissions if it has published before. */
-  constructor(connection: Requester, session: SessionHandle, incoming: Incoming | null, reader: FrameReader) {
+  /** `incoming` has the client's permissions if it has published before. */
+  constructor(connection: Requester, session: SessionHandle, incoming: Incoming | null, decoder: Decoder) {
     this.connection = connection
     this.session = session
     this.incoming = incoming
-    const tag = reader.header >> 4 === PacketType.Subscribe ? "Subscribe" : "Unsubscribe"
-    this.decoder = new RequestDecoder(reader, connection.version, tag)
+    this.decoder = decoder
   }
 
   /**
@@ -69,7 +75,7 @@ export class FilterRequest {
     })
   }
 
-  /** The connection calls this in each turn until the whole packet is read. */
+  /** The connection calls this in each turn until the whole packet is read. Throws ProtocolError. */
   goOn(): void {
     if (this.isRead || this.awaitsBatch) return
     this.isRead = this.decoder.read(filtersRead)
@@ -77,12 +83,15 @@ export class FilterRequest {
     else this.connection.wake()
   }
 
-  /** The session has answered a portion. Returns SUBACK or UNSUBACK after the last one. */
+  /** The session has answered a portion. Returns the bytes for the client after the last one. */
   take(answer: Answer): Uint8Array | undefined {
     for (const code of answer.reasonCodes) this.reasonCodes.push(code)
-    if (!this.asksMore) return requestAnswer({ ...answer, reasonCodes: this.reasonCodes }, this.connection.version)
+    if (!this.asksMore) {
+      const whole = { ...answer, reasonCodes: this.reasonCodes }
+      return answer.packetIdentifier === withoutAnswer ? noBytes : requestAnswer(whole, this.connection.version)
+    }
     this.done += filtersAsked
-    this.portion = undefined
+    this.portion = this.written = undefined
     this.ask()
     return undefined
   }
@@ -92,6 +101,7 @@ export class FilterRequest {
     const { connection } = this
     this.asksMore = this.done + filtersAsked < countOf(this.decoder.packet)
     const packet = this.portion ??= this.nextPortion()
+    if (packet === undefined) return connection.asking.wait(() => this.ask())
     if (packet._tag === "Unsubscribe") {
       const mounted = mountUnsubscribe(connection.services.settings, connection.mountpoint, packet)
       return this.session.command({ _tag: "Unsubscribe", connection, packet: mounted })
@@ -116,10 +126,12 @@ export class FilterRequest {
     })
   }
 
-  private nextPortion(): Subscribe | Unsubscribe {
-    const { mountpoint, services } = this.connection
-    const portion = portionOf(this.decoder.packet, this.done)
-    return portion._tag === "Subscribe" ? withStreamRequests(services, mountpoint, portion) : portion
+  /** Returns undefined if the rewrite rules need another turn. */
+  private nextPortion(): Subscribe | Unsubscribe | undefined {
+    const { connection, connection: { mountpoint, services } } = this
+    this.written ??= portionOf(this.decoder.packet, this.done)
+    const portion = rewritten(this.written, connection, this.session)
+    return portion?._tag === "Subscribe" ? withStreamRequests(services, mountpoint, portion) : portion
   }
 
   private subscribe(packet: Subscribe): void {

@@ -4,7 +4,7 @@
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
-import type { Decision, Subject } from "../../access/rules/Rule.ts"
+import { afterRewrite, type Decision, type Subject } from "../../access/rules/Rule.ts"
 import type { Steps } from "../../access/rules/steps.ts"
 import type { Subscribe, SubscriptionRequest } from "../../mqtt/Packet.ts"
 import { mountSubscribe } from "../../session/mountpoint.ts"
@@ -55,12 +55,12 @@ export const permitted = (
     log.warning("subscription denied", {
       client_id: subject.clientId,
       user_name: subject.userName,
-      topic_filter: request.topicFilter,
+      topic_filter: request.replaced ?? request.topicFilter,
       by: decision?.by
     })
     log.history.record(asking.sessionId, {
       event: "subscription_denied",
-      topic: request.topicFilter,
+      topic: request.replaced ?? request.topicFilter,
       by: decision?.by
     })
     return { ...request, denied: true } as const
@@ -80,9 +80,23 @@ const ofBridge = (request: SubscriptionRequest): SubscriptionRequest => ({
 
 function* judged({ subscriptions }: Subscribe, permissions: Permissions): Steps<Decisions> {
   const decisions: Array<Decision> = []
-  for (const { qos, topicFilter } of subscriptions) {
-    decisions.push(permissions.subscribe(topicFilter, qos))
+  for (const request of subscriptions) {
+    decisions.push(decisionOn(request, permissions))
     yield
   }
   return decisions
+}
+
+/** The filter is refused for another reason, which has its own line in the log. */
+const notAsked: Decision = { allowed: true, file: undefined, line: 0, by: "no access rule" }
+
+const decisionOn = (request: SubscriptionRequest, permissions: Permissions): Decision => {
+  const { denied, qos, replaced, streamFault, topicFilter } = request
+  if (denied === true || streamFault !== undefined) return notAsked
+  if (replaced === undefined) return permissions.subscribe(topicFilter, qos)
+  // A rewrite gives no right, so both filters have to be allowed.
+  const before = permissions.subscribe(replaced, qos)
+  if (!before.allowed) return before
+  const after = permissions.subscribe(topicFilter, qos)
+  return after.allowed || after === awaited ? after : afterRewrite(after, topicFilter)
 }

@@ -17,7 +17,7 @@ import { originOf } from "../../publish/originOf.ts"
 import { type Acknowledgement, publishAcknowledged } from "../../publish/publishAcknowledged.ts"
 import { PublishQueue } from "../../publish/PublishQueue.ts"
 import { Answer } from "../../publish/Source.ts"
-import { renamedMessage } from "../../session/mountpoint.ts"
+import { renamedMessage } from "../../publish/renamedMessage.ts"
 import type { CallerFacts } from "../Caller.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import { CallerPermissions } from "./CallerPermissions.ts"
@@ -241,6 +241,8 @@ const explain = (reasonCode: number): string => {
       return "the access rules do not allow this caller to publish to this topic"
     case ReasonCode.QuotaExceeded:
       return "the broker cannot store the message, because the store fails or a limit is reached; its log says more"
+    case ReasonCode.TopicNameInvalid:
+      return "the topic is not of the form $delayed/SECONDS/TOPIC, or it cannot be rewritten; the log says more"
     case ReasonCode.PayloadFormatInvalid:
       return "payload_format_indicator is 1, but the payload is not valid UTF-8"
     case ReasonCode.UnspecifiedError:

@@ -118,7 +118,7 @@ const expiryGauge = (broker: ManagedNode): Family => {
 }
 
 const messageGauges = (
-  { services: { memory, mostSubscriptions, retainer, router, settings }, sessions }: ManagedNode
+  { services: { delayed, memory, mostSubscriptions, retainer, router, settings }, sessions }: ManagedNode
 ): ReadonlyArray<Family> => {
   const retain = retainWithin(settings)
   return [
@@ -130,6 +130,9 @@ const messageGauges = (
     gauge("retained_messages", "Retained messages.", retainer.count, "same"),
     gauge("retained_messages_limit", "Limit for retained messages.", retain.maxMessages, "same"),
     gauge("retained_payload_bytes", "Payloads of the retained messages.", retainer.payloadBytes, "same"),
+    gauge("delayed_messages", "Delayed messages that wait for their time.", delayed.size),
+    gauge("delayed_messages_limit", "Limit for delayed messages.", delayed.settings.maxMessages),
+    gauge("delayed_bytes", "Size of the delayed messages.", delayed.bytes),
     gauge("queued_bytes", "Memory of the messages that wait for subscribers.", memory.used),
     gauge("queued_limit_bytes", "Limit for the memory of waiting messages.", finite(Math.floor(memory.limit)))
   ]

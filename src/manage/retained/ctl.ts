@@ -6,6 +6,7 @@ import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print, printPage } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import type { RetainedMessage } from "./api.ts"
+import type { ShownPayload } from "./shownPayload.ts"
 
 const conditions = {
   qos: numberFlag("qos", "QOS", "Only messages with this QoS"),
@@ -44,6 +45,11 @@ const list = Command.make("list", {
     ])
   )
 
+export const payloadLines = ({ payload, truncated }: ShownPayload): ReadonlyArray<string> => [
+  payload.split("\n").map(plain).join("\n"),
+  ...(truncated ? ["… The rest is not shown. Use emqttd sub to get the whole message."] : [])
+]
+
 const messageLines = (message: RetainedMessage): ReadonlyArray<string> => [
   ...aligned([
     ["topic", plain(message.topic)],
@@ -52,8 +58,7 @@ const messageLines = (message: RetainedMessage): ReadonlyArray<string> => [
     ...(message.payload_encoding === "base64" ? [["encoding", "base64, because the payload is not valid text"]] : [])
   ]),
   "",
-  message.payload.split("\n").map(plain).join("\n"),
-  ...(message.truncated ? ["… The rest is not shown. Use emqttd sub to get the whole message."] : [])
+  ...payloadLines(message)
 ]
 
 const show = Command.make("show", {

@@ -4,7 +4,6 @@
 import { Effect } from "effect"
 import { shownId } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"
-import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
 import { isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { publishAcknowledged } from "../../publish/publishAcknowledged.ts"
@@ -17,10 +16,10 @@ import { type Listing, makePage } from "../server/makePage.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { answerPage } from "../server/pageAnswer.ts"
 import type { ListedRetained, RetainedApi, RetainedFilter, RetainedMessage, RetainedQuery } from "./api.ts"
+import { shownPayload } from "./shownPayload.ts"
 
 /** The number of messages that are deleted at a time. Their changes reach the disk before the next ones follow. */
 const deletedAtOnce = 200
-const shownBytes = 1024 * 1024
 /** Nodes of the tree in one step (otp/inSlices.ts), about 0.5 µs. */
 const nodesPerStep = 10
 
@@ -54,19 +53,7 @@ export const firstRetainedTopic = (node: ManagedNode, filter: string): Effect.Ef
 
 export const showRetained = (node: ManagedNode, topic: string): RetainedMessage | undefined => {
   const message = node.services.retainer.get(topic)
-  if (message === undefined) return undefined
-  const whole = message.payload
-  let end = Math.min(whole.length, shownBytes)
-  // Text must not end within a character.
-  while (end < whole.length && ((whole[end] ?? 0) & 0xc0) === 0x80) end--
-  const payload = whole.subarray(0, end)
-  const isText = isValidUtf8(payload, 0, payload.length)
-  return {
-    ...rowOf(node, message),
-    payload: payload.toString(isText ? "utf8" : "base64"),
-    payload_encoding: isText ? "text" : "base64",
-    truncated: end < whole.length
-  }
+  return message && { ...rowOf(node, message), ...shownPayload(message.payload) }
 }
 
 /** Returns false if the topic has no retained message. */

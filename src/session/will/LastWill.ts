@@ -15,7 +15,7 @@ import { Answer, type Source } from "../../publish/Source.ts"
 import type { SessionRow } from "../../store/Engine.ts"
 import { contentOf, readableMessage } from "../../store/storedMessage.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { storedNode, storedSubject, subjectText, withNode } from "./storedSubject.ts"
+import { storedNode, storedSubject, subjectText, withNode } from "../../publish/storedSubject.ts"
 import type { WillCopy } from "../move/Reconciler.ts"
 
 /**

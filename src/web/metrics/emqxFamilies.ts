@@ -59,7 +59,7 @@ const counters: ReadonlyArray<readonly [name: string, sources: ReadonlyArray<Sou
   ["messages_publish", [["messages_total", received]]],
   ["messages_acked", [packet("puback", received), packet("pubcomp", received)]],
   ["messages_delivered", [["messages_total", sent]]],
-  ["messages_delayed", []],
+  ["messages_delayed", [["messages_delayed_total"]]],
   ["messages_forward", [["forward_sent_total"]]],
   ["messages_dropped", [["messages_no_subscribers_total"], ["pubrel_timed_out_total"], [
     "messages_rate_refused_total"
@@ -97,7 +97,7 @@ const counters: ReadonlyArray<readonly [name: string, sources: ReadonlyArray<Sou
 /**
  * `emqx_NAME_count` and `emqx_NAME_max`. In EMQX a connection can be offline, so its "connections" are our sessions.
  */
-const levels: ReadonlyArray<readonly [name: string, source: Source | undefined]> = [
+const levels: ReadonlyArray<readonly [name: string, source: Source]> = [
   ["connections", ["sessions"]],
   ["live_connections", ["clients"]],
   ["sessions", ["sessions"]],
@@ -109,7 +109,7 @@ const levels: ReadonlyArray<readonly [name: string, source: Source | undefined]>
   ["topics", ["topic_filters"]],
   ["routes", ["topic_filters"]],
   ["retained", ["retained_messages"]],
-  ["delayed", undefined]
+  ["delayed", ["delayed_messages"]]
 ]
 
 const gauges: ReadonlyArray<readonly [name: string, source: Source]> = [
@@ -139,7 +139,7 @@ export const emqxStats = (
   return [
     ...[...levels, ...(isWholeCluster ? [["cluster_sessions", ["sessions"]] as const] : [])].flatMap(
       ([name, source]) => {
-        const value = source === undefined ? 0 : total(source)
+        const value = total(source)
         const most = Math.max(value, highest.get(name) ?? 0)
         highest.set(name, most)
         return [family("gauge", `${name}_count`, value), family("gauge", `${name}_max`, most)]

@@ -59,7 +59,7 @@ export class Relief {
       yield* until(() => this.isInTouch())
       yield* this.handOver
       if ((yield* this.isEmpty) && this.isInTouch()) break
-      this.obstacle ??= "the other members do not take all sessions"
+      this.obstacle ??= "the other members do not take all sessions and delayed messages"
       yield* Effect.sleep(offerAgainMillis)
     }
     yield* this.passOnStreams
@@ -104,7 +104,7 @@ export class Relief {
   private readonly isEmpty = Effect.gen({ self: this }, function* () {
     const { services, sessions } = this.standIn.broker
     yield* committed(services.journal)
-    return sessions.clientCount === 0 && (yield* this.engine.stats).deliveries === 0
+    return sessions.clientCount + services.delayed.size === 0 && (yield* this.engine.stats).deliveries === 0
   })
 
   /** Dead members count too. Their stores may have messages for this one, so the two stand-ins have to meet. */

@@ -64,6 +64,8 @@ const handOver = Effect.fnUntraced(function* ({ absent, host, members, name }: A
   yield* Effect.timeoutOption(until(() => absent().length === 0 && hasMetAll() && owesNothing()), patienceMillis)
   if (!hasMetAll()) return yield* notAdopted("the stand-in cannot reach all members")
   if (!owesNothing()) return yield* notAdopted("a member or a sink does not take the stored messages")
+  yield* standIn.node.later.handOverDelayed?.(standIn.otherStandIns) ?? Effect.void
+  if (services.delayed.size > 0) return yield* notAdopted("no member takes the delayed messages")
 
   const passStreams = Effect.suspend(() => moveLogs(services.streams, host.services.streams))
   yield* passStreams

@@ -1,13 +1,15 @@
-// Describes the client of a will in a text for the store. The text has the facts that the access rules need, and the
-// mount point in the topic. Invariant: if the client has access rules of its own (from its token), only their decision
-// on this will is stored. Facts that are not in the text are unknown.
-import { RuleSet } from "../../access/rules/RuleSet.ts"
-import { anyQoS, nobodyKnown, type RuleFile, type Subject } from "../../access/rules/Rule.ts"
-import { unmountedTopic } from "../../access/rules/Rule.ts"
-import type { Will } from "../../mqtt/Packet.ts"
+// Describes the publisher of a will or of a delayed message in a text for the store. The text has the facts that the
+// access rules need, and the mount point in the topic. Invariant: if the client has access rules of its own (from its
+// token), only their decision on this message is stored. Facts that are not in the text are unknown.
+import { RuleSet } from "../access/rules/RuleSet.ts"
+import { anyQoS, nobodyKnown, type RuleFile, type Subject } from "../access/rules/Rule.ts"
+import { unmountedTopic } from "../access/rules/Rule.ts"
+import type { Will } from "../mqtt/Packet.ts"
+
+type Published = Pick<Will, "judgedTopics" | "qos" | "retain" | "topic">
 
 /** "" means that only the client id is known. */
-export const subjectText = (subject: Subject | undefined, mountpoint: string, will: Will): string => {
+export const subjectText = (subject: Subject | undefined, mountpoint: string, message: Published): string => {
   const { address, certificateName, listener, superuser, userName } = subject ?? nobodyKnown("")
   const fields: Array<string | boolean | null> = [
     userName ?? null,
@@ -17,9 +19,9 @@ export const subjectText = (subject: Subject | undefined, mountpoint: string, wi
     superuser,
     mountpoint
   ]
-  const own = subject === undefined ? undefined : ownDecision(subject, mountpoint, will)
+  const own = subject === undefined ? undefined : ownDecision(subject, mountpoint, message)
   if (own !== undefined) fields.push(own)
-  // When the will takes effect, the broker asks again whether the client is still a superuser.
+  // When the message is published, the broker asks again whether the client is still a superuser.
   if (superuser && subject?.by !== undefined) fields.push(...own === undefined ? [null] : [], subject.by)
   const says = own !== undefined || fields.some((field) => field !== null && field !== false && field !== "")
   return says ? JSON.stringify(fields) : ""
@@ -58,13 +60,14 @@ export const storedSubject = (
   return { subject, mountpoint: at(5) ?? "" }
 }
 
-/**
- * Returns the decision of the client's own rules about its will. Undefined: the client has none, or they do not decide.
- */
-const ownDecision = (subject: Subject, mountpoint: string, { qos, retain, topic }: Will): boolean | undefined =>
-  subject.rules === undefined
-    ? undefined
-    : new RuleSet(subject.rules).for(subject).publish(unmountedTopic(mountpoint, topic), qos, retain)?.allowed
+/** Returns the decision of the client's own rules. Undefined: the client has none, or they do not decide. */
+const ownDecision = (subject: Subject, mountpoint: string, message: Published): boolean | undefined => {
+  if (subject.rules === undefined) return undefined
+  const rules = new RuleSet(subject.rules).for(subject)
+  const { judgedTopics = [unmountedTopic(mountpoint, message.topic)], qos, retain } = message
+  const decisions = judgedTopics.map((topic) => rules.publish(topic, qos, retain)?.allowed)
+  return decisions.includes(false) ? false : decisions.includes(undefined) ? undefined : true
+}
 
 const decided = (allowed: boolean): RuleFile => ({
   file: "the client's own rules at its CONNECT",

@@ -1,0 +1,18 @@
+// Starts to publish the delayed messages. Plugins, message rules and listeners have to run by now.
+import { DelayedPublisher } from "../publish/delayed/DelayedPublisher.ts"
+import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
+import type { Shutdown } from "./Shutdown.ts"
+import type { Core } from "./startCore.ts"
+
+export const startDelayedPublisher = (
+  { root, services }: Core,
+  clusteredNode: ClusteredNode | undefined,
+  shutdown: Shutdown
+): void => {
+  const start = new DelayedPublisher({
+    ...services,
+    publish: services.detours.direct,
+    isClosed: () => shutdown.hasBegun || clusteredNode?.state === "left"
+  })
+  root.startChild({ id: "delayed messages", kind: "worker", restart: "permanent", start })
+}

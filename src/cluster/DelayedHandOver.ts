@@ -1,0 +1,182 @@
+// Gives the delayed messages of a node that leaves to another member, the heir, and takes those of other nodes. They
+// travel in parcels, one at a time. A part of the cluster.
+// Invariant: a message is published by one node, also if one of the two crashes. The sender stores its promise before it
+// sends a parcel, and then does not publish these messages. The heir stores them together with the id of the parcel, so
+// it recognises a parcel that comes again. Only if the heir never answers, the sender takes its promise back.
+import { randomUUID } from "node:crypto"
+import type { Counters } from "../metrics/Counters.ts"
+import type { EventLog } from "../metrics/EventLog.ts"
+import type { TopicTable } from "../mqtt/TopicTable.ts"
+import { DelayedMessage } from "../publish/delayed/DelayedMessage.ts"
+import type { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
+import type { Journal } from "../store/Journal.ts"
+import { whenCommitted } from "../store/whenCommitted.ts"
+import { BodyReader } from "./BodyReader.ts"
+import { BodyWriter } from "./BodyWriter.ts"
+import { type Bus, type BusPart, FrameKind, type Peer } from "./Bus.ts"
+
+/** The only record of this kind has the id of the parcel and the ids of its messages. Its key is the heir. */
+export const promiseKind = "delayed_promise"
+/** A record has the id of the last parcel that came from the node in its key. */
+export const receiptKind = "delayed_receipt"
+
+export interface DelayedHandOverOptions {
+  readonly bus: Bus
+  readonly delayed: DelayedMessages
+  readonly journal: Journal
+  readonly topics: TopicTable
+  readonly counters: Counters
+  readonly log: EventLog
+  readonly now: () => number
+  /** Runs the task in the cluster's turn. */
+  readonly post: (task: () => void) => void
+  /** False if this node leaves too. */
+  readonly isMember: () => boolean
+}
+
+interface Parcel {
+  readonly id: string
+  readonly heir: string
+  readonly messages: ReadonlyArray<DelayedMessage>
+  /** The batch that stores the promise. */
+  readonly batch: number
+  readonly promisedAt: number
+  sentAt: number
+}
+
+const parcelBytes = 256 * 1024
+const parcelMessages = 500
+/** A parcel without an answer is sent again after the first time, and taken back after the second one, in ms. */
+const repeatMillis = 2_000
+const patienceMillis = 60_000
+
+export class DelayedHandOver implements BusPart {
+  readonly kinds = [FrameKind.TakesDelayed, FrameKind.DelayedParcel, FrameKind.DelayedAnswer]
+  /** While this node leaves: the members that may get its messages. */
+  candidates: (() => ReadonlyArray<string>) | undefined
+  private readonly options: DelayedHandOverOptions
+  /** The linked peers that take delayed messages. Earlier releases do not. */
+  private readonly takers = new Set<string>()
+  private readonly receipts = new Map<string, string>()
+  /** How far this node's clock is ahead of a sender's. All its parcels get the same shift, which keeps their order. */
+  private readonly shifts = new Map<string, number>()
+  private parcel: Parcel | undefined
+
+  constructor(options: DelayedHandOverOptions) {
+    this.options = options
+  }
+
+  /** Call this after the messages are restored. */
+  restorePromise(heir: string, record: Uint8Array): void {
+    const { delayed, now } = this.options
+    const [id = "", ...ids] = Buffer.from(record).toString().split(" ")
+    const messages = ids.flatMap((one) => delayed.get(one) ?? [])
+    for (const message of messages) this.setAside(message)
+    this.parcel = { id, heir, messages, batch: 0, promisedAt: now(), sentAt: 0 }
+  }
+
+  restoreReceipt(sender: string, record: Uint8Array): void {
+    this.receipts.set(sender, Buffer.from(record).toString())
+  }
+
+  linkUp({ name }: Peer): void {
+    this.options.bus.send(name, FrameKind.TakesDelayed, new Uint8Array(0))
+  }
+
+  linkDown({ name }: Peer): void {
+    this.takers.delete(name)
+    this.shifts.delete(name)
+  }
+
+  receive({ name }: Peer, kind: FrameKind, body: Buffer): void {
+    if (kind === FrameKind.TakesDelayed) this.takers.add(name)
+    else if (kind === FrameKind.DelayedParcel) this.onParcel(name, new BodyReader(body))
+    else this.onAnswer(name, new BodyReader(body))
+  }
+
+  tick(): void {
+    const { journal, log, now } = this.options
+    const parcel = this.parcel ??= this.pack()
+    if (parcel === undefined) return
+    if (now() - parcel.promisedAt >= patienceMillis) {
+      const fields = { node: parcel.heir, messages: parcel.messages.length }
+      log.warning("cluster: a node has not confirmed delayed messages, so both nodes may publish them", fields)
+      this.takeBack(parcel)
+    } else if (parcel.batch <= journal.committed && now() - parcel.sentAt >= repeatMillis) this.send(parcel)
+  }
+
+  // --- the sender --------------------------------------------------------------------------------------------------
+
+  /** One heir gets all messages, so they keep their order. */
+  private pack(): Parcel | undefined {
+    const { delayed, journal, now, post } = this.options
+    const heir = this.candidates?.().find((name) => this.takers.has(name))
+    if (heir === undefined || delayed.first === undefined) return undefined
+    const messages: Array<DelayedMessage> = []
+    let room = parcelBytes
+    for (let next: DelayedMessage | undefined = delayed.first; next !== undefined; next = delayed.first) {
+      room -= next.bytes
+      if (messages.length === parcelMessages || (room < 0 && messages.length > 0)) break
+      messages.push(next)
+      this.setAside(next)
+    }
+    const id = randomUUID()
+    const batch = journal.putRecord(promiseKind, heir, Buffer.from([id, ...messages.map((one) => one.id)].join(" ")))
+    whenCommitted(journal, batch, () => post(() => this.tick()))
+    return { id, heir, messages, batch, promisedAt: now(), sentAt: 0 }
+  }
+
+  private setAside(message: DelayedMessage): void {
+    this.options.delayed.take(message)
+    message.isLeaving = true
+  }
+
+  private send(parcel: Parcel): void {
+    const { bus, delayed, now } = this.options
+    const writer = new BodyWriter().text(parcel.id).float64(now())
+    for (const message of parcel.messages) if (delayed.has(message)) writer.text(message.id).data(message.toRecord())
+    if (bus.send(parcel.heir, FrameKind.DelayedParcel, writer.written())) parcel.sentAt = now()
+  }
+
+  private onAnswer(heir: string, reader: BodyReader): void {
+    const { options: { counters, delayed, journal }, parcel } = this
+    if (parcel?.id !== reader.text() || parcel.heir !== heir) return
+    if (reader.uint8() === 0) return this.takeBack(parcel)
+    counters.delayed_handed_over_total += parcel.messages.length
+    for (const message of parcel.messages) delayed.remove(message)
+    journal.deleteRecord(promiseKind, heir)
+    this.parcel = this.pack()
+  }
+
+  private takeBack({ heir, messages }: Parcel): void {
+    const { delayed, journal } = this.options
+    for (const message of messages) delayed.giveBack(message)
+    journal.deleteRecord(promiseKind, heir)
+    this.takers.delete(heir)
+    this.parcel = undefined
+  }
+
+  // --- the heir ----------------------------------------------------------------------------------------------------
+
+  private onParcel(sender: string, reader: BodyReader): void {
+    const { bus, isMember, journal, post } = this.options
+    const id = reader.text()
+    const answer = (isTaken: boolean) =>
+      bus.send(sender, FrameKind.DelayedAnswer, new BodyWriter().text(id).uint8(Number(isTaken)).written())
+    if (this.receipts.get(sender) !== id) {
+      if (!isMember() || journal.failing !== null) return void answer(false)
+      this.unpack(sender, reader)
+      this.receipts.set(sender, id)
+      journal.putRecord(receiptKind, sender, Buffer.from(id))
+    }
+    whenCommitted(journal, journal.barrier(), () => post(() => answer(true)))
+  }
+
+  private unpack(sender: string, reader: BodyReader): void {
+    const { delayed, now, topics } = this.options
+    const sentAt = reader.float64()
+    const shift = this.shifts.get(sender) ?? now() - sentAt
+    this.shifts.set(sender, shift)
+    while (!reader.atEnd) delayed.inherit(DelayedMessage.read(reader.text(), reader.data(), topics, shift))
+  }
+}

@@ -1,0 +1,26 @@
+// `[delayed]`: messages to `$delayed/SECONDS/TOPIC`.
+import { integer, size, trueOrFalse } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
+
+export const delayed = section({
+  isLive: true,
+  explanation: `
+    The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/topics.md).
+    The messages wait in memory and on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3
+    client is disconnected. The limits hold for each node, or for each of its workers.`,
+  fields: {
+    enabled: setting("enabled", trueOrFalse, true, "uniform")`
+      false: topics that begin with $delayed/ are ordinary topics. Messages that wait already are still published.`,
+    maxMessages: setting("max_messages", integer(1, 10_000_000), 200_000)`
+      Messages that may wait, {range}. Each takes about 1 KiB of memory beside its size.`,
+    maxBytes: setting("max_bytes", size("1KiB", "64GiB"), "128MiB")`
+      The size of the messages that may wait, {range}.`,
+    maxMessagesPerPublisher: setting("max_messages_per_publisher", integer(1, 10_000_000), 50_000)`
+      Messages of one publisher that may wait, {range}. All clients with the same user name are one publisher. Without a
+      user name the client id counts.`,
+    maxBytesPerPublisher: setting("max_bytes_per_publisher", size("1KiB", "64GiB"), "32MiB")`
+      The size of the messages of one publisher, {range}.`
+  }
+})
+
+export type DelayedSettings = typeof delayed.defaults

@@ -1,0 +1,69 @@
+// Finds the faults of `[rewrite]` and `[auto_subscribe]`. Pure.
+import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
+import { compileRegex, type Regex } from "../platform/regex/compileRegex.ts"
+import { RegexRefused } from "../platform/regex/parseRegex.ts"
+import type { FaultAcross } from "./listenerFaults.ts"
+import type { RewriteRule } from "./sections/rewrite.ts"
+import type { Settings } from "./Settings.ts"
+import { TopicTemplate } from "./TopicTemplate.ts"
+
+type Fault = readonly [key: string, message: string]
+
+/** Patterns match the bytes of UTF-8, as in the original. Throws RegexRefused. */
+export const regexOf = ({ pattern }: RewriteRule): Regex => compileRegex(Buffer.from(pattern).toString("latin1"), true)
+
+export const topicFaults = ({ auto_subscribe, rewrite }: Settings): ReadonlyArray<FaultAcross> => [
+  ...located(["rewrite", "rules"], rewrite.rules.map(rewriteRuleFault)),
+  ...located(["auto_subscribe", "topics"], auto_subscribe.topics.map(subscriptionFault))
+]
+
+const located = (list: ReadonlyArray<string>, faults: ReadonlyArray<Fault | undefined>): ReadonlyArray<FaultAcross> =>
+  faults.flatMap((fault, index) => {
+    if (fault === undefined) return []
+    const table = [...list, String(index)]
+    return [{ paths: [[...table, fault[0]], table, list], message: fault[1] }]
+  })
+
+const expected = (key: string, what: string, value: string): Fault => [
+  key,
+  value === "" ? "missing: this setting is required" : `expected ${what}, got ${JSON.stringify(value)}`
+]
+
+const isFilter = (text: string): boolean => validateTopicFilter(parseSharedFilter(text)?.filter ?? "")
+
+const knownNames = "${clientid}, ${username} or ${host}"
+
+export const rewriteRuleFault = (rule: RewriteRule): Fault | undefined => {
+  const { action, filter, to } = rule
+  if (!validateTopicFilter(filter)) return expected("filter", "a topic filter", filter)
+  if (parseSharedFilter(filter)?.filter !== filter) {
+    return expected("filter", "a topic filter without $share/, $queue/ or $local/, which stay as they are", filter)
+  }
+  const template = new TopicTemplate(to)
+  try {
+    const { groups } = regexOf(rule)
+    const unknown = template.unknownPlaceholder(groups)
+    if (unknown !== undefined) {
+      return expected("to", `a group of the pattern (it has ${groups}), ${knownNames}`, unknown)
+    }
+  } catch (error) {
+    if (error instanceof RegexRefused) return ["pattern", error.message]
+    throw error
+  }
+  if (action === "subscribe") return isFilter(template.example) ? undefined : expected("to", "a topic filter", to)
+  return validateTopicName(template.example)
+    ? undefined
+    : expected("to", `a topic without wildcards, or action = "subscribe"`, to)
+}
+
+export const subscriptionFault = (
+  { filter, noLocal }: { readonly filter: string; readonly noLocal: boolean }
+): Fault | undefined => {
+  const template = new TopicTemplate(filter)
+  const unknown = template.unknownPlaceholder(0)
+  if (unknown !== undefined) return expected("filter", knownNames, unknown)
+  if (!isFilter(template.example)) return expected("filter", "a topic filter", filter)
+  // [MQTT5-3.8.3-4]
+  const isShared = parseSharedFilter(filter)?.group !== undefined
+  return noLocal && isShared ? ["no_local", "a shared subscription cannot have this option"] : undefined
+}

@@ -1,0 +1,28 @@
+// Makes the SUBSCRIBE of `[auto_subscribe]` for a client that has just connected. The connection handles it before the
+// client's first packet, like one that the client has sent, but without a SUBACK.
+import { TopicTemplate } from "../../config/TopicTemplate.ts"
+import type { Subscribe } from "../../mqtt/Packet.ts"
+import { logUnfit } from "./rewritten.ts"
+
+/** No client can send this packet identifier [MQTT-2.3.1-1]. */
+export const withoutAnswer = 0
+
+/** Returns undefined if there is nothing to subscribe to. */
+export const autoSubscribe = (client: Parameters<typeof logUnfit>[0]): Subscribe | undefined => {
+  const { counters, settings: { auto_subscribe: { topics } } } = client.services
+  if (topics.length === 0) return undefined
+  const subscriptions = topics.flatMap(({ filter, ...options }) => {
+    const topicFilter = new TopicTemplate(filter).fill(client.subject)
+    if (typeof topicFilter === "string") return [{ ...options, topicFilter }]
+    counters.subscriptions_refused_total++
+    logUnfit(client, filter, `auto_subscribe: ${topicFilter.fault}`)
+    return []
+  })
+  return subscriptions.length === 0 ? undefined : {
+    _tag: "Subscribe",
+    packetIdentifier: withoutAnswer,
+    subscriptions,
+    subscriptionIdentifier: 0,
+    userProperties: []
+  }
+}

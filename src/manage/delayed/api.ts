@@ -1,0 +1,92 @@
+// The endpoints for delayed messages. Each message waits on one node.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { holder, merged, mergedPages, missing, sum } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound, Refused } from "../faults.ts"
+import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
+
+export const ListedDelayed = Schema.Struct({
+  id: Schema.String,
+  /** The topic to which the message will be published, with its mount point. */
+  topic: Schema.String,
+  qos: Schema.Int,
+  retain: Schema.Boolean,
+  payload_bytes: Schema.Int,
+  /** The client id, or a name such as "rule:NAME". */
+  publisher: Schema.String,
+  user_name: Schema.NullOr(Schema.String),
+  received_at: Schema.Finite,
+  due_at: Schema.Finite,
+  ...nodeField
+})
+
+export const DelayedPage = Schema.Struct({ ...pageFields, delayed: Schema.Array(ListedDelayed) })
+
+/** A message has to meet all conditions that are given. */
+export const DelayedFilter = Schema.Struct({
+  /** A topic or a topic filter. */
+  filter: Schema.optional(Schema.String),
+  publisher: Schema.optional(Schema.String),
+  user_name: Schema.optional(Schema.String)
+})
+
+export const ShownDelayed = Schema.Struct({
+  ...ListedDelayed.fields,
+  /** The first MiB of the payload. It is text if it is valid UTF-8. */
+  payload: Schema.String,
+  payload_encoding: Schema.Literals(["text", "base64"]),
+  /** True if the payload is longer. */
+  truncated: Schema.Boolean
+})
+
+export const DelayedCancelled = Schema.Struct({ cancelled: Schema.Int, missing })
+
+export type ListedDelayed = typeof ListedDelayed.Type
+export type DelayedFilter = typeof DelayedFilter.Type
+export type ShownDelayed = typeof ShownDelayed.Type
+export type DelayedCancelled = typeof DelayedCancelled.Type
+
+const params = { id: Schema.String }
+const query = { ...pageQuery, ...DelayedFilter.fields, sort: Schema.optional(Schema.Literals(["due_at", "topic"])) }
+
+export const DelayedApi = group("delayed", {
+  prefix: "/api/v1/delayed",
+  summary: "Delayed messages",
+  description: "The messages to $delayed/SECONDS/TOPIC that wait for their time."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { query, success: DelayedPage, error: Invalid }), {
+    summary: "List the delayed messages",
+    description:
+      `The next one that is due comes first by default. filter is a topic filter. The name of a message is its topic. ${paging}`,
+    combining: mergedPages
+  }),
+  endpoint(HttpApiEndpoint.get("show", "/:id", { params, success: ShownDelayed, error: NotFound }), {
+    summary: "Show a delayed message",
+    description: "Answers with the payload as text, or in base64 if it is not valid UTF-8.",
+    showsPayloads: true,
+    combining: holder
+  }),
+  endpoint(
+    HttpApiEndpoint.delete("cancel", "/:id", { params, success: HttpApiSchema.NoContent, error: [NotFound, Refused] }),
+    {
+      summary: "Cancel a delayed message",
+      description: "The message is deleted and will not be published.",
+      combining: holder
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.delete("cancelAll", "/", {
+      query: DelayedFilter.fields,
+      success: DelayedCancelled,
+      error: [Invalid, Refused]
+    }),
+    {
+      summary: "Cancel all delayed messages that match",
+      description:
+        "The request needs a topic filter, a publisher or a user name. The nodes in missing may have kept their messages.",
+      exampleQuery: { filter: "pump/#" },
+      combining: merged<DelayedCancelled>("members", (all) => ({ cancelled: sum(all.map((one) => one.cancelled)) }))
+    }
+  )
+])

@@ -1,0 +1,90 @@
+// Lists, shows and cancels the delayed messages of this node.
+import { Effect } from "effect"
+import { shownId } from "../../config/sessionIds.ts"
+import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { matchesName } from "../../mqtt/topicRelations.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import type { DelayedMessage } from "../../publish/delayed/DelayedMessage.ts"
+import { Invalid, Refused } from "../faults.ts"
+import { shownPayload } from "../retained/shownPayload.ts"
+import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { atMost } from "../server/makePage.ts"
+import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { answerPage } from "../server/pageAnswer.ts"
+import type { DelayedApi, DelayedFilter, ListedDelayed } from "./api.ts"
+
+export const handlers: Handlers<typeof DelayedApi> = (node) => {
+  const { delayed } = node.services
+  const find = (id: string) => orNotFound(delayed.get(id), `no delayed message ${id}`)
+  return {
+    list: Effect.fnUntraced(function* ({ query }) {
+      const matches = yield* matcherOf(query)
+      return yield* answerPage(node, "delayed", query, () => ({
+        entries: atMost(delayed.size, delayed.values()),
+        nameOf: ({ id }) => id,
+        searchedOf: ({ message }) => message.topic,
+        keyOf: (one) => query.sort === "topic" ? one.message.topic : systemTime(node, one.dueAt),
+        matches,
+        rowOf: (one) => rowOf(node, one)
+      }))
+    }),
+    show: ({ params: { id } }) =>
+      Effect.map(find(id), (one) => ({ ...rowOf(node, one), ...shownPayload(one.message.payload) })),
+    cancel: Effect.fnUntraced(function* ({ params: { id } }) {
+      const found = yield* find(id)
+      if (!delayed.cancel(found)) return yield* new Refused({ message: "the message is on its way to another node" })
+      yield* logChange(node, "delayed message cancelled", { id, topic: found.message.topic })
+      yield* awaitDisk(node)
+    }),
+    cancelAll: Effect.fnUntraced(function* ({ query }) {
+      if ((query.filter ?? query.publisher ?? query.user_name) === undefined) {
+        return yield* new Invalid({ message: "name the messages with filter, publisher or user_name" })
+      }
+      const matches = yield* matcherOf(query)
+      const cancelled = yield* runInSlices(node, () => cancelling(node, matches))
+      if (cancelled === 0) return { cancelled }
+      yield* logChange(node, "delayed messages cancelled", { ...query, cancelled })
+      yield* awaitDisk(node)
+      return { cancelled }
+    })
+  }
+}
+
+type Matcher = (one: DelayedMessage) => boolean
+
+const matcherOf = ({ filter, publisher, user_name }: DelayedFilter): Effect.Effect<Matcher, Invalid> =>
+  filter !== undefined && !validateTopicFilter(filter)
+    ? new Invalid({ message: `filter: expected a topic filter, not ${JSON.stringify(filter)}` })
+    : Effect.succeed(({ message, userName }) =>
+      (filter === undefined || matchesName(filter, message.topic)) &&
+      (publisher === undefined || publisher === shownId(message.publisher)) &&
+      (user_name === undefined || user_name === userName)
+    )
+
+/** The costs of one step (otp/inSlices.ts). */
+const cost = { look: 1, cancel: 8 }
+
+/** Returns the number of cancelled messages. */
+function* cancelling({ services: { delayed } }: ManagedNode, matches: Matcher): Work<number> {
+  let cancelled = 0
+  for (const one of atMost(delayed.size, delayed.values())) {
+    const isCancelled = matches(one) && delayed.cancel(one)
+    if (isCancelled) cancelled++
+    yield isCancelled ? cost.cancel : cost.look
+  }
+  return cancelled
+}
+
+const systemTime = ({ services }: ManagedNode, at: number): number => services.scheduler.clock.toSystemTime(at)
+
+const rowOf = (node: ManagedNode, { dueAt, id, message, userName }: DelayedMessage): ListedDelayed => ({
+  id,
+  topic: message.topic,
+  qos: message.qos,
+  retain: message.retain,
+  payload_bytes: message.payloadLength,
+  publisher: shownId(message.publisher),
+  user_name: userName ?? null,
+  received_at: systemTime(node, message.receivedAt),
+  due_at: systemTime(node, dueAt)
+})

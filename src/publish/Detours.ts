@@ -1,0 +1,169 @@
+// Stands before `publish`, and finds the messages that do not go straight to their topic: `[rewrite]` gives them another
+// one, or `$delayed/SECONDS/` lets them wait. Every entrance passes here, in the publisher's turn.
+// Invariants: all steps of `publish` see the real topic. The access rules also judge the topic before a rewrite, so a
+// rewrite gives no client a right. Without rewrite rules, other messages cost two comparisons.
+import { awaited } from "../access/rules/AskedRules.ts"
+import { afterRewrite, unmountedTopic } from "../access/rules/Rule.ts"
+import { shownId } from "../config/sessionIds.ts"
+import type { Settings } from "../config/Settings.ts"
+import type { ClientNames, TopicFault } from "../config/TopicTemplate.ts"
+import type { Counters } from "../metrics/Counters.ts"
+import type { EventLog } from "../metrics/EventLog.ts"
+import type { Message } from "../mqtt/Message.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { levelsOf, validateTopicName } from "../mqtt/Topic.ts"
+import type { TopicTable } from "../mqtt/TopicTable.ts"
+import type { DelayedMessages } from "./delayed/DelayedMessages.ts"
+import { delayedPrefix, type DelayedTopic, splitDelay } from "./delayed/splitDelay.ts"
+import type { Judgement } from "./MessageHooks.ts"
+import { type MessageLimits, messageLimitsOf } from "./messageLimits.ts"
+import { later, type Publish, type PublishResult, refusedWith } from "./publish.ts"
+import { renamedMessage } from "./renamedMessage.ts"
+import { RewriteRules } from "./RewriteRules.ts"
+import type { Source } from "./Source.ts"
+
+export interface DetoursParts {
+  /** Takes a message as it is. */
+  readonly direct: Publish
+  readonly delayed: DelayedMessages
+  readonly topics: TopicTable
+  readonly counters: Counters
+  readonly log: EventLog
+}
+
+/** Both topics are without the mount point. */
+interface Destination extends DelayedTopic {
+  /** The topic that a rewrite rule has replaced. */
+  readonly replaced: string | undefined
+}
+
+interface Detour extends Destination {
+  /** The message with its real topic. */
+  readonly message: Message
+}
+
+interface Rules {
+  readonly ofMessages: RewriteRules
+  readonly ofFilters: RewriteRules
+  readonly limits: MessageLimits
+}
+
+const dollar = 0x24
+
+const notRewritten = (reason: string): TopicFault => ({ fault: `it cannot be rewritten: ${reason}` })
+
+const rulesOf = (settings: Settings): Rules => ({
+  ofMessages: new RewriteRules(settings.rewrite.rules, "publish"),
+  ofFilters: new RewriteRules(settings.rewrite.rules, "subscribe"),
+  limits: messageLimitsOf(settings)
+})
+
+export class Detours {
+  /** The publishers of the broker call this one. */
+  readonly publish: Publish
+  readonly direct: Publish
+  private readonly parts: DetoursParts
+  private rules: Rules
+  /** Hooks recognise a message that has waited by its identity, so its next attempt needs the same detour. */
+  private readonly waiting = new WeakMap<Message, Detour>()
+
+  constructor(parts: DetoursParts, settings: Settings) {
+    const direct = this.direct = parts.direct
+    this.parts = parts
+    this.rules = rulesOf(settings)
+    // A message with a judgement was read before the reload that now concerns it.
+    const publish = (message: Message, source: Source, judgement?: Judgement): PublishResult =>
+      this.concern(message, source) && judgement === undefined
+        ? this.lead(message, source)
+        : direct(message, source, judgement)
+    this.publish = Object.assign(publish, { hooks: direct.hooks })
+  }
+
+  /** The rewrite rules for SUBSCRIBE and UNSUBSCRIBE. */
+  get ofFilters(): RewriteRules {
+    return this.rules.ofFilters
+  }
+
+  /** Takes the settings of a reload. They hold from the next packet on. */
+  change(settings: Settings): void {
+    this.rules = rulesOf(settings)
+    this.parts.delayed.settings = settings.delayed
+  }
+
+  /** True if the message may get another topic. The messages of the broker itself never do. */
+  concern(message: Message, { mountpoint }: Source): boolean {
+    const { ofMessages } = this.rules
+    if (ofMessages.isEmpty && message.topic.charCodeAt(mountpoint.length) !== dollar) return false
+    if (message.publisher === "") return false
+    const topic = unmountedTopic(mountpoint, message.topic)
+    return (this.parts.delayed.settings.enabled && topic.startsWith(delayedPrefix)) || ofMessages.cover(topic)
+  }
+
+  /** Takes a topic without its mount point. A rewrite rule sees it without `$delayed/SECONDS/`, and may add that. */
+  destinationOf(topic: string, client: ClientNames): Destination | TopicFault {
+    const written = this.split({ topic, delayMillis: undefined })
+    if ("fault" in written) return written
+    const rewritten = this.rules.ofMessages.apply(written.topic, client)
+    if (rewritten === written.topic) return { ...written, replaced: undefined }
+    const real = typeof rewritten === "string" ? this.split({ ...written, topic: rewritten }) : rewritten
+    if ("fault" in real) return notRewritten(real.fault)
+    const fault = this.faultOf(real.topic)
+    return fault === undefined ? { ...real, replaced: written.topic } : notRewritten(fault)
+  }
+
+  private split(given: DelayedTopic): DelayedTopic | TopicFault {
+    return this.parts.delayed.settings.enabled ? splitDelay(given, Date.now()) : given
+  }
+
+  private faultOf(topic: string): string | undefined {
+    const { maxTopicLength, maxTopicLevels } = this.rules.limits
+    if (topic === "") return "the new topic is empty"
+    if (Buffer.byteLength(topic) > maxTopicLength) return "the new topic is longer than connection.max_topic_length"
+    return levelsOf(topic) > maxTopicLevels ? "the new topic is deeper than connection.max_topic_levels" : undefined
+  }
+
+  private lead(written: Message, source: Source): PublishResult {
+    const detour = this.waiting.get(written) ?? this.detourOf(written, source)
+    if ("fault" in detour) return this.refuse(written, detour)
+    const result = this.follow(detour, source)
+    if (result === later) this.waiting.set(written, detour)
+    else if (detour.replaced !== undefined && result.reasonCode < 0x80) this.parts.counters.messages_rewritten_total++
+    return result
+  }
+
+  private detourOf(written: Message, { mountpoint }: Source): Detour | TopicFault {
+    const { address, publisher, userName } = written
+    const client = { clientId: shownId(publisher), userName, address }
+    const destination = this.destinationOf(unmountedTopic(mountpoint, written.topic), client)
+    if ("fault" in destination) return destination
+    const topic = mountpoint + destination.topic
+    if (topic === written.topic && destination.delayMillis === undefined) return { ...destination, message: written }
+    return validateTopicName(topic)
+      ? { ...destination, message: renamedMessage(written, topic, this.parts.topics) }
+      : notRewritten("the new topic is too long for the mount point")
+  }
+
+  private follow({ delayMillis, message, replaced, topic }: Detour, source: Source): PublishResult {
+    const { delayed, direct } = this.parts
+    const decision = replaced === undefined
+      ? undefined
+      : source.permissions?.publish(replaced, message.qos, message.retain)
+    if (decision?.allowed === false) {
+      return decision === awaited ? later : refusedWith(ReasonCode.NotAuthorized, decision)
+    }
+    const keep = delayMillis === undefined
+      ? undefined
+      : () => delayed.keep(message, source, message.receivedAt + delayMillis)
+    const result = direct(message, source, undefined, keep)
+    if (result.denied === undefined || replaced === undefined) return result
+    return { ...result, denied: afterRewrite(result.denied, topic) }
+  }
+
+  private refuse({ publisher, topic }: Message, { fault }: TopicFault): PublishResult {
+    const { counters, log } = this.parts
+    counters.messages_refused_total++
+    log.about(publisher, "warning", "message refused for its topic", { client_id: publisher, topic, reason: fault })
+    log.history.droppedFrom(publisher, topic, fault)
+    return refusedWith(ReasonCode.TopicNameInvalid)
+  }
+}

@@ -1,0 +1,225 @@
+// Publishes delayed messages when they are due. Bans, access rules and plugins judge each of them again, as they are
+// then. If an answer takes time, only the messages of that publisher wait.
+// Invariants: the messages of a publisher go in the order of their times. A record is deleted in the batch that stores
+// the deliveries of its message, so a crash neither loses the message nor stores it twice.
+import type { Bans } from "../../access/bans/Bans.ts"
+import type { InForce } from "../../access/rules/Authorization.ts"
+import { Permissions } from "../../access/rules/Permissions.ts"
+import type { Subject } from "../../access/rules/Rule.ts"
+import { shownId } from "../../config/sessionIds.ts"
+import type { Counters } from "../../metrics/Counters.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import { Message } from "../../mqtt/Message.ts"
+import { reasonName } from "../../mqtt/ReasonCode.ts"
+import { Actor } from "../../otp/Actor.ts"
+import type { Scheduler } from "../../otp/Scheduler.ts"
+import type { Timed, Timer, TimerWheel } from "../../otp/TimerWheel.ts"
+import type { Forward } from "../../router/Forward.ts"
+import type { Router } from "../../router/Router.ts"
+import type { Journal } from "../../store/Journal.ts"
+import { originOf } from "../originOf.ts"
+import { later, type Publish, whenAnswered } from "../publish.ts"
+import { brokerSource, type Source } from "../Source.ts"
+import { storedSubject } from "../storedSubject.ts"
+import type { DelayedMessage } from "./DelayedMessage.ts"
+import type { DelayedMessages } from "./DelayedMessages.ts"
+
+export interface DelayedPublisherParts {
+  readonly delayed: DelayedMessages
+  /** It must not rewrite or delay a message again. */
+  readonly publish: Publish
+  readonly bans: Pick<Bans, "list">
+  readonly rules: InForce
+  readonly isStillSuperuser: (subject: Subject) => boolean
+  readonly router: Pick<Router, "remote">
+  readonly journal: Journal
+  readonly scheduler: Scheduler
+  readonly wheel: TimerWheel<Timed>
+  readonly counters: Counters
+  readonly log: EventLog
+  /** True while subscribers would miss the messages, because the node stops or has left its cluster. */
+  readonly isClosed: () => boolean
+}
+
+/** Hooks recognise a message that has waited by these two objects. */
+interface Attempt {
+  readonly delayed: DelayedMessage
+  readonly message: Message
+  readonly source: Source
+}
+
+/** The due messages of one publisher. */
+interface Line {
+  readonly due: Set<DelayedMessage>
+  attempt: Attempt | undefined
+  /** Infinity while an answer is awaited. */
+  notBefore: number
+}
+
+/** If messages became due while the broker was down, its subscribers have this long to connect again, in ms. */
+const returnMillis = 3_000
+/** The pause after a source of access rules has not answered, or the store of another node has failed, in ms. */
+const retryMillis = 2_000
+/** Limits of the publishers that wait for an answer, and of the messages that other nodes have not confirmed. */
+const mostLines = 1_000
+const mostForwards = 10_000
+/** The cost of a message, for `Scheduler.spend`. */
+const stepsPerMessage = 64
+
+export class DelayedPublisher extends Actor implements Timed {
+  private readonly parts: DelayedPublisherParts
+  private readonly lines = new Map<string, Line>()
+  private readonly timer: Timer<Timed>
+  private readonly beginsAt: number
+  private forwards = 0
+  /** Set while a message is being published. */
+  private current: DelayedMessage | undefined
+
+  constructor(parts: DelayedPublisherParts) {
+    super("delayed messages", parts.scheduler)
+    const { delayed, scheduler, wheel } = this.parts = parts
+    const now = scheduler.refresh()
+    this.beginsAt = (delayed.first?.dueAt ?? Infinity) <= now ? now + returnMillis : now
+    this.timer = wheel.schedule(now, this)
+    delayed.onAdded = () => this.lookAgain()
+  }
+
+  onTimer(): void {
+    this.wake()
+  }
+
+  protected receive(): void {
+    const { delayed, journal } = this.parts
+    if (delayed.size > 0) this.lookAgain()
+    delayed.removeWithdrawn()
+    for (const [publisher, line] of this.lines) this.goOn(publisher, line)
+    for (let next = delayed.first; next !== undefined && this.lines.size < mostLines; next = delayed.first) {
+      if (next.dueAt > this.scheduler.now || next.batch > journal.committed || !this.mayGoOn()) return
+      delayed.take(next)
+      const { publisher } = next.message
+      const line = this.lines.get(publisher) ?? { due: new Set(), attempt: undefined, notBefore: 0 }
+      this.lines.set(publisher, line)
+      line.due.add(next)
+      this.goOn(publisher, line)
+    }
+  }
+
+  /** The same message would crash the actor again, and the broker after each start. */
+  protected override restarted(): void {
+    if (this.current !== undefined) this.drop(this.current, "a defect of the broker")
+    this.current = undefined
+  }
+
+  /** Wakes the actor at the next tick of the broker's clock. */
+  private lookAgain(): void {
+    if (!this.timer.active) this.parts.wheel.reschedule(this.timer, this.scheduler.now + 1)
+  }
+
+  private mayGoOn(): boolean {
+    const { isClosed, journal } = this.parts
+    if (journal.failing !== null || journal.isFull || journal.lacksLease || isClosed()) return false
+    if (this.scheduler.now < this.beginsAt || this.forwards >= mostForwards) return false
+    if (!this.scheduler.spend(stepsPerMessage)) return true
+    this.wake()
+    return false
+  }
+
+  private goOn(publisher: string, line: Line): void {
+    for (const next of line.due) {
+      if (line.notBefore > this.scheduler.now || !this.mayGoOn()) return
+      this.current = next
+      const attempt = line.attempt ?? this.attemptOf(next)
+      // An operator may have cancelled it meanwhile.
+      const outcome = this.parts.delayed.has(next) ? this.publish(attempt) : "done"
+      this.current = undefined
+      line.attempt = outcome === "awaited" ? attempt : undefined
+      if (outcome !== "done") return this.wait(line)
+      line.due.delete(next)
+    }
+    this.lines.delete(publisher)
+  }
+
+  private wait(line: Line): void {
+    line.notBefore = line.attempt === undefined ? this.scheduler.now + retryMillis : Infinity
+    if (line.attempt === undefined) return
+    whenAnswered(this.parts.publish, line.attempt.source, () => {
+      line.notBefore = 0
+      this.wake()
+    })
+  }
+
+  private attemptOf(delayed: DelayedMessage): Attempt {
+    const { by, message: { mark, payload, properties, publisher, qos, retain, topicName: topic } } = delayed
+    const { isStillSuperuser, rules } = this.parts
+    const { mountpoint, subject: before } = storedSubject(by ?? "", shownId(publisher))
+    const subject = { ...before, superuser: isStillSuperuser(before) }
+    const permissions = by === undefined ? null : new Permissions(rules, subject, 0)
+    const origin = by === undefined ? publisher : originOf(subject, publisher)
+    // The expiry of the message begins now, as that of a will does.
+    const message = Message.make({
+      topic,
+      payload,
+      qos,
+      retain,
+      publisher: origin,
+      properties,
+      now: this.scheduler.now
+    })
+    message.mark = mark
+    return { delayed, message, source: { ...brokerSource, permissions, mountpoint, isDurable: true } }
+  }
+
+  private publish({ delayed, message, source }: Attempt): "done" | "awaited" | "postponed" {
+    const { bans, counters, publish, router } = this.parts
+    const { origin } = message
+    // Only clients and callers over HTTP have an address. No ban concerns bridges, rules, plugins and `emqttd ctl`.
+    const ban = typeof origin === "string" || origin.address === undefined
+      ? undefined
+      : bans.list.find({ ...origin, clientId: shownId(origin.clientId) }, Date.now())
+    if (ban !== undefined) return this.drop(delayed, `banned: ${ban.kind} ${ban.value}`)
+    if (message.qos > 0 && router.remote.cannotKeep(message)) {
+      return this.postpone(delayed, "the store of another node fails")
+    }
+    const result = publish(message, source)
+    if (result === later) return "awaited"
+    const { denied, forward, reasonCode } = result
+    if (denied?.unanswered === true) return this.postpone(delayed, denied.by)
+    if (denied !== undefined) return this.drop(delayed, `denied by ${denied.by}`)
+    if (reasonCode >= 0x80) return this.drop(delayed, `refused by a plugin: ${reasonName(reasonCode)}`)
+    counters.delayed_published_total++
+    // The cluster stores a message with QoS 2 for the other nodes before it sends it.
+    if (forward === null || message.qos === 2) this.parts.delayed.remove(delayed)
+    if (forward !== null) this.awaitOtherNodes(delayed, forward)
+    return "done"
+  }
+
+  private awaitOtherNodes(delayed: DelayedMessage, forward: Forward): void {
+    const wake = (): void => {
+      this.forwards--
+      this.parts.delayed.remove(delayed)
+    }
+    this.forwards++
+    delayed.isLeaving = true
+    if (forward.settled) wake()
+    else forward.wait({ wake })
+  }
+
+  private postpone(delayed: DelayedMessage, reason: string): "postponed" {
+    this.report("delayed message postponed", delayed, reason)
+    return "postponed"
+  }
+
+  private drop(delayed: DelayedMessage, reason: string): "done" {
+    const { counters, log } = this.parts
+    const { publisher, topic } = delayed.message
+    counters.delayed_dropped_total++
+    this.report("delayed message dropped", delayed, reason)
+    log.history.droppedFrom(publisher, topic, `after its delay: ${reason}`)
+    this.parts.delayed.remove(delayed)
+    return "done"
+  }
+
+  private report(event: string, { message: { publisher, topic }, userName }: DelayedMessage, reason: string): void {
+    this.parts.log.about(publisher, "warning", event, { client_id: publisher, user_name: userName, topic, reason })
+  }
+}
