@@ -5,6 +5,7 @@
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { RulesApi } from "./accessRules/api.ts"
+import { ActivationApi } from "./activation/api.ts"
 import { BackupsApi } from "./backups/api.ts"
 import { BansApi } from "./bans/api.ts"
 import { BridgesApi } from "./bridges/api.ts"
@@ -62,6 +63,7 @@ export const resources = [
   resource(BansApi, () => import("./bans/handlers.ts")),
   resource(UsersApi, () => import("./users/handlers.ts")),
   resource(RulesApi, () => import("./accessRules/handlers.ts")),
+  resource(ActivationApi, () => import("./activation/handlers.ts")),
   resource(KeysApi, () => import("./keys/handlers.ts")),
   resource(FilesApi, () => import("./files/handlers.ts")),
   resource(MetricsApi, () => import("./metrics/handlers.ts")),

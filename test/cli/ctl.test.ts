@@ -105,7 +105,8 @@ describe("emqttd ctl", () => {
     assert.deepStrictEqual(await asked("pencil\n", "add", "bob"), {
       code: 0,
       stdout: "added: bob\n",
-      stderr: 'emqttd: the password has no effect yet, because authentication.links does not contain "users"\n'
+      stderr: 'emqttd: the password has no effect yet, because authentication.links does not contain "users"\n' +
+        "To change that, run: emqttd ctl users enable\n"
     })
     assert.strictEqual((await asked("x", "add", "\u001b[31mroot", "--superuser")).stdout, "added: \\u001b[31mroot\n")
     assert.deepStrictEqual((await users("list")).stdout.split("\n"), [
@@ -159,11 +160,13 @@ describe("emqttd ctl", () => {
 
   it("acl: rules are added, listed in their order and removed", async () => {
     const notAsked = 'It has no effect yet: add { type = "built_in" } to authorization.sources'
+    const stderr =
+      "emqttd: the broker does not ask the stored access rules yet\nTo change that, run: emqttd ctl acl enable\n"
     const first = await ctl("acl", "add", "deny", "pubsub", "--every-topic", "--data", "node")
-    assert.deepStrictEqual(first, { code: 0, stdout: `added: rule 1. ${notAsked}\n`, stderr: "" })
+    assert.deepStrictEqual(first, { code: 0, stdout: `added: rule 1. ${notAsked}\n`, stderr })
     const args = ["acl", "add", "allow", "publish", "a/%u/#", "b", "--user", "bob", "--address", "10.0.0.0/8"]
     const second = await ctl(...args, "--before", "1", "--data", "node")
-    assert.deepStrictEqual(second, { code: 0, stdout: `added: rule 2. ${notAsked}\n`, stderr: "" })
+    assert.deepStrictEqual(second, { code: 0, stdout: `added: rule 2. ${notAsked}\n`, stderr })
     const list = await ctl("acl", "list", "--data", "node")
     assert.deepStrictEqual(list.stdout.split("\n"), [
       "RULE  EFFECT  ACTION   CLIENTS                      TOPICS",

@@ -1,7 +1,7 @@
 // An operator uses the dashboard in Chromium, directly and behind nginx. The browser has no internet.
 import { afterAll, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
 import { spawnSync } from "node:child_process"
-import { appendFileSync } from "node:fs"
+import { readFileSync, writeFileSync } from "node:fs"
 import { chromiumMissing, startChromium } from "../../scripts/dashboard/chromium.ts"
 import { startBroker } from "../../scripts/dashboard/startBroker.ts"
 import { eventually } from "../support/eventually.ts"
@@ -24,7 +24,7 @@ describe.each(["directly", "behind nginx"])("the dashboard, %s", patient, (way) 
   beforeAll(async () => {
     if (missing !== undefined) return
     broker = await startBroker(`
-authorization.sources = ["built_in", "default"]
+authorization.sources = ["default"]
 [bridges.cloud]
 addresses = ["mqtt://127.0.0.1:${peer.port}"]
 topics = [{ filter = "up/#" }]`)
@@ -86,16 +86,18 @@ topics = [{ filter = "up/#" }]`)
     await ui.press("Add user")
     const dialog = ui.page.getByRole("dialog")
     await ui.fill(dialog, { Name: "ann", Password: "sécret" }, "Add user")
-    await ui.press("Reload settings")
-    await ui.sees(`authentication.links has no "users" yet`, dialog)
+    await ui.sees(`The user "ann" can log in with a password`, dialog)
     if (proxy === undefined) await ui.checkAccessibility("the dialog for the first user")
-    appendFileSync(`${broker.folder}/emqttd.toml`, `\n${await dialog.locator("code").textContent()}`)
-    await ui.confirm("Reload settings")
-    await ui.page.getByText("does not check these users").waitFor({ state: "detached" })
+    await ui.confirm("Turn on")
+    await ui.page.getByText("These users cannot log in yet").waitFor({ state: "detached" })
     assert.isTrue((await broker.connect("ann-1", { username: "ann", password: "sécret" })).connected)
     await ui.press("Add rule")
     await ui.page.getByLabel("Effect").selectOption("deny")
-    await ui.confirm("Add rule", { "Topic filter": "vault/#", User: "ann" })
+    await ui.fill(dialog, { "Topic filter": "vault/#", User: "ann" }, "Add rule")
+    await ui.sees("authorization.sources is set by emqttd.toml:2", dialog)
+    const [file, lines] = [`${broker.folder}/emqttd.toml`, await dialog.locator("code").textContent()]
+    writeFileSync(file, readFileSync(file, "utf8").replace(/authorization\.sources.*/, lines))
+    await ui.confirm("Reload settings")
     await ui.fill(ui.region("May this client do that?"), { User: "ann", Topic: "vault/door" }, "Check")
     await ui.sees("Denied by built_in:1")
   })

@@ -65,7 +65,7 @@ const withOwnAuthentication = ({ listeners }: Settings) =>
  * Says whether anything on this node checks user names. If names are not checked, the access rules for a name apply to
  * every client that gives it. If names are checked, an unchecked client must not get the rights of a checked one.
  */
-const checksUserNames = ({ auth_scram, authentication, listeners }: Settings): boolean =>
+export const checksUserNames = ({ auth_scram, authentication, listeners }: Settings): boolean =>
   [authentication.links, ...listeners.map((one) => one.authentication)].flat().some((type) => type !== "anonymous") ||
   auth_scram.mechanisms.length > 0 ||
   listeners.some(({ certificateAs, enabled }) => enabled && certificateAs.startsWith("user_name"))

@@ -29,7 +29,7 @@ const sourceOf = (type: unknown, path: unknown): RuleSource | undefined => {
 }
 
 /** A list of tables. In the environment and in flags it is a text such as "acl_config:etc/acl.config, default". */
-const readSources = (input: unknown): ReadonlyArray<RuleSource> | undefined => {
+export const readSources = (input: unknown): ReadonlyArray<RuleSource> | undefined => {
   const list = listOf(input)
   if (list === undefined) return undefined
   const sources: Array<RuleSource> = []

@@ -1,6 +1,6 @@
 // The access rules in the store of the broker, in the order in which it asks them.
 import type { KeptRule, RulesPage } from "../../manage/accessRules/api.ts"
-import { login, withQuery } from "../state/api.ts"
+import { withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -10,6 +10,7 @@ import { Field, type Fields } from "../widgets/Form.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { Text } from "../widgets/Text.tsx"
+import { InactiveNote, offerActivation } from "./Activation.tsx"
 
 const t = texts.accessRules
 const c = texts.columns
@@ -30,7 +31,7 @@ const add = (field: Fields) => {
   return change("POST", "rules", {
     rule: { ...Object.fromEntries(given.map((key) => [key, field(key)])), topics: [field("filter")] },
     before: field("before") === "" ? undefined : Number(field("before"))
-  })
+  }).then(() => offerActivation("rules"))
 }
 
 export const AccessRules = () => {
@@ -51,11 +52,7 @@ export const AccessRules = () => {
   )
   return (
     <Card title={t.title} count={total} command={ctl("acl", "list")} tools={adding}>
-      {login.value?.asks_rules === false && (
-        <p class="note warn">
-          {t.notAsked} <code>authorization.sources</code>
-        </p>
-      )}
+      {Boolean(total) && <InactiveNote subject="rules" />}
       <Table
         answer={answer}
         rows={rules}

@@ -9,7 +9,7 @@ import { Action } from "../widgets/Dialog.tsx"
 import { Check, Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { Name } from "../widgets/Text.tsx"
-import { askToEnableUsers, EnableUsers } from "./EnableUsers.tsx"
+import { InactiveNote, offerActivation } from "./Activation.tsx"
 
 const t = texts.users
 const c = texts.columns
@@ -21,7 +21,7 @@ const Password = () => (
 
 const add = (field: Fields) =>
   change("POST", "users", { name: field("name"), password: field("password"), superuser: field("superuser") !== "" })
-    .then(askToEnableUsers)
+    .then(() => offerActivation("users"))
 
 export const Users = () => {
   const pages = usePages()
@@ -36,7 +36,7 @@ export const Users = () => {
   )
   return (
     <Card title={t.title} count={answer.value?.total} command={ctl("users", "list")} tools={adding}>
-      <EnableUsers />
+      {Boolean(answer.value?.total) && <InactiveNote subject="users" />}
       <Table
         answer={answer}
         rows={users?.slice(0, perPage)}

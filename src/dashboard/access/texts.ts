@@ -8,15 +8,6 @@ export const accessTexts = {
     superuser: "superuser",
     allowAll: "Superuser: access rules do not apply",
     kick: "Disconnect the clients of this user",
-    notAsked: "The broker does not check these users yet.",
-    enable: {
-      verb: "Reload settings",
-      title: "Let these users log in",
-      effect: "Users can then connect from other machines too. Clients with an unknown user name are refused."
-    },
-    createFile: "First create the file emqttd.toml in the folder where the broker was started, with these lines:",
-    editFile: (file: string) => `First set this in ${file}:`,
-    stillNotAsked: `authentication.links has no "users" yet. A flag or an environment variable may override the file.`,
     add: { verb: "Add user", title: "Add a user" },
     password: { verb: "Set password", title: "Set the password of this user" },
     remove: { verb: "Delete", title: "Delete this user?" }
@@ -24,7 +15,6 @@ export const accessTexts = {
   accessRules: {
     title: "Access rules",
     none: "The store has no rules. Rules in files and databases are not listed here.",
-    notAsked: `The broker does not ask these rules yet. Add "built_in" to the start of this list and reload:`,
     number: "No.",
     rule: "Rule",
     effect: "Effect",
@@ -39,6 +29,21 @@ export const accessTexts = {
       effect: "The first rule that matches decides. %u stands for the user name, %c for the client id."
     },
     remove: { verb: "Delete", title: "Delete this rule?" }
+  },
+  activation: {
+    turnOn: "Turn on",
+    reload: "Reload settings",
+    disconnects: (clients: number) => `This disconnects ${counted(clients, "client")} now.`,
+    users: {
+      inactive: "These users cannot log in yet.",
+      button: "Let them log in",
+      question: "Let these users log in?"
+    },
+    rules: {
+      inactive: "The broker does not ask these rules yet.",
+      button: "Apply them",
+      question: "Apply these access rules?"
+    }
   },
   accessTest: {
     title: "May this client do that?",

@@ -1,10 +1,12 @@
 // `emqttd ctl acl`: the access rules in the node's store, and the files with access rules.
 import { Effect, Predicate, Record } from "effect"
 import { Argument, Command } from "effect/cli"
+import { hasPerson } from "../../cli/askLine.ts"
 import { numberFlag, switchFlag, textFlag } from "../../cli/flags.ts"
 import { aligned, plain } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { enableFlag, enableVerb, offerActivation } from "../activation/ctl.ts"
 import type { KeptRule } from "./api.ts"
 
 type Json = KeptRule["rule"][string]
@@ -57,8 +59,9 @@ const add = Command.make("add", {
     "Apply the rule only to clients from this address or network, as in 10.0.0.0/8"
   ),
   listener: textFlag("listener", "NAME", "Apply the rule only to clients of this listener"),
-  before: numberFlag("before", "NUMBER", "Insert the rule before the rule with this number (default: at the end)")
-}, ({ before, everyTopic, ...fields }) =>
+  before: numberFlag("before", "NUMBER", "Insert the rule before the rule with this number (default: at the end)"),
+  enable: enableFlag
+}, ({ before, enable, everyTopic, ...fields }) =>
   Effect.gen(function* () {
     // `deny publish` with a forgotten topic would stop all publishers at once. So a rule for all topics needs an
     // explicit flag.
@@ -71,8 +74,11 @@ const add = Command.make("add", {
     }
     const rule = Record.filter({ ...fields, topics: everyTopic ? undefined : fields.topics }, Predicate.isNotUndefined)
     const added = yield* ask((api) => api.rules.add({ payload: { rule, before } }))
-    const hint = added.asked ? "" : `. It has no effect yet: add { type = "built_in" } to authorization.sources`
+    const hint = added.asked || enable || hasPerson()
+      ? ""
+      : `. It has no effect yet: add { type = "built_in" } to authorization.sources`
     yield* print(added, () => [`added: rule ${added.number}${hint}`])
+    yield* offerActivation("rules", enable)
   })).pipe(
     Command.withDescription("Add a rule to the node's store. It applies from the next packet on."),
     Command.withShortDescription("Add a rule"),
@@ -107,5 +113,5 @@ export const aclCommand = Command.make("acl").pipe(
     `Manage the access rules in the node's store, and reload rule files. The broker checks the stored rules if authorization.sources has { type = "built_in" }.`
   ),
   Command.withShortDescription("Manage the access rules in the node's store, and reload rule files"),
-  Command.withSubcommands([reload, list, add, remove])
+  Command.withSubcommands([reload, list, add, remove, enableVerb("rules", "Apply the stored access rules")])
 )

@@ -1,12 +1,13 @@
 // `emqttd ctl users`: the users in the node's store.
 // Invariant: a password is never printed.
-import { Console, Effect } from "effect"
+import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { namedArgument, numberFlag, switchFlag, textFlag } from "../../cli/flags.ts"
 import { aligned, plain } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { askPassword } from "../../cli/passwd/askPassword.ts"
+import { enableFlag, enableVerb, offerActivation } from "../activation/ctl.ts"
 import type { UsersPage } from "./api.ts"
 
 const name = namedArgument("name", "The user name (or the client id, if auth_users.key says so)")
@@ -36,32 +37,22 @@ const passwordFor = (name: string) =>
     Effect.catch(askPassword(plain(name)), ({ message }) => exitWith(ExitCode.Usage, [`emqttd: ${message}`]))
   )
 
-/** Warns if no listener checks the built-in users. Otherwise people would look for the fault in the password. */
-const warnIfUnused = Effect.gen(function* () {
-  const settings = yield* ask((api) => api.support.settings())
-  const isUsed = settings.some(({ key, value }) =>
-    /^(authentication\.links|listeners\..+\.authentication)$/.test(key) && Array.isArray(value) &&
-    value.includes("users")
-  )
-  if (isUsed) return
-  yield* Console.error('emqttd: the password has no effect yet, because authentication.links does not contain "users"')
-}).pipe(Effect.ignore)
-
 const add = Command.make("add", {
   name,
-  superuser: switchFlag("superuser", "Allow this user everything: no access rule applies")
-}, ({ name, superuser }) =>
+  superuser: switchFlag("superuser", "Allow this user everything: no access rule applies"),
+  enable: enableFlag
+}, ({ enable, name, superuser }) =>
   Effect.gen(function* () {
     const password = yield* passwordFor(name)
     yield* ask((api) => api.users.add({ payload: { name, password, superuser } }))
     yield* print({ added: name }, () => [`added: ${plain(name)}`])
-    yield* warnIfUnused
+    yield* offerActivation("users", enable)
   })).pipe(
     Command.withDescription(`Add a user. ${passwordSource}.`),
     Command.withShortDescription("Add a user"),
     Command.withExamples([
       { command: "emqttd ctl users add bob" },
-      { command: "emqttd ctl users add meter-17 < password.txt", description: "Read the password from a file" }
+      { command: "emqttd ctl users add meter-17 --enable < password.txt", description: "Add a user in a script" }
     ])
   )
 
@@ -91,5 +82,5 @@ export const usersCommand = Command.make("users").pipe(
     `Manage the users in the node's store. The broker asks them if authentication.links has "users".`
   ),
   Command.withShortDescription("Manage the users in the node's store"),
-  Command.withSubcommands([list, add, password, remove])
+  Command.withSubcommands([list, add, password, remove, enableVerb("users", "Let the stored users log in")])
 )

@@ -8,7 +8,6 @@ import { html, htmlPage } from "../htmlPage.ts"
 import type { LoginLinks } from "../loginLinks.ts"
 import { cookieHeader, cookieOf, tokenOf } from "../loginLinksCookie.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
-import { asksBuiltInRules } from "../../manage/accessRules/handlers.ts"
 import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 
 interface LoginParts {
@@ -26,12 +25,6 @@ export interface Login {
   /** The page sends it with each request that changes something. */
   readonly token: string
   readonly payloads: boolean
-  /** False if the built-in users, or the built-in rules, have no effect with the present settings. */
-  readonly asks_users: boolean
-  readonly asks_rules: boolean
-  /** The value of `authentication.links`. */
-  readonly authenticators: ReadonlyArray<string>
-  readonly settings_file: string | null
   /** Says from where clients may connect without a password. */
   readonly anonymous: Settings["access"]["anonymous"] | null
   /** The path of each listener, for those with WebSocket. */
@@ -85,10 +78,6 @@ export const describeLogin = (
     role,
     token: tokenOf(cookieOf(loginLinks, request) ?? ""),
     payloads: showsPayloads(node, role),
-    asks_users: links.includes("users") || listeners.some(({ authentication }) => authentication.includes("users")),
-    asks_rules: asksBuiltInRules(node),
-    authenticators: links,
-    settings_file: node.program.loaded()[0]?.file ?? null,
     anonymous: links.includes("anonymous") ? access.anonymous : null,
     paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""]))
   }

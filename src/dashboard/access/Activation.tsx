@@ -1,0 +1,74 @@
+// Asks an administrator whether the broker shall use the users or the access rules of its store, and says who gets in
+// then. The broker never decides this by itself, because it changes who may connect and what clients may do.
+import type { Activation, Subject } from "../../manage/activation/api.ts"
+import type { ConfigChange, ConfigChanged } from "../../manage/config/api.ts"
+import type { Reloaded } from "../../manage/node/api.ts"
+import { ask, mayChange } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
+import { texts } from "../texts.ts"
+import { Command } from "../widgets/Copy.tsx"
+import { question } from "../widgets/Dialog.tsx"
+import { tellFault } from "../widgets/notices.tsx"
+import { Text } from "../widgets/Text.tsx"
+
+const t = texts.activation
+
+const send = async (wanted: ConfigChange): Promise<ConfigChanged["nodes"]> =>
+  (await (await change("PATCH", "config", wanted)).json()).nodes
+
+const store = async (activation: Activation): Promise<void> => {
+  const failed = (await send(activation.change)).filter(({ state }) => state === "failed")
+  if (failed.length > 0) throw new Error(failed.map(({ faults, node }) => `${node}: ${faults.join(" ")}`).join(" "))
+}
+
+/** The administrator has changed the place that sets the key. */
+const reload = async (subject: Subject): Promise<void> => {
+  const { faults }: Reloaded = await (await change("POST", "reload")).json()
+  if (faults.length > 0) throw new Error(faults.join(" "))
+  if (!(await ask<Activation>(`activation/${subject}`)).active) throw new Error(t[subject].inactive)
+}
+
+const confirm = async (subject: Subject, activation: Activation): Promise<void> => {
+  const { obstacle, toml } = activation
+  const foreseen = obstacle === undefined ? await send({ ...activation.change, dry_run: true }) : []
+  const clients = foreseen.reduce((total, { disconnects }) => total + disconnects, 0)
+  const consequences = [...activation.consequences, ...clients === 0 ? [] : [t.disconnects(clients)]]
+  question.set({
+    words: { title: t[subject].question, verb: obstacle === undefined ? t.turnOn : t.reload },
+    run: () => obstacle === undefined ? store(activation) : reload(subject),
+    children: (
+      <div class="wide">
+        <ul class="consequences">
+          {consequences.map((line) => (
+            <li key={line}>
+              <Text of={line} most={1_000} />
+            </li>
+          ))}
+        </ul>
+        {obstacle !== undefined && (
+          <>
+            <p class="note warn">{obstacle}</p>
+            <Command text={toml.trimEnd()} />
+          </>
+        )}
+      </div>
+    )
+  })
+}
+
+/** Runs after a user or an access rule was added. It asks nothing if the broker uses them already. */
+export const offerActivation = async (subject: Subject): Promise<void> => {
+  const activation = await ask<Activation>(`activation/${subject}`)
+  if (!activation.active) await confirm(subject, activation)
+}
+
+export const InactiveNote = ({ subject }: { readonly subject: Subject }) => {
+  const activation = useLive<Activation>(`activation/${subject}`).value
+  return activation === undefined || activation.active ? null : (
+    <p class="note warn">
+      {t[subject].inactive}{" "}
+      {mayChange() && <button onClick={() => confirm(subject, activation).catch(tellFault)}>{t[subject].button}
+      </button>}
+    </p>
+  )
+}

@@ -1,0 +1,107 @@
+// The verbs `emqttd ctl users enable` and `emqttd ctl acl enable`, and the question that follows their verbs `add`.
+// Invariant: settings change only after a "yes" in a terminal, or with a flag that says so.
+import { Console, Effect, Option } from "effect"
+import { Command } from "effect/cli"
+import { askLine, hasPerson } from "../../cli/askLine.ts"
+import { plain } from "../../cli/ctl/render.ts"
+import { ask, print, printsJson } from "../../cli/ctl/verb.ts"
+import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { switchFlag } from "../../cli/flags.ts"
+import { printNotice } from "../../cli/printNotice.ts"
+import type { Activation, Subject } from "./api.ts"
+
+const words = {
+  users: {
+    command: "emqttd ctl users enable",
+    inactive: 'the password has no effect yet, because authentication.links does not contain "users"',
+    question: "Let these users log in?",
+    active: "the stored users can log in"
+  },
+  rules: {
+    command: "emqttd ctl acl enable",
+    inactive: "the broker does not ask the stored access rules yet",
+    question: "Apply the stored access rules?",
+    active: "the stored access rules apply"
+  }
+} as const
+
+/** A script may have inherited a terminal at which nobody sits. */
+const patience = "30 seconds"
+
+const consequenceLines = ({ consequences }: Activation) => consequences.map((line) => `  ${plain(line)}`)
+
+const obstacleLines = ({ obstacle, toml }: Activation) =>
+  obstacle === undefined ? [] : [`emqttd: ${plain(obstacle)}`, ...toml.trimEnd().split("\n").map((line) => `  ${line}`)]
+
+const canAsk = Effect.map(printsJson, (isJson) => !isJson && hasPerson())
+
+const confirm = Effect.fnUntraced(function* (subject: Subject, activation: Activation) {
+  const { nodes } = yield* ask((api) => api.config.change({ payload: { ...activation.change, dry_run: true } }))
+  const clients = nodes.reduce((total, { disconnects }) => total + disconnects, 0)
+  const answer = yield* askLine([
+    "This changes who may do what:",
+    ...consequenceLines(activation),
+    ...clients === 0 ? [] : [`  This disconnects ${clients} ${clients === 1 ? "client" : "clients"} now.`],
+    `${words[subject].question} [y/N] `
+  ].join("\n"))
+  return /^y(es)?$/i.test(answer ?? "")
+})
+
+/** Returns the new revision. */
+const activate = Effect.fnUntraced(function* (activation: Activation) {
+  if (activation.obstacle !== undefined) return yield* exitWith(ExitCode.Refused, obstacleLines(activation))
+  const { nodes, revision } = yield* ask((api) => api.config.change({ payload: activation.change }))
+  const faults = nodes.flatMap(({ faults, node }) => faults.map((fault) => plain(`emqttd: ${node}: ${fault}`)))
+  if (nodes.some(({ state }) => state === "failed")) return yield* exitWith(ExitCode.Refused, faults)
+  for (const fault of faults) yield* Console.error(fault)
+  return revision
+})
+
+export const enableFlag = switchFlag("enable", "Also change the settings so that it takes effect, without a question")
+
+/** Runs after a user or an access rule was added. `isConfirmed` is the value of `enableFlag`. */
+export const offerActivation = Effect.fnUntraced(function* (subject: Subject, isConfirmed: boolean) {
+  const { active, command, inactive } = words[subject]
+  // A node of an earlier release does not know the request. That matters only if the caller wants the change.
+  const activation = yield* ask((api) =>
+    Effect.catch(api.activation[subject](), (fault) => isConfirmed ? Effect.fail(fault) : Effect.undefined)
+  )
+  if (activation === undefined || activation.active) return
+  const mayAsk = activation.obstacle === undefined && (yield* canAsk)
+  const answer = Effect.map(
+    Effect.timeoutOption(confirm(subject, activation), patience),
+    Option.getOrElse(() => false)
+  )
+  if (isConfirmed || (mayAsk && (yield* answer))) {
+    yield* activate(activation)
+    return printNotice([active, ...isConfirmed ? consequenceLines(activation) : []].join("\n"))
+  }
+  const advice = activation.obstacle === undefined ? [`To change that, run: ${command}`] : obstacleLines(activation)
+  printNotice([`emqttd: ${inactive}`, ...advice].join("\n"))
+})
+
+export const enableVerb = (subject: Subject, description: string) =>
+  Command.make("enable", { yes: switchFlag("yes", "Do not ask") }, ({ yes }) =>
+    Effect.gen(function* () {
+      const { active } = words[subject]
+      const activation = yield* ask((api) => api.activation[subject]())
+      const { change, consequences, obstacle } = activation
+      if (activation.active) {
+        return yield* print({ changed: false, revision: change.revision, consequences }, () => [`${active} already`])
+      }
+      const needsAnswer = !yes && obstacle === undefined
+      if (needsAnswer && !(yield* canAsk)) {
+        return yield* exitWith(ExitCode.Usage, ["emqttd: add --yes to confirm this:", ...consequenceLines(activation)])
+      }
+      if (needsAnswer && !(yield* confirm(subject, activation))) {
+        return yield* exitWith(ExitCode.Refused, ["emqttd: nothing was changed"])
+      }
+      const revision = yield* activate(activation)
+      yield* print(
+        { changed: true, revision, consequences },
+        () => [active, ...yes ? consequenceLines(activation) : []]
+      )
+    })).pipe(
+      Command.withDescription(`${description}. The command says what that means for clients, and asks first.`),
+      Command.withShortDescription(description)
+    )

@@ -1,0 +1,133 @@
+// Finds the change of settings that makes the broker use the users or the access rules of its store, and says who gets
+// in after it. Pure. The page, `emqttd ctl` and `emqttd init` show these sentences.
+// Invariant: a plan removes no authenticator and no source of access rules.
+import { isLoopback } from "../../access/addresses.ts"
+import { checksUserNames } from "../../access/authentication/makeAuthenticators.ts"
+import { readSources, type RuleSource } from "../../config/sections/authorization.ts"
+import type { AnonymousAccess, ListenerSettings, Settings } from "../../config/Settings.ts"
+import type { StoredValues } from "../../config/stored/Revision.ts"
+
+export interface Plan {
+  /** New values by their keys. It is empty if the broker uses the users or access rules already. */
+  readonly set: Readonly<Record<string, ReadonlyArray<string | Readonly<Record<string, string>>>>>
+  readonly consequences: ReadonlyArray<string>
+  /** The further consequences on a broker that runs. */
+  readonly forConnected: ReadonlyArray<string>
+}
+
+const nothingToDo: Plan = { set: {}, consequences: [], forConnected: [] }
+
+const listed = (names: Iterable<string>): string => new Intl.ListFormat("en-GB").format(names)
+
+const listenersNamed = (listeners: ReadonlyArray<ListenerSettings>): string =>
+  `the ${listeners.length === 1 ? "listener" : "listeners"} ${listed(listeners.map(({ name }) => name))}`
+
+const isLocal = ({ address }: ListenerSettings): boolean =>
+  address === "localhost" || address.startsWith("unix:") || isLoopback(address)
+
+const withoutName: { readonly [Access in AnonymousAccess]: string } = {
+  loopback: "Clients without a user name get in only from the broker's own machine.",
+  anywhere: `Clients without a user name still get in from everywhere, because access.anonymous is "anywhere".`,
+  nowhere: "Clients without a user name are refused."
+}
+
+export const namesShown = 5
+
+export interface StoredUsers {
+  readonly total: number
+  /** At least the first `namesShown` names. */
+  readonly names: ReadonlyArray<string>
+}
+
+const usersNamed = ({ names, total }: StoredUsers): string => {
+  if (total === 0) return "The users that you add"
+  const quoted = names.slice(0, namesShown).map((name) =>
+    JSON.stringify(name.length > 60 ? `${name.slice(0, 60)}…` : name)
+  )
+  const more = total > namesShown ? [`${total - namesShown} more`] : []
+  return `${total === 1 ? "The user" : "The users"} ${listed([...quoted, ...more])}`
+}
+
+const chainOf = ({ authentication }: Settings, listener: ListenerSettings) =>
+  listener.authentication.length > 0 ? listener.authentication : authentication.links
+
+export const planForUsers = (settings: Settings, users: StoredUsers): Plan => {
+  const open = settings.listeners.filter(({ enabled }) => enabled)
+  const common = open.filter(({ authentication }) => authentication.length === 0)
+  // A listener with authenticators of its own keeps them, unless users could log in nowhere else.
+  const changesOwnLists = common.length === 0 && open.length > 0
+  const changed = changesOwnLists ? open : common
+  const chains = changesOwnLists
+    ? open.map(({ authentication, name }) => [`listeners.${name}.authentication`, authentication] as const)
+    : [["authentication.links", settings.authentication.links] as const]
+  const inUse = [...chains.map(([, chain]) => chain), ...open.map((listener) => chainOf(settings, listener))]
+  if (inUse.flat().includes("users")) return nothingToDo
+
+  const remote = changed.filter((listener) => !isLocal(listener))
+  const unencrypted = remote.filter(({ type }) => type === "tcp" || type === "ws")
+  const unchanged = open.filter((listener) => !changed.includes(listener))
+  const former = new Set(chains.flatMap(([, chain]) => chain))
+  const hadAnonymous = former.delete("anonymous")
+  const from = remote.length === 0 ? "the broker's own machine" : `every machine that reaches ${listenersNamed(remote)}`
+  const consequences = [
+    `${usersNamed(users)} can log in with a password from ${from}.`,
+    hadAnonymous && withoutName[settings.access.anonymous],
+    former.size === 0
+      ? "Clients with another user name or a wrong password are refused."
+      : `Other clients are still checked by ${
+        listed(former)
+      }. A name that the store has needs the password of the store.`,
+    unchanged.length > 0 &&
+    `These users cannot log in on ${listenersNamed(unchanged)}, which has other authenticators.`,
+    unencrypted.length > 0 && `Passwords cross the network unencrypted on ${listenersNamed(unencrypted)}.`
+  ]
+  return {
+    set: Object.fromEntries(chains.map(([key, chain]) => [key, ["users", ...chain]])),
+    consequences: consequences.filter((line) => line !== false),
+    forConnected: hadAnonymous && former.size === 0 && settings.authentication.whenRevoked === "disconnect"
+      ? ["Connected clients whose user name nobody has checked are disconnected, and have to log in."]
+      : []
+  }
+}
+
+export interface StoredRules {
+  readonly total: number
+  /** The stored settings that are in effect. */
+  readonly stored: StoredValues
+}
+
+const sourcesKey = "authorization.sources"
+
+const written = ({ path, type }: RuleSource) => path === "" ? { type } : { type, path }
+
+export const planForAccessRules = (settings: Settings, { stored, total }: StoredRules): Plan => {
+  const { noMatch, whenRevoked } = settings.authorization
+  // The settings have resolved the paths of a stored list, but a change has to repeat them as they were written.
+  const sources = readSources(stored.get(sourcesKey)) ?? settings.authorization.sources
+  // The default rules decide about everything, so the broker never asks a source that follows them.
+  if (sources.find(({ type }) => type === "built_in" || type === "default")?.type === "built_in") return nothingToDo
+  const others = sources.filter(({ type }) => type !== "built_in")
+  const [next] = others
+  const allowsTheRest = next === undefined ? noMatch === "allow" : next.type === "default"
+  const consequences = [
+    `The broker asks ${
+      total === 1 ? "the access rule" : `the ${total} access rules`
+    } of its store first, for all clients except superusers.`,
+    allowsTheRest
+      ? "If no rule matches, a client may publish and subscribe as before. To forbid that, add a last rule that denies all topics."
+      : next === undefined
+      ? "If no rule matches, the request is denied, as before."
+      : `If no rule matches, the other sources decide as before: ${listed(others.map(({ type }) => type))}.`,
+    !checksUserNames(settings) &&
+    "No password is checked, so a rule for a user applies to everybody who gives that name."
+  ]
+  return {
+    set: { [sourcesKey]: [{ type: "built_in" }, ...others.map(written)] },
+    consequences: consequences.filter((line) => line !== false),
+    forConnected: [
+      whenRevoked === "disconnect"
+        ? "Connected clients are disconnected if these rules deny one of their subscriptions."
+        : "Connected clients lose the subscriptions that these rules deny."
+    ]
+  }
+}
