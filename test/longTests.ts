@@ -6,11 +6,11 @@ const groups = {
   "browsers and packages": ["dashboard/{operator,page}", "e2e/websocket", "release/*", "web/dashboard"],
   "commands, with a process for each": [
     "cli/{aclTest,commands,copy*,ctl*,dashboard,dataDirectory,keys,lateAtBoot,listeners,openFiles,overview}",
-    "cli/{passwd,releasedAnswers,reload,ruleTest,start*,store,systemd}",
+    "cli/{init,passwd,releasedAnswers,reload,ruleTest,start*,store,systemd}",
     "cli/{bridge/bridgeTest,import/importSettings,import/likeEmqx,import/likeMosquitto}",
     "e2e/{passwords,secrets,systemAuthorities}",
     "cli/client/{clients,measuring,sameAsMosquitto}",
-    "docs/examples",
+    "docs/{examples,firstSteps}",
     "plugin/pluginCommand"
   ],
   "servers of other products, and imitations of cloud services": [

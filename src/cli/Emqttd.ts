@@ -18,6 +18,7 @@ import { ExitCode, type ExitWith, exitWith, jsonError } from "./Exit.ts"
 import { optional, qosFlag, requiredFlag, switchFlag, textFlag } from "./flags.ts"
 import { helpText } from "./helpText.ts"
 import { importCommand } from "./import/command.ts"
+import { initCommand } from "./init/command.ts"
 import { passwdCommand } from "./passwd/command.ts"
 import { pluginCommand } from "./plugin/command.ts"
 import { collectHangUps } from "./reloadSettings.ts"
@@ -197,6 +198,12 @@ const ctl = ctlCommand(
   Effect.flatMap(base, locationOfNode),
   Effect.map(base, ({ config, data }) => config !== undefined || data !== undefined)
 )
+const init = initCommand(
+  Effect.flatMap(
+    base,
+    (flags) => Effect.map(assignmentsOf(flags), (assignments) => ({ config: flags.config, assignments }))
+  )
+)
 const store = storeCommand(Effect.flatMap(base, settings))
 const plugin = pluginCommand(Effect.flatMap(base, settings))
 const copy = copyCommand(Effect.flatMap(base, settings))
@@ -269,6 +276,7 @@ export const emqttd = base.pipe(
     "Run an MQTT broker for MQTT 3.1, 3.1.1 and 5. Without a subcommand, emqttd starts the broker."
   ),
   Command.withExamples([
+    { command: "emqttd init", description: "Set up a first user and TLS" },
     { command: "emqttd", description: "Start with the defaults: MQTT on port 1883, data in ./data" },
     { command: "emqttd --config /etc/emqttd/emqttd.toml", description: "Start with a configuration file" },
     { command: "emqttd --port 1884 --data /tmp/emqttd --log-level debug", description: "Change a few settings" },
@@ -283,6 +291,7 @@ export const emqttd = base.pipe(
     { command: "emqttd ctl status", description: "Show the state of the node that runs here" }
   ]),
   Command.withSubcommands([
+    init,
     check,
     config,
     acl,

@@ -10,7 +10,7 @@ import { noRevision, recordOf, revisionAfter, revisionKind } from "../../config/
 import { faultLine, storedOrigin, withStored } from "../../config/stored/withStored.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
 import { errorCode } from "../../platform/errors.ts"
-import { type Engine, noChanges, type StoreFailure } from "../../store/Engine.ts"
+import { type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
 import { memberStore } from "../../store/workers/WorkerStore.ts"
 import { keepsNothing, openReader } from "../../store/workers/workerStores.ts"
 import { readApplied, writeApplied } from "./appliedFile.ts"
@@ -54,19 +54,22 @@ export const usableOnDisk = (base: LoadedSettings): Effect.Effect<UsableSettings
         ))
   )
 
-/** Writes a revision into the store of a node that does not run. Returns the settings that the node will have. */
+/**
+ * Writes a revision into the store of a node that does not run, in one commit with `records`. Returns the settings that
+ * the node will have.
+ */
 export const storeSettings = Effect.fnUntraced(function* (
   engine: Engine,
   base: LoadedSettings,
-  { author, ...change }: Change & { readonly author: string }
+  { author, records, ...change }: Change & { readonly author: string; readonly records: ReadonlyArray<RecordRow> }
 ): Effect.fn.Return<LoadedSettings, SettingsInvalid | StoreFailure> {
   const [parent = noRevision] = (yield* readRevisions(engine)).revisions
   const { values } = yield* Effect.mapError(Effect.fromResult(changeValues(parent.values, change)), invalid)
   const loaded = yield* Effect.mapError(Effect.fromResult(withStored(base, values)), invalid)
   const time = yield* Clock.currentTimeMillis
   const revision = revisionAfter(parent, { author, node: nodeNameOf(base.settings), time, settles: [], values })
-  const records = [{ kind: revisionKind, key: revision.id, value: recordOf(revision) }]
-  yield* engine.commit({ ...noChanges, records }, engine.highest.committedAt)
+  const record = { kind: revisionKind, key: revision.id, value: recordOf(revision) }
+  yield* engine.commit({ ...noChanges, records: [...records, record] }, engine.highest.committedAt)
   yield* writeApplied(base.settings.node.dataDir, revision.id)
   return loaded
 })

@@ -1,0 +1,39 @@
+// Defines the command `emqttd init` with its help. init.ts does the work and is loaded only when the command runs.
+// Invariant: exit code 0 on success, 1 if something would be overwritten, 2 for wrong usage, 74 if a file or the store
+// cannot be written, 78 if the settings have faults.
+import { Effect } from "effect"
+import { Command } from "effect/cli"
+import type { Assignment } from "../../config/SettingsSource.ts"
+import { type ExitWith, failIfInterrupted } from "../Exit.ts"
+import { switchFlag, textFlag } from "../flags.ts"
+
+/** The flags that all commands share. */
+export interface SharedFlags {
+  readonly config: string | undefined
+  readonly assignments: ReadonlyArray<Assignment>
+}
+
+export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) =>
+  Command.make("init", {
+    user: textFlag("user", "NAME", "Name the first user, and ask for nothing but its password"),
+    hosts: textFlag(
+      "hosts",
+      "LIST",
+      "Make the certificate for these names and addresses, separated by commas (default: those of this machine)"
+    ),
+    noTls: switchFlag("no-tls", "Make no certificate and no TLS listener")
+  }, (flags) =>
+    Effect.gen(function* () {
+      const { init } = yield* Effect.promise(() => import("./init.ts"))
+      yield* failIfInterrupted(init(flags, yield* shared))
+    })).pipe(
+      Command.withDescription(
+        "Set up a broker with a first user and TLS. The command writes a short settings file and the certificate that clients have to trust, and stores the rest, also --port and --set. " +
+          "It overwrites nothing. It asks for the password, or reads the first line of standard input."
+      ),
+      Command.withShortDescription("Set up a broker with a first user and TLS"),
+      Command.withExamples([
+        { command: "emqttd init", description: "Answer a few questions" },
+        { command: "emqttd init --user ann --hosts broker.example.com < password.txt", description: "Ask nothing" }
+      ])
+    )

@@ -1,0 +1,63 @@
+// Opens the store of a node for `emqttd init`, and reads what it has already.
+// Invariant: it fails for a node that runs or has stored settings, because `emqttd ctl` changes those.
+import { Effect } from "effect"
+import { ruleKind } from "../../access/rules/RuleDatabase.ts"
+import { type Upload, uploadKind, uploadOf } from "../../access/uploads/Upload.ts"
+import { userKind } from "../../access/users/User.ts"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import { revisionKind } from "../../config/stored/Revision.ts"
+import { fixedAt } from "../../config/stored/withStored.ts"
+import { settingsOfWorker } from "../../config/workerSettings.ts"
+import { adminSocketPath } from "../../manage/server/socket.ts"
+import { probeSocket } from "../../platform/unixSocket.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import { openNodeEngine } from "../../store/openEngine.ts"
+import { keepsNothing } from "../../store/workers/workerStores.ts"
+import { prepareDataDirectory } from "../dataDirectory.ts"
+import { ExitCode, exitWith } from "../Exit.ts"
+import { printNotice } from "../printNotice.ts"
+
+const refuse = (reason: string) =>
+  exitWith(ExitCode.Refused, [
+    `emqttd: ${reason} Nothing was changed.`,
+    "To change a broker while it runs, use the dashboard, or emqttd ctl with users add, certificates create and config set."
+  ])
+
+/** Returns the key that keeps the node from using stored settings after a restart. */
+const keyAgainstStoring = ({ settings }: LoadedSettings): string | undefined => {
+  if (keepsNothing(settings)) return settings.store.engine === "memory" ? "store.engine" : "store.durability"
+  return settings.admin.storedSettings === "on" ? undefined : "admin.stored_settings"
+}
+
+export const openIdleStore = Effect.fnUntraced(function* (base: LoadedSettings) {
+  const { settings } = base
+  const key = keyAgainstStoring(base)
+  if (key !== undefined) {
+    return yield* exitWith(ExitCode.Configuration, [
+      `${fixedAt(base, key)}: ${key}: emqttd init needs stored settings, and with this value the broker has none`
+    ])
+  }
+  const socket = adminSocketPath(settings)
+  if (socket !== undefined && (yield* Effect.orElseSucceed(probeSocket(socket), () => "nothing")) === "alive") {
+    return yield* refuse(`a broker runs with the data directory ${settings.node.dataDir}. Stop it first.`)
+  }
+  yield* prepareDataDirectory(settings.node.dataDir)
+  const ofFirstWorker = settings.node.workers > 1 ? settingsOfWorker(settings, 1) : settings
+  const engine = yield* openNodeEngine(
+    ofFirstWorker,
+    (level, message) => void (level === "info" || printNotice(message))
+  )
+  if ((yield* engine.readRecords(revisionKind, "", 1)).length > 0) {
+    return yield* refuse(`the broker in ${settings.node.dataDir} is set up already: it has stored settings.`)
+  }
+  const userNames: Array<string> = []
+  const uploads: Array<Upload> = []
+  let ruleCount = 0
+  yield* eachRecord(engine, userKind, ({ key }) => userNames.push(key))
+  yield* eachRecord(engine, ruleKind, () => ruleCount++)
+  yield* eachRecord(engine, uploadKind, ({ key, value }) => {
+    const upload = uploadOf(key, value)
+    if (upload !== undefined) uploads.push(upload)
+  })
+  return { engine, userNames, uploads, ruleCount }
+})
