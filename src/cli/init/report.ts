@@ -40,7 +40,8 @@ export const reportOf = (outcome: Outcome): string => {
     ...consequences,
     ...blocked.map(({ key, origin, value }) => `To do: ${origin} sets ${key}. Give it the value ${value} there.`),
     "",
-    `Start the broker with: emqttd${startFlags.length === 0 ? "" : `, and the same ${startFlags.join(" and ")}`}`
+    "Start the broker with: emqttd",
+    ...startFlags.length === 0 ? [] : [`Give it the same ${startFlags.join(" and ")} as this command.`]
   ]
   return lines.map(plain).join("\n")
 }

@@ -37,11 +37,12 @@ const activationOf = (node: ManagedNode, { consequences, forConnected, set }: Pl
   const keys = Object.keys(set)
   const change = { revision: node.nodeSettings.revisions.latest.number, set }
   if (keys.length === 0) return { active: true, change, toml: "", consequences: [] }
+  const obstacle = obstacleTo(node, keys)
   return {
     active: false,
     change,
     toml: treeToToml(storedSource(new Map(Object.entries(set))).tree),
     consequences: [...consequences, ...forConnected],
-    obstacle: obstacleTo(node, keys)
+    ...(obstacle === undefined ? {} : { obstacle })
   }
 }
