@@ -121,6 +121,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       const publisher = new Publisher("sensor", 2)
       await publisher.connect(a.door)
       await publish(publisher, 100)
+      assert.strictEqual((await b.ctl("publish", "$delayed/3600/later", "kept", "--qos", "1")).code, 0)
       await b.kill()
       publisher.running = true
       publisher.fill()
@@ -130,6 +131,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await publish(publisher, 100)
       await getsAll(subscriber, a, publisher)
       assert.strictEqual(await sessionsIn(new PostgresPlace(server, "killed_b")), 0)
+      assert.strictEqual(JSON.parse((await a.ctl("delayed", "list", "later", "--json")).stdout).total, 1)
 
       const back = await start("b", "--cluster", a.address)
       await back.linkedTo("a@test")

@@ -98,7 +98,13 @@ describe("the stores of workers", () => {
 
   it("lose and repeat nothing if the take-over is killed, and the node can grow again", async () => {
     using node = await StoredNode.make("--node-name", "n@test")
+    const delayed = async () => JSON.parse(await node.succeeds("ctl", "delayed", "list", "--json")).delayed
     await fill(node, 3)
+    for (const device of devices) {
+      const client = await (await TestClient.open(node.port, 5)).connect()
+      await client.publish(`$delayed/3600/later/${device}`, "", { qos: 2 })
+      client.drop()
+    }
     await node.stop()
     const refused = { kind: setAsideKind, key: "rule/1", value: Uint8Array.of(1) }
     const fields = { payload: Buffer.from("x"), qos: 0, retain: true, publisher: "", properties: null } as const
@@ -116,6 +122,11 @@ describe("the stores of workers", () => {
     }
     await node.start(2)
     assert.deepStrictEqual(await node.members(), ["n-1@test alive self", "n-2@test alive self"])
+    assert.lengthOf(await delayed(), devices.length)
+    assert.strictEqual(
+      await node.succeeds("ctl", "delayed", "cancel", "--topic", "later/#"),
+      "cancelled messages: 24\n"
+    )
     await sendToAll(node.port, "second")
     await node.stop()
     assert.include(await node.succeeds("store", "export"), `"kind":"${setAsideKind}","key":"rule/1"`)

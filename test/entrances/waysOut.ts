@@ -156,6 +156,16 @@ const topicTree = lookingAt(
   (answer) => atob(JSON.parse(answer).values[0].payload)
 )
 
+/** `answer` is "messages" or "export". */
+const range = (answer: string): Way => async (site, attempt) => {
+  await attempt.ready("http:administrator-key")
+  await offer(site, attempt)
+  const response = await fetch(`${site.at.url}/api/v1/streams/all/${answer}?since=1h&filter=${attempt.topic}`, {
+    headers: { ...site.at.as.administrator, ballast: attempt.text }
+  })
+  return found(await response.text(), attempt)
+}
+
 /** A trace shows the packets of clients, here those that the observer gets. */
 const trace: Way = async (site, attempt) => {
   await attempt.ready("http:administrator-key")
@@ -203,5 +213,6 @@ export const waysOut: ReadonlyArray<Entrance> = [
   { name: "stream with a key", ways: [streaming("administrator")] },
   { name: "subscription that an administrator adds", ways: [byAdministrator] },
   { name: "retained messages, topic tree, trace", ways: [retained, topicTree, trace] },
+  { name: "history over HTTP", ways: [range("messages"), range("export")] },
   { name: "bridge, to its peer", ways: [toPeer] }
 ]

@@ -1,16 +1,19 @@
 // `$delayed/SECONDS/TOPIC` on one node: the time, the guards, the store, the limits, and what operators can do.
 import { assert, describe, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Exit, Scope } from "effect"
+import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { DueOrder } from "../../src/publish/delayed/DueOrder.ts"
 import { splitDelay } from "../../src/publish/delayed/splitDelay.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
+import { TestServer } from "../access/http/TestServer.ts"
 import { adminCall } from "../support/adminCall.ts"
+import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
 import { eventually } from "../support/eventually.ts"
-import { answerTo, logged, passTime, topicsOf, usingBroker, withRules } from "./detourBroker.ts"
+import { answerTo, logged, passTime, topicsOf, usingBroker, withRules, withTopics } from "./detourBroker.ts"
 
 const withDelayed = (own: Partial<Settings["delayed"]>) => (settings: Settings): Settings => ({
   ...settings,
@@ -125,6 +128,51 @@ describe.concurrent("a delayed message", () => {
       await reader.receive("publish", { topic: "open/2" })
       assert.strictEqual(at.broker.counters.delayed_dropped_total, 2)
       assert.match(logged(at, "delayed message dropped"), /banned: client_id banned[^]*denied by .*acl.config:1/)
+    }))
+
+  it("waits for a service of access rules that fails, and holds up only its own publisher", async () => {
+    const scope = Scope.makeUnsafe()
+    const server = await Effect.runPromise(Effect.provideService(TestServer.start(), Scope.Scope, scope))
+    const change = (settings: Settings): Settings => ({
+      ...withTopics(`[[rewrite.rules]]\nfilter = "old"\nto = "second"`)(settings),
+      auth_http: { ...settings.auth_http, aclReq: `${server.url}/acl`, breakerFailures: 0, timeoutMillis: 60_000 },
+      authorization: { ...settings.authorization, sources: [{ type: "http", path: "" }] }
+    })
+    await usingBroker({ change }, async (at) => {
+      const [reader, source] = [await at.connect(5), await at.connect(5)]
+      await reader.subscribe("#")
+      for (const topic of ["first", "old"]) assert.strictEqual(await answerTo(source, `$delayed/600/${topic}`), 0)
+      await (await at.connect(5)).publish("$delayed/600/other", "", { qos: 1 })
+      server.reply = ({ url }) => url.includes("first") ? { status: 503 } : {}
+      passTime(at.broker, 600)
+      await reader.receive("publish", { topic: "other" })
+      await eventually("the log says it", () => logged(at, "delayed message postponed") !== "")
+      server.reply = () => ({})
+      assert.deepStrictEqual(topicsOf(await reader.receivePublishes(2)), ["first", "second"])
+    }).finally(() => Effect.runPromise(Scope.close(scope, Exit.void)))
+  })
+
+  it("may come from a bridge and from a message rule", () =>
+    usingBroker({}, async (peer) => {
+      const address = `mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`
+      const topics = [{ filter: "in", direction: "in", qos: 1, localPrefix: "$delayed/0/" }] as const
+      const rule = { ...messageRuleDefaults, name: "again", sql: `SELECT * FROM "in"`, publishTopic: "$delayed/0/out" }
+      const change = (settings: Settings): Settings => ({
+        ...settings,
+        bridges: [bridgeSettings("peer", address, topics, { clientId: "bridge" })],
+        message_rules: [rule]
+      })
+      await usingBroker({ change }, async (at) => {
+        const reader = await at.connect(5)
+        await reader.subscribe("#")
+        await eventually(
+          "the bridge has subscribed",
+          () => peer.broker.sessions.get("bridge")?.subscriptions?.size === 1
+        )
+        await (await peer.connect(5)).publish("in", "", { qos: 1 })
+        assert.deepStrictEqual(topicsOf(await reader.receivePublishes(2)), ["in", "out"])
+        assert.strictEqual(at.broker.counters.delayed_published_total, 2)
+      })
     }))
 
   it("is changed once by a plugin in a thread, and a plugin's own one does not come back to it", () => {
