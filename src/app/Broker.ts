@@ -27,6 +27,7 @@ import type { BuiltInAccess } from "./access/loadBuiltInAccess.ts"
 import { clientRecheck, countRevoked, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
 import { makeLoginLink } from "../manage/dashboard/makeLoginLink.ts"
+import { changeLimits } from "./changeLimits.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import { prepareCluster, startCluster } from "./cluster/startCluster.ts"
 import { type Extensions, listExtensions, reloadExtensions, startExtensions } from "./extensions.ts"
@@ -42,7 +43,7 @@ import { SettingsPeers } from "./settings/SettingsPeers.ts"
 import { Shutdown } from "./Shutdown.ts"
 import { type Core, startCore } from "./startCore.ts"
 import { startDelayedPublisher } from "./startDelayedPublisher.ts"
-import { startSystemTopics } from "./startSystemTopics.ts"
+import { startSystemTopics, type SystemTopics } from "./startSystemTopics.ts"
 import { startTelemetry } from "./telemetry/startTelemetry.ts"
 import { openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
@@ -77,6 +78,7 @@ interface BrokerParts {
   readonly run: Effect.Effect<never, IntensityExceeded>
   readonly shutdown: Shutdown
   readonly stored: StoredAtStart
+  readonly sys: SystemTopics
 }
 
 /** If a cluster node has no name, its name is made from its address. */
@@ -122,6 +124,7 @@ export class Broker {
   readonly settingsPeers: SettingsPeers
   private readonly access: AccessControl
   private readonly root: Supervisor
+  private readonly sys: SystemTopics
   /** The settings of the start. */
   private readonly settings: Settings
   /** The settings of the start, with the live tables of the last reload (config/changedSettings.ts). */
@@ -140,7 +143,7 @@ export class Broker {
   program: HostProgram = noProgram
 
   private constructor(
-    { access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown, stored }: BrokerParts
+    { access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown, stored, sys }: BrokerParts
   ) {
     this.access = access
     this.extensions = extensions.all
@@ -154,6 +157,7 @@ export class Broker {
     this.listeners = listeners
     this.overload = core.overload
     this.root = core.root
+    this.sys = sys
     this.run = run
     this.services = core.services
     this.counters = core.services.counters
@@ -211,7 +215,7 @@ export class Broker {
       const clusteredNode = yield* prepareCluster(foundation, store)
       const coreParts = { foundation, store, access, clusteredNode }
       const core = yield* startCore(coreParts)
-      const extensions = yield* listExtensions(coreParts, core, (...state): void => sys?.bridgeChanged(...state))
+      const extensions = yield* listExtensions(coreParts, core, (...state): void => sys.bridgeChanged(...state))
 
       // 3. Recovery
       const beginSessions = yield* restoreFromStore(core, store)
@@ -236,7 +240,7 @@ export class Broker {
 
       const run = yield* runTree(core.root)
       const { engine } = store
-      const parts = { access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown, stored }
+      const parts = { access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown, stored, sys }
       const broker = new Broker(parts)
       core.root.startChild(clientRecheck(broker, () => broker.current))
       recordersOf(broker)
@@ -370,10 +374,12 @@ export class Broker {
       }
       const needRestart = changedForRestart(this.settings, next)
       for (const key of needRestart) log.answer("warning", "setting changed: needs a restart", { key })
-      this.overload.limit(next.limits)
       this.services.bans.change(next.bans)
       this.current = withLiveTables(this.settings, next)
       this.services.detours.change(this.current)
+      this.overload.change(this.current)
+      changeLimits(this.services, this.clusteredNode, this.current)
+      this.sys.change(this.current.sys)
       this.clusteredNode?.shareSettings(this.current)
       if (this.http !== undefined) {
         const keys = Effect.map(loadKeysFile(next), (found) => this.builtIn.keys.useFile(found))

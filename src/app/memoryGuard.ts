@@ -2,6 +2,7 @@
 // connected clients keep their service.
 import type { Settings } from "../config/Settings.ts"
 import { memoryLimit } from "../platform/memoryLimit.ts"
+import type { NodeLimits } from "../session/SessionServices.ts"
 
 /** Returns bytes. Workers share the memory of the machine, the container or the service unit. */
 export const ownMemory = ({ workers }: Settings["node"]): number => memoryLimit() / Math.max(1, workers)
@@ -54,3 +55,8 @@ export const mostSubscriptions = ({ node, router }: Settings): number =>
   router.maxSubscriptions > 0
     ? router.maxSubscriptions
     : Math.floor(ownMemory(node) * (node.memoryHighWatermark || 1) / 2 / bytesOfSubscription)
+
+export const nodeLimitsOf = (settings: Settings): NodeLimits => ({
+  sessions: settings.session.maxSessions,
+  subscriptions: mostSubscriptions(settings)
+})

@@ -28,7 +28,7 @@ import type { AccessControl } from "./access/startAccess.ts"
 import { bridgeIdentity } from "./bridgeIdentity.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import type { Foundation } from "./makeFoundation.ts"
-import { mostSubscriptions, queueMemory, retainWithin } from "./memoryGuard.ts"
+import { nodeLimitsOf, queueMemory, retainWithin } from "./memoryGuard.ts"
 import { runClock, tickMillis } from "./runClock.ts"
 import { startStreams, streamUpkeep } from "./startStreams.ts"
 import type { DurableStore } from "./store/openStore.ts"
@@ -188,7 +188,7 @@ const makeServices = (
     journal: store.journal,
     reads: store.reads,
     counters,
-    mostSubscriptions: mostSubscriptions(settings),
+    nodeLimits: nodeLimitsOf(settings),
     memory: new QueuedMemory(queueMemory(settings), collectGarbage),
     log,
     zoneDrops: new ZoneDrops(),

@@ -1,6 +1,7 @@
 // Starts the actor that publishes the counters of the broker under `$SYS`. In a cluster it also gets the versions and
 // descriptions of the other nodes.
 import packageJson from "../../package.json" with { type: "json" }
+import type { SysSettings } from "../config/Settings.ts"
 import { runtimeName } from "../platform/runtimeName.ts"
 import type { Gauges } from "../sys/Report.ts"
 import { Sys } from "../sys/Sys.ts"
@@ -13,13 +14,25 @@ export const thisNode = {
   description: `emqttd, an MQTT broker, on ${runtimeName}`
 }
 
-/** Other nodes introduce themselves on their links, so this comes before the first link. */
-export const startSystemTopics = (
+export type SystemTopics = Pick<Sys, "bridgeChanged" | "change">
+
+/** The actor starts with the first settings whose `sys.interval` is not 0. */
+export const startSystemTopics = (core: Core, clusteredNode: ClusteredNode | undefined): SystemTopics => {
+  let sys: Sys | undefined
+  const change = (settings: SysSettings): void => {
+    if (sys !== undefined) sys.change(settings)
+    else if (settings.intervalMillis > 0) sys = startActor(core, clusteredNode, settings)
+  }
+  change(core.services.settings.sys)
+  return { change, bridgeChanged: (...state) => sys?.bridgeChanged(...state) }
+}
+
+const startActor = (
   { root, services, sessions }: Core,
-  clusteredNode: ClusteredNode | undefined
-): Sys | undefined => {
+  clusteredNode: ClusteredNode | undefined,
+  sysSettings: SysSettings
+): Sys => {
   const { counters, publish, retainer, router, scheduler, settings, wheel } = services
-  if (settings.sys.intervalMillis === 0) return undefined
   const { name } = settings.node
   /** Once this node has left its cluster, it is alone. */
   const running = (): ReadonlyArray<string> => {
@@ -42,7 +55,7 @@ export const startSystemTopics = (
     publish,
     retainer,
     counters,
-    settings: settings.sys,
+    settings: sysSettings,
     node: name,
     gauges,
     heapBytes: () => process.memoryUsage().heapUsed,
@@ -50,6 +63,7 @@ export const startSystemTopics = (
     clustered: clusteredNode !== undefined
   })
   if (clusteredNode !== undefined) {
+    for (const [node, introduction] of clusteredNode.introductions.known) sys.learned(node, introduction)
     clusteredNode.introductions.onChange = (node, introduction) => sys.learned(node, introduction)
     clusteredNode.membership.listen({ memberChanged: () => sys.membersChanged() })
   }

@@ -38,6 +38,7 @@ import { SupportApi } from "./support/api.ts"
 import { TopicsApi } from "./topics/api.ts"
 import { TopicTreeApi } from "./topicTree/api.ts"
 import { TraceApi } from "./trace/api.ts"
+import { TrialsApi } from "./trials/api.ts"
 import { UsersApi } from "./users/api.ts"
 
 const resource = <Group extends HttpApiGroup.Constraint>(
@@ -72,6 +73,7 @@ export const resources = [
   resource(BackupsApi, () => import("./backups/handlers.ts")),
   resource(BridgesApi, () => import("./bridges/handlers.ts")),
   resource(MessageRulesApi, () => import("./messageRules/handlers.ts")),
+  resource(TrialsApi, () => import("./trials/handlers.ts")),
   resource(PluginsApi, () => import("./plugins/handlers.ts")),
   resource(EventsApi, () => import("./events/handlers.ts")),
   resource(TraceApi, () => import("./trace/handlers.ts")),

@@ -100,6 +100,8 @@ export class Counters {
   http_requests_refused_total = 0
   /** HTTP connections that were closed because there were more than http.max_connections. */
   http_connections_crowded_out_total = 0
+  /** Tests of drafts over the API that were refused, because too many ran or one took too long. */
+  trials_refused_total = 0
   /** Event streams of the HTTP API, and those that were refused because of http.max_streams. */
   event_streams_opened_total = 0
   event_streams_refused_total = 0

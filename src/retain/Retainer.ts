@@ -63,10 +63,11 @@ interface Warning {
 export class Retainer extends MailboxActor<Message> {
   /** Null if there are no other nodes. Set before the broker listens. */
   replicas: RetainedReplicas | null = null
+  /** New limits apply to the next message. The size of the mailbox stays. */
+  settings: RetainSettings
   private tree: RetainedTree
   /** The topics under `$SYS`: a few messages about this node and the others. They are not stored. */
   private readonly system: RetainedTree
-  private readonly settings: RetainSettings
   private readonly options: RetainerOptions
   private readonly warnings = new Map<RetainLimit, Warning>()
   /** True while the tree changes. If it is still true after a crash, the tree is rebuilt. */

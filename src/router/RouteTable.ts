@@ -38,7 +38,7 @@ export interface FilterUse {
 }
 
 export class RouteTable {
-  private readonly strategy: SharedStrategy
+  private strategy: SharedStrategy
   private readonly random: Random
   private readonly topicCache: number
   private readonly spend: ((visits: number) => void) | undefined
@@ -61,6 +61,12 @@ export class RouteTable {
     this.topicCache = Math.max(1, options.topicCache ?? 65_536)
     this.remote = options.remote ?? noRemoteRoutes
     this.spend = options.spend
+  }
+
+  changeStrategy(strategy: SharedStrategy): void {
+    if (strategy === this.strategy) return
+    this.strategy = strategy
+    for (const group of this.sharedGroups()) group.strategy = strategy
   }
 
   /** The number of subscriptions, including shared ones. */

@@ -113,7 +113,7 @@ export class Router extends MailboxActor<Request> {
   /** Whether a message would go round if this subscriber with No Local got it. Null: no bridge has found a loop. */
   withholds: ((message: Message, subscriber: string) => boolean) | null = null
   private table: RouteTable
-  private readonly options: RouterOptions
+  private options: RouterOptions
   /**
    * Subscribers other than sessions, such as event streams. They add themselves here before they subscribe, so that the
    * router can rebuild its table after a crash.
@@ -287,6 +287,12 @@ export class Router extends MailboxActor<Request> {
 
   sharedGroups(): IterableIterator<SharedGroup> {
     return this.table.sharedGroups()
+  }
+
+  /** Applies to the next message of each shared group. */
+  changeStrategy(strategy: SharedStrategy): void {
+    this.options = { ...this.options, strategy }
+    this.table.changeStrategy(strategy)
   }
 
   /**

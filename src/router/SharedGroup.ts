@@ -19,7 +19,7 @@ export class SharedGroup implements Share {
   /** The share name; "$queue" for "$queue/…". */
   readonly name: string
   readonly filter: string
-  readonly strategy: SharedStrategy
+  strategy: SharedStrategy
   private readonly random: Random
   private readonly members: Array<Route> = []
   private readonly positions = new Map<Subscriber, number>()

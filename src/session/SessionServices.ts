@@ -22,6 +22,12 @@ import type { SubscribingHook } from "./access/SubscribingHook.ts"
 import type { Reconciler } from "./move/Reconciler.ts"
 import type { PendingEnds } from "./PendingEnds.ts"
 
+/** The limits for all sessions together. All zones share this object, and a change of the settings updates it. */
+export interface NodeLimits {
+  sessions: number
+  subscriptions: number
+}
+
 export interface SessionServices {
   /** The zone whose limits are in `settings`; "" means the limits of the node. */
   readonly zone: string
@@ -43,8 +49,7 @@ export interface SessionServices {
   /** Reads durable state back. */
   readonly reads: StoreReads
   readonly counters: Counters
-  /** The limit for the subscriptions of all sessions together. */
-  readonly mostSubscriptions: number
+  readonly nodeLimits: NodeLimits
   /** Counts the bytes of all messages that wait in sessions. */
   readonly memory: QueuedMemory
   readonly log: EventLog

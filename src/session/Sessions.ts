@@ -305,7 +305,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
   // --- a client connects -------------------------------------------------------------------------------------------
 
   refused({ clientId, expiryMillis, connection }: OpenRequest): boolean {
-    const { counters, journal, log, settings } = this.services
+    const { counters, journal, log, nodeLimits } = this.services
     if (journal.failing !== null && expiryMillis > 0) {
       counters.sessions_refused_total++
       connection.post({
@@ -320,7 +320,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
       refuseOtherUser(connection)
       return true
     }
-    if (present !== undefined || !isOfClient(clientId) || this.clientCount < settings.session.maxSessions) return false
+    if (present !== undefined || !isOfClient(clientId) || this.clientCount < nodeLimits.sessions) return false
     counters.sessions_refused_total++
     log.warning("connection refused: too many sessions", { client_id: clientId, limit: "session.max_sessions" })
     connection.post({ _tag: "Refused", reasonCode: ReasonCode.QuotaExceeded, reason: "too many sessions" })

@@ -48,7 +48,7 @@ const queueCapacity = 1_000
 export const nodePrefix = (node: string): string => `$SYS/brokers/${node}/`
 
 export class Sys extends Actor implements Timed {
-  private readonly options: SysOptions
+  private options: SysOptions
   private readonly prefix: string
   /** Publishes for subscribers on all nodes. */
   private readonly everywhere: PublishQueue
@@ -93,6 +93,17 @@ export class Sys extends Actor implements Timed {
     this.wake()
   }
 
+  /** Takes a new interval or heartbeat. With the interval 0 both end. */
+  change(settings: SysSettings): void {
+    const { heartbeatMillis, intervalMillis } = this.options.settings
+    if (settings.intervalMillis === intervalMillis && settings.heartbeatMillis === heartbeatMillis) return
+    this.options = { ...this.options, settings }
+    const now = settings.intervalMillis === 0 ? Infinity : this.scheduler.refresh()
+    this.beatAt = now + settings.heartbeatMillis
+    this.reportAt = now + settings.intervalMillis
+    this.wake()
+  }
+
   /** Nodes have joined or left. */
   membersChanged(): void {
     this.membersDue = true
@@ -124,6 +135,7 @@ export class Sys extends Actor implements Timed {
 
   private arm(): void {
     const next = Math.min(this.beatAt, this.reportAt)
+    if (next === Infinity) return
     if (this.timer === undefined) this.timer = this.options.wheel.schedule(next, this)
     else this.options.wheel.reschedule(this.timer, next)
   }

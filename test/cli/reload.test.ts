@@ -124,12 +124,12 @@ describe("SIGHUP", () => {
     await hangUp(/needs a restart.*router\.topic_cache/)
     fs.rmSync(file())
     fs.symlinkSync("..data/emqttd.toml", file())
-    for (const key of ["max_messages", "mailbox_capacity"]) {
+    for (const key of ["bridged_messages", "mailbox_capacity"]) {
       fs.mkdirSync(path.join(directory, `..${key}`))
-      write(`..${key}/emqttd.toml`, ...linesOf(["[retain]", `${key} = 77`]))
+      write(`..${key}/emqttd.toml`, ...linesOf(["[router]", `${key} = 7777`]))
       fs.symlinkSync(`..${key}`, path.join(directory, "..next"))
       fs.renameSync(path.join(directory, "..next"), path.join(directory, "..data"))
-      await hangUp(new RegExp(`needs a restart.*retain\\.${key}`))
+      await hangUp(new RegExp(`needs a restart.*router\\.${key}`))
     }
     fs.rmSync(file())
   })

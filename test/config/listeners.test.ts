@@ -127,22 +127,22 @@ describe("a zone", () => {
 })
 
 describe("a reload", () => {
-  const { router, session } = defaultSettings
+  const { retain, router } = defaultSettings
   const next: Settings = {
     ...defaultSettings,
     listeners: [],
     router: { ...router, topicCache: router.topicCache * 2 },
-    session: { ...session, maxSessions: 5, maxInflight: 6 }
+    retain: { ...retain, mailboxCapacity: 50, maxMessages: 6 }
   }
 
   it("applies settings for new clients, and names the others", () => {
     const live = withLiveTables(defaultSettings, next)
     assert.deepStrictEqual(live.listeners, [])
-    assert.strictEqual(live.router, router)
-    assert.include(live.session, { maxSessions: session.maxSessions, maxInflight: 6 })
+    assert.deepStrictEqual(live.router, router)
+    assert.include(live.retain, { mailboxCapacity: retain.mailboxCapacity, maxMessages: 6 })
     assert.deepStrictEqual([...changedForRestart(defaultSettings, next)].toSorted(), [
-      "router.topic_cache",
-      "session.max_sessions"
+      "retain.mailbox_capacity",
+      "router.topic_cache"
     ])
   })
 })

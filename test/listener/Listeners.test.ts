@@ -173,12 +173,12 @@ describe("a reload", () => {
   it("names the settings that need a restart", async () => {
     await reload(settings.listeners, {
       router: { ...settings.router, topicCache: 1024 },
-      session: { ...settings.session, maxSessions: 5, maxInflight: 7 }
+      retain: { ...settings.retain, mailboxCapacity: 50, maxMessages: 7 }
     })
     const keys = inner.lines.filter((line) => line.startsWith("setting changed: needs a restart"))
     assert.deepStrictEqual(
       keys.toSorted(),
-      ["router.topic_cache", "session.max_sessions"].map((key) =>
+      ["retain.mailbox_capacity", "router.topic_cache"].map((key) =>
         `setting changed: needs a restart ${JSON.stringify({ key })}`
       )
     )

@@ -107,8 +107,10 @@ export class PostgresServer {
     this.run("pg_ctl", ["stop", "-w", "-m", "immediate", "-D", this.data])
   }
 
-  query(sql: string): string {
-    return this.run("psql", ["-h", this.directory, "-U", "emqttd", "-d", "postgres", "-Atc", sql]).trim()
+  /** A server with TLS needs its port, which is a part of the name of its socket. */
+  query(sql: string, port = 5432): string {
+    return this.run("psql", ["-h", this.directory, "-p", `${port}`, "-U", "emqttd", "-d", "postgres", "-Atc", sql])
+      .trim()
   }
 
   /** Runs the SQL in a transaction that stays open until `end`. */

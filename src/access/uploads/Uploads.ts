@@ -3,7 +3,7 @@
 // Invariant: an upload counts only when its file is complete in the folder.
 import { Effect } from "effect"
 import { randomUUID } from "node:crypto"
-import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs"
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import * as path from "node:path"
 import { filesFolder, isUploadName } from "../../config/guard/filesFolder.ts"
 import { type KeyFault, pathsOf, tablesOf } from "../../config/guard/tablesOf.ts"
@@ -114,10 +114,10 @@ export class Uploads {
     )
   }
 
-  /** Settings with such faults must wait until the uploads have arrived. */
+  /** Settings with such faults must wait until the uploads have arrived. The operator may also copy one into the folder. */
   missingIn(settings: Settings): ReadonlyArray<KeyFault> {
     return this.namedIn(settings)
-      .filter(({ name }) => !this.byName.has(name))
+      .filter(({ name }) => !this.byName.has(name) && !existsSync(path.join(this.folder, name)))
       .map(({ key, name }) => ({ key, message: `this node has no upload ${name}` }))
   }
 

@@ -66,7 +66,7 @@ export const startTakeover = Effect.fnUntraced(function* (
       now,
       moveMillis: takeoverTimeoutMillis,
       post: (task) => cluster.post(task),
-      isFull: () => sessions.clientCount >= settings.session.maxSessions
+      isFull: () => sessions.clientCount >= services.nodeLimits.sessions
     },
     ownership.make
   )

@@ -3,15 +3,15 @@ import { Console, Effect } from "effect"
 import { readTextFile } from "../../config/readTextFile.ts"
 import { eventFault, eventOf, isEventSource } from "../../messageRules/eventSources.ts"
 import { newMessageId } from "../../messageRules/RunningRule.ts"
-import { excerptOf } from "../../messageRules/RuleNotices.ts"
-import { RuleLimit } from "../../messageRules/sql/Budget.ts"
 import { type ParsedRule, parseRule, type RuleFault, type RuleMistake } from "../../messageRules/sql/parseRule.ts"
 import { columnsOf } from "../../messageRules/sql/Scope.ts"
 import { isMap, jsonOf, parseJson, type ValueMap } from "../../messageRules/sql/Value.ts"
-import { filledText, parseTemplate, type Template } from "../../messageRules/template.ts"
+import { parseTemplate, type Template } from "../../messageRules/template.ts"
 import { templateMistakes } from "../../messageRules/templateMistakes.ts"
 import { bridgeOf } from "../../messageRules/topicSources.ts"
+import { tryRule } from "../../messageRules/tryRule.ts"
 import { matches } from "../../mqtt/Topic.ts"
+import { atOnce } from "../../otp/inSlices.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 
 export interface RuleTest {
@@ -61,30 +61,14 @@ const fieldsOfSource = (source: string): ValueMap => ({
 })
 
 const printResults = Effect.fnUntraced(function* (rule: ParsedRule, fields: ValueMap, template: Template | undefined) {
-  const scope = rule.scopeFor(columnsOf(fields))
-  const results = yield* Effect.sync(() => {
-    try {
-      return rule.run(scope)
-    } catch (error) {
-      if (error instanceof RuleLimit || error instanceof RangeError) return error
-      throw error
-    }
-  })
-  if (results instanceof Error) return yield* usageError(`The broker would drop this message: ${results.message}`)
+  const { fill, limit, results, warnings } = atOnce(tryRule(rule, columnsOf(fields)))
+  if (limit !== undefined) return yield* usageError(`The broker would drop this message: ${limit}`)
   if (results.length === 0) yield* Console.error("No result: WHERE, INCASE or an empty list left nothing.")
   for (const result of results) {
     yield* Console.log(jsonOf(result))
-    if (template === undefined) continue
-    yield* Console.log(
-      filledText(template, { id: fields["id"] ?? null, ...rule.forTemplates(result, template.paths, scope) })
-    )
+    if (template !== undefined) yield* Console.log(fill(template, result))
   }
-  if (scope.notSparkplug !== undefined) yield* Console.error(`warning: this is not Sparkplug B: ${scope.notSparkplug}`)
-  if (scope.unreadable === undefined) return
-  const { fault } = scope.unreadable
-  yield* Console.error(
-    `warning: this is not JSON, so its parts are null: ${fault.message}\n${excerptOf(scope.unreadable)}`
-  )
+  for (const warning of warnings()) yield* Console.error(`warning: ${warning}`)
 })
 
 export const ruleTest = Effect.fn("ruleTest")(function* (asked: RuleTest) {

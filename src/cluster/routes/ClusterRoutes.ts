@@ -313,6 +313,10 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     }
   }
 
+  changeStrategy(strategy: SharedStrategy): void {
+    this.shared.strategy = strategy
+  }
+
   /** Called before the first message. */
   use(router: LocalRouter): void {
     this.router = router

@@ -35,7 +35,7 @@ interface Candidate {
 const noChoice: Choice = {}
 
 export class SharedPick {
-  private readonly strategy: SharedStrategy
+  strategy: SharedStrategy
   private readonly random: Random
   private readonly nodes: Nodes
 

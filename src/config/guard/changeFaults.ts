@@ -1,23 +1,11 @@
 // Checks the new addresses of a change that came over the network. The node that takes the change calls it. Pure.
 // Invariant: a secret goes only to an address that was set with it, or before it.
-import { Redacted, Schema } from "effect"
-import { isDeepStrictEqual } from "node:util"
 import { destinationOf } from "../../platform/destinationOf.ts"
 import { refusalOf } from "../../platform/limitedTo.ts"
 import type { DialLimits } from "../sections/outbound.ts"
 import type { Settings } from "../Settings.ts"
-import { hidden } from "../shownAddress.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
-import { type Entry, type KeyFault, tablesOf, textsOf } from "./tablesOf.ts"
-
-const isAddress = ({ setting }: Entry): boolean => setting.codec.use?.kind === "dial"
-
-/** A user name or a list of parameters has a secret only if its output hides something. */
-const hasSecret = ({ setting: { codec, default: none }, value }: Entry): boolean => {
-  if (Redacted.isRedacted(value)) return Redacted.value(value) !== ""
-  if (codec.use?.kind === "command") return !isDeepStrictEqual(value, none)
-  return codec.isSecret && textsOf(Schema.encodeSync(codec.schema())(value)).some((text) => text.includes(hidden))
-}
+import { hasSecret, isAddress, type KeyFault, tablesOf, textsOf } from "./tablesOf.ts"
 
 /** Returns undefined for a host name. Each connection checks it, when it is resolved. */
 export const addressRefusal = (limits: DialLimits, address: string): string | undefined => {
@@ -41,7 +29,7 @@ export const changeFaults = (before: Settings, after: Settings, setKeys: Iterabl
       ...changed.flatMap(({ added, key }) =>
         added.flatMap((address) => addressRefusal(limits, address) ?? []).map((refusal) => ({ key, message: refusal }))
       ),
-      ...table.filter((entry) => !isAddress(entry) && !given.has(entry.key) && hasSecret(entry))
+      ...table.filter((entry) => !given.has(entry.key) && hasSecret(entry))
         .map(({ key }) => ({ key, message }))
     ]
   })

@@ -1,7 +1,7 @@
 // Keeps stored settings from making the broker run, read or dial what they like. Each node calls it whenever it decodes
 // settings that have stored keys, so it does not have to trust the node that took the change.
 // Invariants: a stored key names no program and no file with a secret. Its paths stay in the folder `files`. A table
-// with a stored address has `dialLimits`.
+// with a stored address has `dialLimits`, and no secret of the file.
 import { Record, Redacted, Result } from "effect"
 import * as path from "node:path"
 import { namesFile } from "../Secret.ts"
@@ -12,7 +12,7 @@ import { isFileOnly, type Section } from "../table.ts"
 import { workerSettings } from "../workerSettings.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
 import { filesFolder, filesFolderName, pathFault } from "./filesFolder.ts"
-import { entriesOf, type Entry, type KeyFault, pathsOf, tablesOf, textsOf } from "./tablesOf.ts"
+import { entriesOf, type Entry, hasSecret, isAddress, type KeyFault, pathsOf, tablesOf, textsOf } from "./tablesOf.ts"
 
 const fileOnly = "only the settings file, the environment or a flag can set this"
 
@@ -36,6 +36,16 @@ const valueFault = (entry: Entry, folder: string): string | undefined => {
   return pathsOf(entry).map((given) => pathFault(folder, given, use.kind)).find((fault) => fault !== undefined)
 }
 
+/** The file of this node may have a secret that the node which took the change has not seen. */
+const foreignSecrets = (table: ReadonlyArray<Entry>, stored: ReadonlySet<string>): ReadonlyArray<KeyFault> => {
+  const address = table.find((entry) => isAddress(entry) && stored.has(entry.key) && textsOf(entry.value).length > 0)
+  if (address === undefined) return []
+  return table.filter((entry) => !stored.has(entry.key) && hasSecret(entry)).map(({ key }) => ({
+    key: address.key,
+    message: `a stored address does not get ${key} of the settings file. Store both, or write both into the file`
+  }))
+}
+
 /** A sink's path begins in the data directory of its worker. All workers read the same files. */
 const placed = ({ setting: { codec: { use } }, value }: Entry, folder: string): unknown =>
   use === undefined || !("mapPaths" in use)
@@ -50,16 +60,17 @@ export const confineStored = (
   decoded: Settings,
   storedKeys: Iterable<string>
 ): Result.Result<Settings, ReadonlyArray<KeyFault>> => {
-  const keys = [...storedKeys]
-  if (keys.length === 0) return Result.succeed(decoded)
-  const stored = new Set(keys.filter((key) => !isFileOnlyKey(key)))
+  const stored = new Set(storedKeys)
+  if (stored.size === 0) return Result.succeed(decoded)
   const folder = filesFolder(decoded.node.dataDir)
+  const tables = tablesOf(decoded)
   const faults = [
-    ...keys.filter((key) => !stored.has(key)).map((key) => ({ key, message: fileOnly })),
-    ...tablesOf(decoded).flat().flatMap((entry) => {
-      const message = stored.has(entry.key) ? valueFault(entry, folder) : undefined
+    ...[...stored].filter(isFileOnlyKey).map((key) => ({ key, message: fileOnly })),
+    ...tables.flat().flatMap((entry) => {
+      const message = stored.has(entry.key) && !isFileOnlyKey(entry.key) ? valueFault(entry, folder) : undefined
       return message === undefined ? [] : [{ key: entry.key, message }]
-    })
+    }),
+    ...tables.flatMap((table) => foreignSecrets(table, stored))
   ]
   if (faults.length > 0) return Result.fail(faults)
   const dialLimits = dialLimitsOf(workerSettings(decoded))
@@ -69,14 +80,14 @@ export const confineStored = (
     return {
       ...table,
       ...Object.fromEntries(entries.map((entry) => [entry.property, placed(entry, folder)])),
-      ...(entries.some(({ setting }) => setting.codec.use?.kind === "dial") ? { dialLimits } : {})
+      ...(entries.some(isAddress) ? { dialLimits } : {})
     }
   }
   return Result.succeed(settingsBy((section, name) => {
     const part = decoded[name]
     if (!Array.isArray(part)) return confined(name, section, part)
     // Listeners.ts knows the default listeners by their identity.
-    const tables = part.map((table) => confined(name, section, table))
-    return tables.every((table, index) => table === part[index]) ? part : tables
+    const named = part.map((table) => confined(name, section, table))
+    return named.every((table, index) => table === part[index]) ? part : named
   }))
 }

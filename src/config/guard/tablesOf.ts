@@ -1,7 +1,9 @@
 // Walks through the tables of the settings, and gives each value its key and its declaration. Pure.
-import { Predicate, Record } from "effect"
+import { Predicate, Record, Redacted, Schema } from "effect"
+import { isDeepStrictEqual } from "node:util"
 import { sections, type Settings } from "../Settings.ts"
 import { valueAt } from "../SettingsSource.ts"
+import { hidden } from "../shownAddress.ts"
 import type { Section, Setting } from "../table.ts"
 
 /** A fault of one setting. */
@@ -48,4 +50,14 @@ export const pathsOf = ({ setting: { codec: { use } }, value }: Entry): Readonly
   const found: Array<string> = []
   if (use !== undefined && "mapPaths" in use) use.mapPaths(value, (path) => (found.push(path), path))
   return found
+}
+
+export const isAddress = ({ setting }: Entry): boolean => setting.codec.use?.kind === "dial"
+
+/** True for a secret that may be sent to the address of its table. A user name has one if its output hides something. */
+export const hasSecret = ({ setting: { codec, default: none }, value }: Entry): boolean => {
+  if (codec.use?.kind === "dial") return false
+  if (Redacted.isRedacted(value)) return Redacted.value(value) !== ""
+  if (codec.use?.kind === "command") return !isDeepStrictEqual(value, none)
+  return codec.isSecret && textsOf(Schema.encodeSync(codec.schema())(value)).some((text) => text.includes(hidden))
 }

@@ -3,6 +3,7 @@ import { choice, duration, integer } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
 export const overload = section({
+  isLive: true,
   explanation: `
     Limits above which new clients are rejected, so that connected clients keep their service. Similar limits are
     listeners.*.max_connections, listeners.*.max_connection_rate and node.memory_high_watermark. The log gets one line

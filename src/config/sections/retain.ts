@@ -3,6 +3,7 @@ import { duration, integer, size } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
 export const retain = section({
+  isLive: true,
   fields: {
     maxMessages: setting("max_messages", integer(0, 100_000_000), 1_000_000, "uniform")`
       Retained messages of this node, {range}. At this limit, a message for a new topic is rejected: MQTT 5 clients get
@@ -14,8 +15,9 @@ export const retain = section({
       Bytes of all retained messages together, with topics and properties, {range}, but at most half of the memory that
       node.memory_high_watermark allows. Above it messages are treated as with max_messages.`,
     expiryMillis: setting("expiry", duration("1s", "3650d", "never"), "never", "uniform")`
-      How long a message without a Message Expiry Interval is retained, {range} or "never" (for ever).`,
-    mailboxCapacity: setting("mailbox_capacity", integer(16, 1_048_576), 65_536)`
+      How long a message without a Message Expiry Interval is retained, {range} or "never" (for ever). A change
+      applies to the messages that come after it, and to all after a restart.`,
+    mailboxCapacity: setting("mailbox_capacity", integer(16, 1_048_576), 65_536, "restart")`
       Retained messages that may wait to be handled, {range}. Above it messages are treated as with max_messages.`
   }
 })

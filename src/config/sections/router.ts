@@ -4,7 +4,7 @@ import { section, setting } from "../table.ts"
 
 export const router = section({
   fields: {
-    maxSubscriptions: setting("max_subscriptions", integer(0, 1_000_000_000), 0)`
+    maxSubscriptions: setting("max_subscriptions", integer(0, 1_000_000_000), 0, "live")`
       Subscriptions of all sessions together, {range}. 0 = as many as fit into half of the memory that
       node.memory_high_watermark allows, with 1 KiB each. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80).`,
     topicCache: setting("topic_cache", integer(256, 16_777_216), 65_536)`

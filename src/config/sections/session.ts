@@ -30,7 +30,7 @@ export const session = section({
       messages.`,
     maxSubscriptions: setting("max_subscriptions", integer(1, 1_000_000), 100_000, "uniform")`
       Subscriptions of one session, {range}. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80).`,
-    maxSessions: setting("max_sessions", integer(1, 100_000_000), 1_000_000, "restart")`
+    maxSessions: setting("max_sessions", integer(1, 100_000_000), 1_000_000)`
       Sessions of this node, with and without a connected client, {range}. At this limit, a client that needs a new
       session gets CONNACK 0x97 Quota exceeded (3.x: 3).`,
     mailboxCapacity: setting("mailbox_capacity", integer(512, 1_048_576), 4_096)`

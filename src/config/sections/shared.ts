@@ -5,6 +5,7 @@ import { section, setting } from "../table.ts"
 const strategies = choice(["random", "round_robin", "sticky", "hash_clientid", "hash_topic", "local"])
 
 export const shared = section({
+  isLive: true,
   fields: {
     strategy: setting("strategy", strategies, "round_robin", "uniform")`
       How the broker chooses the member of a shared subscription for a message: "round_robin", "random", "sticky" (the

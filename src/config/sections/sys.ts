@@ -8,9 +8,9 @@ export const sys = section({
     Access rules decide who may read it. Without a rule file, these are clients on this machine and the user
     "dashboard".`,
   fields: {
-    intervalMillis: setting("interval", duration("1s", "24h", "0s"), "1m")`
+    intervalMillis: setting("interval", duration("1s", "24h", "0s"), "1m", "live")`
       Time between two reports of statistics and counters, {range}. "0s" = only the messages about clients.`,
-    heartbeatMillis: setting("heartbeat", duration("1s", "1h"), "1s")`
+    heartbeatMillis: setting("heartbeat", duration("1s", "1h"), "1s", "live")`
       Time between two messages with "uptime" and "datetime", {range}. They are sent only while a client subscribes to
       "$SYS".`,
     presence: setting("presence", trueOrFalse, true)`

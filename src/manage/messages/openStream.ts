@@ -83,7 +83,7 @@ class StreamReader implements OpenStream {
     if (filters.length > maxSubscriptions) {
       return refused(ReasonCode.TopicFilterInvalid, `more than ${maxSubscriptions} filters (session.max_subscriptions)`)
     }
-    if (router.subscriptionCount + filters.length > node.services.mostSubscriptions) {
+    if (router.subscriptionCount + filters.length > node.services.nodeLimits.subscriptions) {
       counters.quota_exceeded_total++
       const limit = "router.max_subscriptions"
       log.about("event streams", "warning", "event stream refused: too many subscriptions", { limit })

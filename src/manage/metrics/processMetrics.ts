@@ -2,7 +2,7 @@
 // Invariant: the cost does not depend on the number of clients, because every value is a number that some part keeps.
 import { Effect } from "effect"
 import packageJson from "../../../package.json" with { type: "json" }
-import { ownMemory, retainWithin } from "../../app/memoryGuard.ts"
+import { ownMemory } from "../../app/memoryGuard.ts"
 import type { TableExpiry } from "../../listener/expiring.ts"
 import { nodeLimits } from "../../listener/Overload.ts"
 import { counterFamilies, timeFamilies } from "../../metrics/counterFamilies.ts"
@@ -68,11 +68,11 @@ const memoryWatermarkOf = ({ services: { settings: { node } } }: ManagedNode): n
 const finite = (value: number): number | ReadonlyArray<readonly [Labels, number]> => Number.isFinite(value) ? value : []
 
 const clientGauges = (
-  { listeners, overload, services: { counters, settings } }: ManagedNode
+  { currentSettings, listeners, overload, services: { counters } }: ManagedNode
 ): ReadonlyArray<Family> => {
   const list = listeners.list().filter(({ status }) => status === "running")
   const reached = new Set(overload.reachedLimits.map(({ setting }) => setting))
-  const most = settings.overload.maxConnections || Infinity
+  const most = currentSettings.overload.maxConnections || Infinity
   return [
     gauge(
       "connections",
@@ -118,17 +118,16 @@ const expiryGauge = (broker: ManagedNode): Family => {
 }
 
 const messageGauges = (
-  { services: { delayed, memory, mostSubscriptions, retainer, router, settings }, sessions }: ManagedNode
+  { services: { delayed, memory, nodeLimits: { subscriptions }, retainer, router }, sessions }: ManagedNode
 ): ReadonlyArray<Family> => {
-  const retain = retainWithin(settings)
   return [
     gauge("sessions", "Sessions of clients, connected or not.", sessions.clientCount),
     gauge("subscriptions", "Subscriptions of all clients.", router.clientSubscriptionCount),
-    gauge("subscriptions_limit", "Limit for the subscriptions of all sessions.", finite(mostSubscriptions)),
+    gauge("subscriptions_limit", "Limit for the subscriptions of all sessions.", finite(subscriptions)),
     gauge("subscriptions_shared", "Shared subscriptions of all sessions.", router.sharedSubscriptionCount),
     gauge("topic_filters", "Different topic filters of the subscriptions.", router.filterCount),
     gauge("retained_messages", "Retained messages.", retainer.count, "same"),
-    gauge("retained_messages_limit", "Limit for retained messages.", retain.maxMessages, "same"),
+    gauge("retained_messages_limit", "Limit for retained messages.", retainer.settings.maxMessages, "same"),
     gauge("retained_payload_bytes", "Payloads of the retained messages.", retainer.payloadBytes, "same"),
     gauge("delayed_messages", "Delayed messages that wait for their time.", delayed.size),
     gauge("delayed_messages_limit", "Limit for delayed messages.", delayed.settings.maxMessages),

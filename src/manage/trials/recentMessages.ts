@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import { Message } from "../../mqtt/Message.ts"
 import { matches } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
+import { Author } from "../Caller.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { trafficWatchOf } from "../topicTree/TrafficWatch.ts"
 import { mostTriedMessages, type TriedMessage } from "./api.ts"
@@ -18,6 +19,7 @@ const mostFilters = 10
 const mostTopics = 100_000
 /** An editor runs the rule after each key. */
 const largestPayload = 1024 * 1024
+const streamMillis = 1_000
 
 const newestFirst = (all: ReadonlyArray<RecentMessage>): ReadonlyArray<RecentMessage> =>
   all.toSorted((one, other) => other.message.receivedAt - one.message.receivedAt)
@@ -55,10 +57,30 @@ function* retainedMessages({ services }: ManagedNode, filter: string): Work<Read
   return found
 }
 
+/** Reads the streams of all nodes. A stream whose last messages are hard to find gives none. */
+const streamMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, filter: string) {
+  const { scheduler, streams, topics } = services
+  const stream = (streams.covering(filter)[0] ?? streams.overlapping(filter)[0])?.name
+  if (stream === undefined || !streams.admits(stream)) return []
+  const position = streams.positionAt(stream, { _tag: "Last", count: mostTriedMessages })
+  const options = { subject: { stream, filter }, position, until: Date.now(), caller: yield* Author }
+  const messages = yield* Effect.acquireUseRelease(
+    Effect.sync(() => streams.open(options)),
+    (cursor) => Effect.map(cursor.next(mostTriedMessages), (page) => page.messages),
+    (cursor) => Effect.sync(() => cursor.close())
+  ).pipe(Effect.timeoutOrElse({ duration: streamMillis, orElse: () => Effect.succeed([]) }))
+  const clockOffset = scheduler.now - scheduler.clock.toSystemTime(scheduler.now)
+  return messages.toReversed().map((one): RecentMessage => ({
+    source: "stream",
+    message: one.toMessage(topics, clockOffset, false)
+  }))
+})
+
 /** The same message may come from several sources. */
 export const recentMessages = Effect.fnUntraced(function* (node: ManagedNode, topicFilters: ReadonlyArray<string>) {
   const filters = topicFilters.slice(0, mostFilters)
   const found = [
+    ...yield* Effect.forEach(filters, (filter) => streamMessages(node, filter), { concurrency: "unbounded" }),
     ...yield* Effect.forEach(filters, (filter) => runInSlices(node, () => retainedMessages(node, filter))),
     yield* runInSlices(node, () => latestMessages(node, filters))
   ]

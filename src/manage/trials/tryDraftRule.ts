@@ -64,7 +64,7 @@ const givenMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, ex
 
 const tryOnMessages = Effect.fnUntraced(
   function* (node: ManagedNode, rule: ParsedRule, examples: RuleDraft["messages"]) {
-    const { scheduler } = node.services
+    const { publish: { hooks: { births } }, scheduler } = node.services
     const filters = topicFiltersOf(rule.sources, node.currentSettings.bridges)
     const messages = distinctMessages(
       [...yield* givenMessages(node, examples), ...yield* recentMessages(node, filters)],
@@ -74,7 +74,7 @@ const tryOnMessages = Effect.fnUntraced(
       const all: Array<Tried> = []
       for (const { message, source } of messages) {
         const at = Math.round(scheduler.clock.toSystemTime(message.receivedAt))
-        const columns = new MessageColumns(message, { id: newMessageId(), node: nodeName(node), timestamp: at })
+        const columns = new MessageColumns(message, { id: newMessageId(), node: nodeName(node), timestamp: at, births })
         const isAbout = filters.some((filter) => matches(filter, message.topic))
         all.push({ source, message, at, outcome: isAbout ? yield* tryRule(rule, columns) : undefined })
         yield message.payloadLength / bytesPerStep

@@ -41,7 +41,7 @@ const freedShare = 0.25
 const restingGrowth = 64 * 1024 * 1024
 
 export class QueuedMemory {
-  readonly limit: number
+  limit: number
   private bytes = 0
   /** The lowest value of `bytes` that `watch` has seen since the sessions last rested. */
   private lowest = 0

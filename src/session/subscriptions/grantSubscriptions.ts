@@ -65,12 +65,12 @@ const settingBehind = ({ connection }: Settings, topicFilter: string, reasonCode
 
 /** Returns the limit that forbids a further subscription. `granted` are those of the same packet. */
 const limitReached = (
-  { mostSubscriptions, router, settings, streams }: SessionServices,
+  { nodeLimits, router, settings, streams }: SessionServices,
   subscriptions: Subscriptions,
   granted: ReadonlyArray<Subscription>,
   stream: StreamRequest | undefined
 ): string | undefined => {
-  if (router.subscriptionCount + granted.length >= mostSubscriptions) return "router.max_subscriptions"
+  if (router.subscriptionCount + granted.length >= nodeLimits.subscriptions) return "router.max_subscriptions"
   if (subscriptions.size >= settings.session.maxSubscriptions) return "session.max_subscriptions"
   if (stream === undefined) return undefined
   if (subscriptions.ofStreams.size >= mostStreamSubscriptions) return `${mostStreamSubscriptions} streams of a session`

@@ -1,0 +1,18 @@
+// Gives new settings to the parts of the core that keep a copy of their limits, so that the way of a packet reads a plain
+// field. A lower limit removes nothing: it applies to what comes next. Only queues give memory back.
+import type { Settings } from "../config/Settings.ts"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
+import { nodeLimitsOf, queueMemory, retainWithin } from "./memoryGuard.ts"
+
+export const changeLimits = (
+  { memory, nodeLimits, retainer, router }: ConnectionServices,
+  clusteredNode: ClusteredNode | undefined,
+  settings: Settings
+): void => {
+  Object.assign(nodeLimits, nodeLimitsOf(settings))
+  memory.limit = queueMemory(settings)
+  retainer.settings = retainWithin(settings)
+  router.changeStrategy(settings.shared.strategy)
+  clusteredNode?.routes.changeStrategy(settings.shared.strategy)
+}

@@ -1,0 +1,184 @@
+// The trials of drafts over the API. Their peers are brokers and servers that the test has started on loopback.
+import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { existsSync } from "node:fs"
+import { join } from "node:path"
+import type { BridgeTrial, RuleTrial, TrialStep } from "../../src/manage/trials/api.ts"
+import { withService } from "../messageRules/withService.ts"
+import { adminCall } from "../support/adminCall.ts"
+import { eventually } from "../support/eventually.ts"
+import { fromToml } from "../support/fromToml.ts"
+import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
+import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+
+let broker: HttpBroker
+let peer: InnerBroker
+let address: string
+
+beforeAll(async () => {
+  peer = await startInnerBroker(fromToml(`authentication.links = ["users"]`, { "http.enabled": "false" }))
+  await adminCall(peer, "POST", "/api/v1/users/", { name: "plant", password: "secret" })
+  address = `mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`
+  broker = await startHttpBroker(fromToml(`
+    authentication.links = ["users", "anonymous"]
+    outbound.allow = ["127.0.0.1"]
+    streams.kept.filters = ["kept/#"]`))
+})
+afterAll(async () => {
+  for (const inner of [broker, peer]) await inner.stop()
+})
+
+const trial = (kind: string, draft: object) => adminCall(broker, "POST", `/api/v1/trials/${kind}`, draft)
+const outline = (steps: ReadonlyArray<TrialStep>) =>
+  steps.map(({ ok, step }) => ok ? step : `${step} failed`).join(", ")
+
+it("only administrators may try anything", async () => {
+  for (const kind of ["bridge", "sink", "rule", "table"]) {
+    for (const [role, credentials] of Object.entries(broker.as)) {
+      const headers = { ...credentials, "content-type": "application/json" }
+      const answer = await fetch(`${broker.url}/api/v1/trials/${kind}`, { method: "POST", headers, body: "{}" })
+      await answer.arrayBuffer()
+      assert.strictEqual(answer.status, role === "administrator" ? 400 : 403, `${role} ${kind}`)
+    }
+  }
+})
+
+describe("a bridge", () => {
+  const table = (more: object = {}) => ({
+    addresses: [address],
+    username: "plant",
+    password: "secret",
+    topics: [{ filter: "down/#", direction: "in" }],
+    ...more
+  })
+  const stepsOf = async (draft: object) => {
+    const { addresses }: BridgeTrial = (await trial("bridge", { name: "up", ...draft })).body
+    return addresses.flatMap(({ steps }) => steps)
+  }
+
+  it("connects step by step, and is not stored", async () => {
+    const watcher = await peer.connect(5, { username: "plant", password: Buffer.from("secret") })
+    await watcher.subscribe("hello")
+    const steps = await stepsOf({ set: { "bridges.up": table() }, publish: "hello" })
+    assert.strictEqual(outline(steps), "name, tcp, connack, suback, publish")
+    await watcher.receive("publish", { topic: "hello" })
+    assert.isEmpty(broker.broker.currentSettings.bridges)
+    assert.strictEqual((await trial("bridge", { name: "up" })).status, 404)
+  })
+
+  it("names the step that fails, and what to do", async () => {
+    const steps = await stepsOf({ set: { "bridges.up": table({ password: "wrong" }) } })
+    assert.strictEqual(outline(steps), "name, tcp, connack failed")
+    assert.include(steps[2]?.advice, "bridges.up.password")
+  })
+
+  it("does not reach the broker's own API, by address or by name", async () => {
+    const { port } = new URL(broker.url)
+    const at = (host: string) => ({ set: { "bridges.up": table({ addresses: [`ws://${host}:${port}/metrics`] }) } })
+    for (const host of ["127.0.0.1", "localhost"]) {
+      assert.match(JSON.stringify((await trial("bridge", { name: "up", ...at(host) })).body), /outbound\.\w+/)
+    }
+  })
+
+  it("uses a stored password only with its address, and runs no command", async () => {
+    await adminCall(broker, "PATCH", "/api/v1/config", { set: { "bridges.up": table({ start: "manual" }) } })
+    assert.strictEqual(outline(await stepsOf({})), "name, tcp, connack, suback")
+    const faultsOf = async (set: object) =>
+      (await trial("bridge", { name: "up", set })).body.faults.map(({ key }: { key: string }) => key)
+    const moved = { "bridges.up.addresses": [address.replace("127.0.0.1", "localhost")] }
+    assert.deepStrictEqual(await faultsOf(moved), ["bridges.up.password"])
+    assert.deepStrictEqual(await faultsOf({ ...moved, "bridges.up.password": "********" }), ["bridges.up.password"])
+    const command = { "bridges.up.password": "", "bridges.up.password_command": ["true"] }
+    assert.deepStrictEqual(await faultsOf(command), ["bridges.up.password_command"])
+  })
+})
+
+describe("a sink", () => {
+  const sinkTrial = (table: object, template?: string) =>
+    trial("sink", { name: "s", set: { "sinks.s": table }, template })
+
+  it("asks a web service without a result", () =>
+    withService(
+      ({ headers }, response) => response.writeHead(headers["x-key"] === "right" ? 405 : 401).end(),
+      async (url, seen) => {
+        const withKey = async (key: string, template?: string) =>
+          outline((await sinkTrial({ type: "http", url, headers: [`X-Key: ${key}`] }, template)).body.steps)
+        assert.strictEqual(await withKey("right", "${a}"), "settings, connect, template")
+        assert.strictEqual(await withKey("right", "${a[}"), "settings, connect, template failed")
+        assert.strictEqual(await withKey("wrong"), "settings, connect failed")
+        assert.deepStrictEqual(seen.map(({ body }) => body), ["", "", ""])
+      }
+    ))
+
+  it("makes no file", async () => {
+    assert.isTrue((await sinkTrial({ type: "file", path: "new/out.jsonl" })).body.ok)
+    assert.isFalse(existsSync(join(broker.broker.currentSettings.node.dataDir, "files/new")))
+    assert.strictEqual((await sinkTrial({ type: "file", path: "../out.jsonl" })).status, 400)
+  })
+
+  it("is refused while 16 trials run", () => {
+    const waiting: Array<() => void> = []
+    return withService((_, response) => waiting.push(() => response.end()), async (url) => {
+      const running = Array.from({ length: 16 }, () => sinkTrial({ type: "http", url }))
+      await eventually("all have asked", () => waiting.length === 16)
+      assert.strictEqual((await sinkTrial({ type: "http", url })).status, 409)
+      for (const answer of waiting) answer()
+      assert.isTrue((await Promise.all(running)).every(({ body }) => body.ok))
+      assert.strictEqual(broker.broker.counters.trials_refused_total, 1)
+    })
+  })
+})
+
+describe("a message rule", () => {
+  const ruleTrial = async (draft: object): Promise<RuleTrial> => (await trial("rule", draft)).body
+
+  it("runs on the messages of streams, on retained ones and on the latest", async () => {
+    const client = await broker.connect(5)
+    const sql = `SELECT payload.t AS t FROM "kept/#", "live/+" WHERE payload.t > 1`
+    for (const t of [1, 2]) await client.publish("kept/a", `{"t": ${t}}`, { qos: 1 })
+    await client.publish("live/old", `{"t": 3}`, { retain: true, qos: 1 })
+    // The topic tree counts from the first request on.
+    await ruleTrial({ sql })
+    for (const topic of ["live/new", "other"]) await client.publish(topic, `{"t": 9007199254740993}`)
+    const { messages } = await ruleTrial({ sql, template: "t=${t}" })
+    assert.sameDeepMembers(messages.map(({ results, source, topic }) => [source, topic, ...results]), [
+      ["stream", "kept/a"],
+      ["stream", "kept/a", { json: `{"t":2}`, filled: "t=2" }],
+      ["retained", "live/old", { json: `{"t":3}`, filled: "t=3" }],
+      ["latest", "live/new", { json: `{"t":9007199254740993}`, filled: "t=9007199254740993" }]
+    ])
+  })
+
+  it("points to faults and mistakes", async () => {
+    const { faults } = await ruleTrial({ sql: "SELECT a\nFORM b" })
+    assert.deepInclude(faults[0], { key: "sql", line: 2 })
+    const { warnings } = await ruleTrial({ sql: `SELECT payload.t AS temp FROM "x"`, template: "${tmp}" })
+    assert.match(warnings[0]?.message ?? "", /always null/)
+  })
+
+  it("says what is wrong with a given message, and shortens a long answer", async () => {
+    const given = [["x", "{oops"], ["y", "[]"], ["x", JSON.stringify(Array(5_000).fill(1))]]
+    const messages = given.map(([topic, payload]) => ({ topic, payload }))
+    const [broken, foreign, long] = (await ruleTrial({ sql: `FOREACH payload FROM "x"`, messages })).messages
+    assert.include(broken?.problem, "not JSON")
+    assert.include(foreign?.problem, "not about this topic")
+    assert.deepStrictEqual([long?.results.length, long?.total_results, long?.shortened], [20, 5_000, true])
+    assert.strictEqual(
+      (await trial("rule", { sql: `SELECT * FROM "x"`, messages: [{ topic: "#", payload: "" }] })).status,
+      400
+    )
+  })
+
+  it("gets a table for its results", async () => {
+    const draft = {
+      sql: `SELECT topic, payload.temp, payload.unit FROM "x"`,
+      messages: [{ topic: "x", payload: `{"temp": 21}` }],
+      type: "postgres"
+    }
+    assert.deepInclude((await trial("table", { ...draft, table: "plant.readings" })).body, {
+      create_table: `CREATE TABLE "plant"."readings" (\n  "topic" text,\n  "temp" double precision,\n  "unit" text\n);`,
+      template:
+        'INSERT INTO "plant"."readings" ("topic", "temp", "unit") VALUES (${topic}, ${payload.temp}, ${payload.unit})'
+    })
+    assert.strictEqual((await trial("table", { ...draft, table: `t"; --` })).status, 400)
+  })
+})
