@@ -175,14 +175,16 @@ describe("the building", () => {
     )
   })
 
-  it("dashboard/ runs in the browser: it takes only types and reason codes from the broker, and gives it nothing", () => {
+  it("dashboard/ runs in the browser: it takes only types and a few pure files from the broker, and gives it nothing", () => {
     const isPage = (file: string) => file.startsWith("dashboard/")
     const crossing = files.flatMap((file) =>
       importsOf(file, textOf(file).replace(/^import type [^"]+"[^"]+"/gm, "")).filter((to) =>
         isPage(to) !== isPage(file)
       )
     )
-    assert.deepStrictEqual([...new Set(crossing)], ["mqtt/ReasonCode.ts"])
+    const shared = /^(?:mqtt\/(?:ReasonCode\.ts|Topic\.ts|sparkplug\/)|manage\/topicTree\/chartedNumber\.ts)/
+    assert.isNotEmpty(crossing)
+    assert.deepStrictEqual(crossing.flatMap((file) => [...loadedWith(file)]).filter((file) => !shared.test(file)), [])
   })
 
   it("no name that explains nothing", () => {

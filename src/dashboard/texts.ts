@@ -195,7 +195,15 @@ export const texts = {
     })
   },
   payload: {
-    kinds: { empty: "Empty", text: "Text", number: "Number", binary: "Binary", json: "JSON", image: "Image" },
+    kinds: {
+      empty: "Empty",
+      text: "Text",
+      number: "Number",
+      binary: "Binary",
+      json: "JSON",
+      image: "Image",
+      sparkplug: "Sparkplug B"
+    },
     cut: (shown: string, all: string) => `the first ${shown} of ${all}`,
     showAll: "Show all",
     save: "Save",

@@ -34,7 +34,7 @@ const withSucrase = async (entry: string): Promise<string> => {
   const modules: Array<string> = []
   for (const file of files) {
     const source = await readFile(file, "utf8")
-    const code = file.endsWith(".mjs") ? withRequire(source) : transform(source, {
+    const code = file.endsWith(".cjs.js") ? source : file.endsWith(".mjs") ? withRequire(source) : transform(source, {
       transforms: file.endsWith(".tsx") ? ["typescript", "jsx", "imports"] : ["typescript", "imports"],
       jsxRuntime: "automatic",
       jsxImportSource: "preact",
@@ -46,9 +46,9 @@ const withSucrase = async (entry: string): Promise<string> => {
       if (!files.includes(imported)) files.push(imported)
       return `require(${files.indexOf(imported)})`
     })
-    modules.push(`(exports) => {${linked}\n}`)
+    modules.push(`(module, exports = module.exports) => {${linked}\n}`)
   }
   return `const modules = [${modules.join(",\n")}], loaded = []
-const require = (index) => (loaded[index] ?? modules[index](loaded[index] = {}), loaded[index])
+const require = (index) => (loaded[index] ?? modules[index](loaded[index] = { exports: {} }), loaded[index].exports)
 require(0)`
 }

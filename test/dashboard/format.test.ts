@@ -25,7 +25,8 @@ it("the bytes of a payload decide how it is shown", () => {
     "21.5": "number",
     "1e999": "text",
     "[1]": "json",
-    '{"id":12345678901234567890}': "text",
+    '{"id":12345678901234567890}': "json",
+    '{"id":1234567890123456.75}': "text",
     "<svg/>": "text",
     "\xff\x01": "binary",
     "\x89PNG\r\n\x1a\n": "image"
@@ -34,6 +35,7 @@ it("the bytes of a payload decide how it is shown", () => {
     assert.strictEqual(contentOf(Buffer.from(bytes, "latin1")).kind, kind, bytes)
   }
   assert.deepStrictEqual(contentOf(Buffer.from("aü").subarray(0, 2), true), { kind: "text", text: "a" })
+  assert.deepStrictEqual(contentOf(Buffer.from("[12345678901234567891]")).value, [12345678901234567891n])
   const [before, after] = [`{"a":{"b":1},"c":2,"d":3}`, `{"a":{"b":5},"c":2}`].map((text) =>
     contentOf(Buffer.from(text))
   )

@@ -1,9 +1,20 @@
 // Guesses what the bytes of a payload are, and compares two payloads.
+import type { SparkplugPayload, ValuesByName } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 
-export type Content =
+type Guessed =
   | { readonly kind: "empty" | "text" | "number" | "binary"; readonly text: string }
   | { readonly kind: "json"; readonly text: string; readonly value: object }
   | { readonly kind: "image"; readonly text: string; readonly type: string }
+
+/** Sparkplug B is not guessed: its topic tells it. `notSparkplug` says why a payload on such a topic is something else. */
+export type Content =
+  | Guessed & { readonly notSparkplug?: string }
+  | {
+    readonly kind: "sparkplug"
+    readonly text: string
+    readonly value: ValuesByName
+    readonly payload: SparkplugPayload
+  }
 
 const latin1 = (bytes: Uint8Array): string => Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")
 
@@ -28,8 +39,24 @@ const attempt = <A>(read: () => A): A | undefined => {
   }
 }
 
+/** JavaScript would round long integers, such as ids, so they become bigints. Throws if the browser cannot do that. */
+const parseExactly = (text: string): unknown =>
+  !/[:,[]\s*-?\d{16}/.test(text) ? JSON.parse(text) : JSON.parse(
+    text,
+    (_, value: unknown, context?: { readonly source?: string }) =>
+      typeof value === "number" && Math.abs(value) >= 1e15 ? BigInt(context?.source ?? "unknown") : value
+  )
+
+/** Writes JSON with all digits of its bigints. */
+export const jsonText = (value: unknown): string => {
+  if (typeof value === "bigint") return String(value)
+  if (typeof value !== "object" || value === null) return JSON.stringify(value)
+  if (Array.isArray(value)) return `[${value.map(jsonText).join()}]`
+  return `{${Object.entries(value).map(([name, inner]) => `${JSON.stringify(name)}:${jsonText(inner)}`).join()}}`
+}
+
 /** `isCut` says that the bytes are only the start of the payload. */
-export const contentOf = (bytes: Uint8Array, isCut = false): Content => {
+export const contentOf = (bytes: Uint8Array, isCut = false): Guessed => {
   if (bytes.length === 0) return { kind: "empty", text: "" }
   const [type] = images.find(([, start]) => start.test(latin1(bytes.subarray(0, 12)))) ?? []
   if (type !== undefined) return { kind: "image", type, text: `${hexOf(bytes.subarray(0, 32))} …` }
@@ -37,24 +64,22 @@ export const contentOf = (bytes: Uint8Array, isCut = false): Content => {
     new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes, { stream: isCut })
   )
   if (text === undefined || /[\0-\x06]/.test(text)) return { kind: "binary", text: hexOf(bytes) }
-  const value: unknown = isCut ? undefined : attempt(() => JSON.parse(text))
+  const value: unknown = isCut ? undefined : attempt(() => parseExactly(text))
   if (Number.isFinite(value)) return { kind: "number", text }
-  // JavaScript would round long integers, such as ids.
-  const isExact = !/[:,[]\s*-?\d{16}/.test(text)
-  return typeof value === "object" && value !== null && isExact ? { kind: "json", text, value } : { kind: "text", text }
+  return typeof value === "object" && value !== null ? { kind: "json", text, value } : { kind: "text", text }
 }
 
 const deepest = 6
 
 /** The values in a payload by their paths. A payload that is not JSON has one value, with the path "". */
-export const fieldsOf = (content: Content): ReadonlyMap<string, unknown> => {
+const fieldsOf = (content: Content): ReadonlyMap<string, unknown> => {
   const fields = new Map<string, unknown>()
   const add = (value: unknown, path: ReadonlyArray<string>): void => {
     if (typeof value !== "object" || value === null) fields.set(path.join("."), value)
-    else if (path.length >= deepest) fields.set(path.join("."), JSON.stringify(value))
+    else if (path.length >= deepest) fields.set(path.join("."), attempt(() => jsonText(value)))
     else for (const [name, inner] of Object.entries(value)) add(inner, [...path, name])
   }
-  add(content.kind === "json" ? content.value : content.kind === "number" ? Number(content.text) : content.text, [])
+  add("value" in content ? content.value : content.kind === "number" ? Number(content.text) : content.text, [])
   return fields
 }
 

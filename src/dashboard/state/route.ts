@@ -31,8 +31,9 @@ const read = () => {
 export const route = new Shared(read())
 addEventListener("hashchange", () => route.set(read()))
 
-export const go = (part: PartName, subject?: string, parameters: Parameters = {}): void => {
-  const query = String(new URLSearchParams({ ...subject === undefined ? {} : { open: subject }, ...parameters }))
+export const go = (part: PartName, subject?: string, parameters: Parameters | URLSearchParams = {}): void => {
+  const open = subject === undefined ? [] : [["open", subject]]
+  const query = String(new URLSearchParams([...open, ...new URLSearchParams(parameters)]))
   location.hash = query === "" ? part : `${part}?${query}`
   route.set(read())
 }

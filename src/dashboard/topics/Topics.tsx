@@ -1,42 +1,61 @@
-// The topic tree and the retained messages, with the values of the open topic beside them.
+// The topic tree and the retained messages, with the values of the open topic beside them. The chart stands above.
 import { useState } from "preact/hooks"
+import type { StreamsList } from "../../manage/streams/api.ts"
 import { login } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card, Details } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Search, Switch } from "../widgets/Form.tsx"
+import { Fault } from "../widgets/notices.tsx"
+import { chartedFields, openTopic } from "./address.ts"
+import { ChartCard } from "./chart/ChartCard.tsx"
 import { Retained } from "./Retained.tsx"
+import { TopicPanel } from "./TopicPanel.tsx"
 import { Tree } from "./Tree.tsx"
-import { Values } from "./Values.tsx"
 
 const t = texts.topics
 
 export const Topics = () => {
   const { subject } = useShared(route)
+  const { fault, value } = useLive<StreamsList>("streams")
+  const streams = fault === undefined ? value?.streams : []
+  const fields = chartedFields()
+  const noPayloads = login.value?.payloads ? undefined : <p class="note">{t.noPayloads}</p>
+  return (
+    <>
+      <Fault of={fault} />
+      {fields.length > 0 && (noPayloads ?? (streams && <ChartCard fields={fields} streams={streams} />))}
+      <div class="split">
+        <TopicList current={subject} />
+        {subject !== undefined && (
+          <Details key={subject} name={subject} close={() => openTopic(undefined)}>
+            {noPayloads ?? <TopicPanel topic={subject} streams={streams} />}
+          </Details>
+        )}
+      </div>
+    </>
+  )
+}
+
+const TopicList = ({ current }: { readonly current: string | undefined }) => {
   const [isTree, setTree] = useState(true)
   const [search, setSearch] = useState("")
   const [filter, setFilter] = useState("")
   return (
-    <div class="split">
-      <Card
-        title={texts.parts.topics}
-        command={isTree
-          ? ctl("topics", "tree", ...search ? [`--search=${search}`] : [])
-          : ctl("retained", "list", "--", filter || "#")}
-        tools={<Switch options={[[true, t.tree], [false, t.retained]]} chosen={isTree} choose={setTree} />}
-      >
-        {isTree
-          ? <Search key="tree" label={t.search} initial={search} onSearch={setSearch} />
-          : <Search key="retained" label={t.filter} initial={filter} onSearch={setFilter} />}
-        {isTree ? <Tree search={search} current={subject} /> : <Retained filter={filter || "#"} current={subject} />}
-      </Card>
-      {subject !== undefined && (
-        <Details key={subject} name={subject}>
-          {login.value?.payloads ? <Values topic={subject} /> : <p class="note">{t.noPayloads}</p>}
-        </Details>
-      )}
-    </div>
+    <Card
+      title={texts.parts.topics}
+      command={isTree
+        ? ctl("topics", "tree", ...search ? [`--search=${search}`] : [])
+        : ctl("retained", "list", "--", filter || "#")}
+      tools={<Switch options={[[true, t.tree], [false, t.retained]]} chosen={isTree} choose={setTree} />}
+    >
+      {isTree
+        ? <Search key="tree" label={t.search} initial={search} onSearch={setSearch} />
+        : <Search key="retained" label={t.filter} initial={filter} onSearch={setFilter} />}
+      {isTree ? <Tree search={search} current={current} /> : <Retained filter={filter || "#"} current={current} />}
+    </Card>
   )
 }

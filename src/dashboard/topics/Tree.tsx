@@ -2,14 +2,16 @@
 // stop for Tab, and the arrow keys move within it.
 import { useLayoutEffect, useRef, useState } from "preact/hooks"
 import type { Branch, Branches } from "../../manage/topicTree/api.ts"
+import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
+import { hasWildcard, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { numberText } from "../format/numbers.ts"
 import { withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
-import { go } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Fault } from "../widgets/notices.tsx"
 import { MissingNodes } from "../widgets/Table.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
+import { openTopic } from "./address.ts"
 
 const t = texts.topics
 
@@ -26,6 +28,14 @@ const ancestorsOf = (topic: string): ReadonlyArray<string> =>
   topic.split("/", mostOpen).slice(0, -1).map((_, at, levels) => levels.slice(0, at + 1).join("/"))
 
 const itemsOf = (tree: Element | null) => [...tree?.querySelectorAll<HTMLElement>("[role=treeitem]") ?? []]
+
+const whyEmpty = (search: string): string => {
+  if (!hasWildcard(search)) return search === "" ? t.none : t.noMatch
+  return validateTopicFilter(search) ? t.noFilterMatch : t.badFilter
+}
+
+const previewOf = (topic: string, preview: string): string =>
+  preview !== "" && sparkplugTopic(topic) ? texts.payload.kinds.sparkplug : preview.replace(/[\r\n]\s*/g, " ")
 
 export const Tree = ({ current, search }: { readonly search: string; readonly current: string | undefined }) => {
   const { fault, value } = useLive<Branches>(withQuery("topics/tree", { search }))
@@ -48,7 +58,7 @@ export const Tree = ({ current, search }: { readonly search: string; readonly cu
     <>
       <MissingNodes of={value.missing} />
       {value.left_out > 0 && <p class="note warn">{t.leftOut(value.left_out)}</p>}
-      {value.total === 0 ? <p class="empty">{search ? t.noMatch : t.none}</p> : (
+      {value.total === 0 ? <p class="empty">{whyEmpty(search)}</p> : (
         <ul
           ref={tree}
           role="tree"
@@ -123,7 +133,7 @@ const Item = (
   const firstSeen = useRef(last_at)
   const choose = () => {
     if (children > 0) state.toggle(topic)
-    if (children === 0 || retained || preview !== null) go("topics", topic)
+    if (children === 0 || retained || preview !== null) openTopic(topic)
   }
   const onKeyDown = (event: KeyboardEvent) => {
     if (event.target !== event.currentTarget) return
@@ -144,7 +154,7 @@ const Item = (
         <span class="arrow" />
         <span class="level">{name === "" ? <i>{t.emptyLevel}</i> : <Text of={name} most={60} />}</span>
         {children > 0 && <span class="count">{numberText(children)}{!branch.children_exact && "+"}</span>}
-        <code aria-hidden>{preview !== null && <Text of={preview.replace(/[\r\n]\s*/g, " ")} />}</code>
+        <code aria-hidden>{preview !== null && <Text of={previewOf(topic, preview)} />}</code>
         {retained && <span class="count">{t.isRetained}</span>}
         <span class="rate quiet" aria-hidden>
           {messages_per_second > 0

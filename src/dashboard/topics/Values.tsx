@@ -1,70 +1,62 @@
-// The values of one topic: the latest one, what has changed, curves of its numbers, and the last hundred.
+// The values of one topic: the latest one, what has changed, and the last hundred. A click on a field charts it.
+import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
-import type { TopicValue, TopicValues } from "../../manage/topicTree/api.ts"
-import { type Content, contentOf, differences, fieldsOf, fromBase64 } from "../format/payload.ts"
-import { request, withQuery } from "../state/api.ts"
-import { type Answer, useAnswers } from "../state/live.ts"
+import { chartedNumber } from "../../manage/topicTree/chartedNumber.ts"
+import { type Content, differences, toBase64 } from "../format/payload.ts"
 import { go } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Facts } from "../widgets/Card.tsx"
-import { Curve } from "../widgets/Curve.tsx"
-import { Fault } from "../widgets/notices.tsx"
-import { Payload, save } from "../widgets/Payload.tsx"
+import { Fault, tell } from "../widgets/notices.tsx"
+import { Json, Payload, save, type ShowField } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Name, Text, Time } from "../widgets/Text.tsx"
+import { chart, type ChartedField, chartedFields, isCharted, mostFields, removeFromChart } from "./address.ts"
+import { fieldAt } from "./fields.ts"
+import { type FollowedValues, loadPayload, type Value } from "./useValues.ts"
 
 const t = texts.values
 const c = texts.columns
-const kept = 100
-const mostCurves = 4
 const mostChanges = 8
 
-interface Value extends TopicValue {
-  readonly start: Uint8Array<ArrayBuffer>
-  readonly content: Content
-}
-
-/** The latest value comes first. */
-const merged = (known: ReadonlyArray<Value>, arrived: ReadonlyArray<TopicValue>): ReadonlyArray<Value> => {
-  const fresh = arrived.filter(({ id }) => !known.some((one) => one.id === id)).map((value) => {
-    const start = fromBase64(value.payload)
-    return { ...value, start, content: contentOf(start, start.length < value.payload_bytes) }
-  })
-  return [...fresh.reverse(), ...known].sort((one, other) => other.at - one.at).slice(0, kept)
-}
-
-const lineOf = (
-  topic: string,
-  { at, content, payload, payload_bytes, publisher, qos, retain, start }: Value
-): string => {
-  const body = content.kind === "binary" || content.kind === "image"
-    ? { payload, payload_encoding: "base64" }
+const lineOf = (topic: string, { at, content, payload_bytes, publisher, qos, retain, start }: Value): string => {
+  const body = content.kind === "binary" || content.kind === "image" || content.kind === "sparkplug"
+    ? { payload: toBase64(start), payload_encoding: "base64" }
     : { payload: content.text, payload_encoding: "text" }
   return `${
     JSON.stringify({ topic, time: at, publisher, qos, retain, ...body, truncated: start.length < payload_bytes })
   }\n`
 }
 
-export const Values = ({ topic }: { readonly topic: string }) => {
-  const [answer, setAnswer] = useState<Answer<TopicValues>>({})
-  const [values, setValues] = useState<ReadonlyArray<Value>>([])
+interface Props {
+  readonly topic: string
+  readonly followed: FollowedValues
+  /** The name of the stream that keeps the topic. */
+  readonly stream: string | undefined
+}
+
+export const Values = ({ followed: { answer, values }, stream, topic }: Props) => {
   /** The chosen value and those before it. Undefined means that the page shows the latest value. */
   const [held, setHeld] = useState<ReadonlyArray<Value>>()
-  useAnswers<TopicValues>(withQuery("topics/values", { topic }), (arrived) => {
-    setAnswer(arrived)
-    setValues((known) => merged(known, arrived.value?.values ?? []))
-  })
   const [value, before] = held ?? values
   if (answer.fault !== undefined) return <Fault of={answer.fault} />
   if (value === undefined) return <p class="empty">{answer.value ? t.none : texts.page.loading}</p>
   const loadAll = async () => {
-    const response = await request("GET", withQuery("api/v1/topics/payload", { topic, id: value.id }))
+    const whole = await loadPayload(topic, value.id)
     setHeld(held ?? values)
-    return new Uint8Array(await response.arrayBuffer())
+    return whole
   }
+  const showField: ShowField = (path, inner, shown) =>
+    chartedNumber(inner) === undefined ? shown : <FieldButton field={fieldAt(topic, path)}>{shown}</FieldButton>
   return (
     <>
-      <Payload start={value.start} size={value.payload_bytes} loadAll={loadAll} />
+      <Payload
+        start={value.start}
+        size={value.payload_bytes}
+        loadAll={loadAll}
+        read={value.read}
+        showField={showField}
+      />
+      <SparkplugNotes of={value.content} />
       <Facts
         of={[
           [c.time, <Time at={value.at} />],
@@ -79,10 +71,10 @@ export const Values = ({ topic }: { readonly topic: string }) => {
               </button>
             )
           ],
-          [c.qos, value.retain ? `${value.qos} · ${texts.topics.isRetained}` : value.qos]
+          [c.qos, value.retain ? `${value.qos} · ${texts.topics.isRetained}` : value.qos],
+          [t.stream, stream]
         ]}
       />
-      <Curves values={held ?? values} />
       {before && <Changes before={before.content} after={value.content} />}
       <div class="row bar">
         <h3>
@@ -127,28 +119,38 @@ export const Values = ({ topic }: { readonly topic: string }) => {
   )
 }
 
-const Curves = ({ values }: { readonly values: ReadonlyArray<Value> }) => {
-  const all = values.map(({ content }) => fieldsOf(content)).reverse()
-  const curves = [...all.at(-1) ?? []].filter(([, value]) => Number.isFinite(value)).slice(0, mostCurves)
-    .map(([path]) => ({ path, numbers: all.map((fields) => fields.get(path)).filter(Number.isFinite).map(Number) }))
-    .filter(({ numbers }) => numbers.length > 1)
+const FieldButton = ({ children, field }: { readonly field: ChartedField; readonly children: ComponentChildren }) => {
+  const toggle = () => {
+    if (isCharted(field)) removeFromChart(field)
+    else if (chartedFields().length < mostFields) chart([...chartedFields(), field])
+    else tell(texts.chart.full(mostFields))
+  }
   return (
-    <div class="curves">
-      {curves.map(({ numbers, path }) => (
-        <figure key={path}>
-          <figcaption>
-            <Name of={path || c.value} />{" "}
-            <span class="quiet">{t.range(Math.min(...numbers), Math.max(...numbers))}</span>
-          </figcaption>
-          <Curve values={numbers} />
-        </figure>
-      ))}
-    </div>
+    <button class="chartable" title={texts.chart.add} aria-pressed={isCharted(field)} onClick={toggle}>
+      {children}
+    </button>
+  )
+}
+
+const SparkplugNotes = ({ of }: { readonly of: Content }) => {
+  if (of.kind !== "sparkplug") {
+    return of.notSparkplug === undefined ? null : <p class="note warn">{t.notSparkplug(of.notSparkplug)}</p>
+  }
+  return (
+    <>
+      {of.payload.metrics.some(({ name }) => name === undefined) && <p class="note warn">{t.noBirth}</p>}
+      <div class="payload sparkplug">
+        <div class="content" tabIndex={0}>
+          <Json name={t.wholeSparkplug} value={of.payload} isFolded />
+        </div>
+      </div>
+    </>
   )
 }
 
 const Changes = ({ after, before }: { readonly before: Content; readonly after: Content }) => {
-  const all = differences(before, after)
+  // A message of Sparkplug B leaves out the metrics that have not changed.
+  const all = differences(before, after).filter(({ to }) => after.kind !== "sparkplug" || to !== undefined)
   const shown = (value: unknown) => <Name of={value === undefined ? "–" : String(value)} />
   return (
     <>

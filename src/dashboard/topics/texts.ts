@@ -1,4 +1,4 @@
-// The texts of the topic tree, the retained messages and the panel of a topic.
+// The texts of the topic tree, the retained messages, the panel of a topic and the chart.
 import { counted, numberText } from "../format/numbers.ts"
 
 export const topicTexts = {
@@ -7,10 +7,12 @@ export const topicTexts = {
     retained: "Retained",
     isRetained: "retained",
     emptyLevel: "(empty)",
-    search: "Search all topics",
+    search: "Search: a text, or a filter such as tele/+/SENSOR",
     filter: "Topic filter, such as sensors/#",
     none: "No message has arrived yet.",
     noMatch: "No topic contains this text.",
+    noFilterMatch: "No topic matches this filter.",
+    badFilter: "In a topic filter, + and # are whole levels, and # is the last one.",
     hint: "The broker counts messages while somebody looks. Retained topics are always listed.",
     rate: (rate: string) => `${rate}/s`,
     more: (count: number) => `At least ${numberText(count)} more. Use the search to find them.`,
@@ -33,12 +35,42 @@ export const topicTexts = {
   values: {
     none: "The next message on this topic appears here.",
     publisher: "Publisher",
-    history: "History",
+    history: "Last values",
     hold: "Pause",
     export: "Export",
     changes: "Changes",
     same: "The value is the same as before.",
     shown: (shown: number, all: number) => `${shown} of ${numberText(all)} shown`,
-    range: (lowest: number, highest: number) => `${lowest} to ${highest}`
+    stream: "Kept in stream",
+    noStream: "No stream keeps the history of this topic. For that, add a table [streams.NAME] whose filters match it.",
+    keepHistory: "Keep history",
+    toDatabase: "Write to a database",
+    wholeSparkplug: "With types, times and properties",
+    noBirth: "The broker knows no birth for these aliases. They get names when the device publishes its birth again.",
+    notSparkplug: (reason: string) => `This payload cannot be read as Sparkplug B: ${reason}.`,
+    publish: {
+      open: "Publish…",
+      verb: "Publish",
+      payload: "Payload",
+      encoding: "Written as",
+      encodings: { text: "Text", base64: "Base64" },
+      retain: "Retain",
+      done: "The message is published.",
+      unheard: "The message is published, but no client subscribes to its topic."
+    }
+  },
+  chart: {
+    title: "Chart",
+    description: "The curves of the fields below. The arrow keys show their values at other times.",
+    add: "Show in the chart",
+    remove: "Remove from the chart",
+    close: "Close chart",
+    full: (most: number) => `The chart has ${most} fields already. Remove one first.`,
+    range: "Range",
+    rangeName: (range: string) => range === "all" ? "All" : range.replace(/\D/, " $&").replace("m", "min"),
+    rightAxis: "right axis",
+    noValues: "No value in this range.",
+    between: (min: string, max: string) => `${min} to ${max}`,
+    liveOnly: (topic: string) => `No stream keeps ${topic}, so its curves have only the values that arrive from now on.`
   }
 } as const

@@ -28,10 +28,15 @@ export const Card = ({ children, command, count, title, tools }: CardProps) => (
   </section>
 )
 
+interface DetailsProps {
+  readonly name: string
+  readonly close?: () => void
+  readonly children: ComponentChildren
+}
+
 /** This card takes the focus, and gives it back when it closes. */
-export const Details = ({ children, name }: { readonly name: string; readonly children: ComponentChildren }) => {
+export const Details = ({ children, close = () => go(route.value.part), name }: DetailsProps) => {
   const heading = useRef<HTMLHeadingElement>(null)
-  const close = () => go(route.value.part)
   useKey("Escape", close)
   useLayoutEffect(() => {
     const opener = document.activeElement instanceof HTMLElement ? document.activeElement : undefined

@@ -1,8 +1,9 @@
 // Shows a payload in the format that it seems to have, and says if it is cut.
 // Invariant: JSON becomes elements, and only bytes with the signature of PNG, JPEG or WebP become an image.
+import type { ComponentChildren } from "preact"
 import { useMemo, useState } from "preact/hooks"
 import { bytesText } from "../format/numbers.ts"
-import { contentOf, toBase64 } from "../format/payload.ts"
+import { type Content, contentOf, toBase64 } from "../format/payload.ts"
 import { texts } from "../texts.ts"
 import { tellFault } from "./notices.tsx"
 import { Text } from "./Text.tsx"
@@ -11,10 +12,17 @@ const t = texts.payload
 
 type Bytes = Uint8Array<ArrayBuffer>
 
+/** Gets a plain value with its path, and the way in which it is shown. It may put a button around that. */
+export type ShowField = (path: ReadonlyArray<string>, value: unknown, shown: ComponentChildren) => ComponentChildren
+
+const asItIs: ShowField = (_path, _value, shown) => shown
+
 interface Props {
   readonly start: Bytes
   readonly size: number
   readonly loadAll: () => Promise<Bytes>
+  readonly read?: (bytes: Bytes, isCut: boolean) => Content
+  readonly showField?: ShowField
 }
 
 /** A larger payload can only be saved. */
@@ -30,11 +38,11 @@ export const save = (name: string, content: Bytes | string): void => {
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000)
 }
 
-export const Payload = ({ loadAll, size, start }: Props) => {
+export const Payload = ({ loadAll, read = contentOf, showField = asItIs, size, start }: Props) => {
   const [loaded, setLoaded] = useState<{ readonly start: Bytes; readonly all: Bytes }>()
   const bytes = loaded?.start === start ? loaded.all : start
   const isCut = bytes.length < size
-  const content = useMemo(() => contentOf(bytes, isCut), [bytes])
+  const content = useMemo(() => read(bytes, isCut), [bytes])
   const image = useMemo(() => content.kind === "image" && !isCut && `data:${content.type};base64,${toBase64(bytes)}`, [
     bytes
   ])
@@ -42,8 +50,9 @@ export const Payload = ({ loadAll, size, start }: Props) => {
   const view = () => {
     // oxlint-disable-next-line react/forbid-dom-props -- the type is one of ours, and the rest is base64
     if (image !== false) return <img src={image} alt={t.kinds.image} />
-    if (content.kind === "json" && size <= mostFolded) return <Json value={content.value} depth={0} />
-    return <Text of={content.text} most={Infinity} lines />
+    if ("value" in content && size <= mostFolded) return <Json value={content.value} showField={showField} />
+    const text = <Text of={content.text} most={Infinity} lines />
+    return !isCut && (content.kind === "number" || content.kind === "text") ? showField([], content.text, text) : text
   }
   return (
     <div class="payload">
@@ -68,8 +77,16 @@ export const Payload = ({ loadAll, size, start }: Props) => {
   )
 }
 
-const Json = ({ depth, name, value }: { readonly name?: string; readonly value: unknown; readonly depth: number }) => {
-  const [isOpen, setOpen] = useState(depth < 2)
+interface JsonProps {
+  readonly name?: string
+  readonly value: unknown
+  readonly path?: ReadonlyArray<string>
+  readonly isFolded?: boolean
+  readonly showField?: ShowField
+}
+
+export const Json = ({ isFolded = false, name, path = [], showField = asItIs, value }: JsonProps) => {
+  const [isOpen, setOpen] = useState(!isFolded && path.length < 2)
   const label = name !== undefined && (
     <span class="quiet">
       <Text of={name} />
@@ -77,15 +94,15 @@ const Json = ({ depth, name, value }: { readonly name?: string; readonly value: 
     </span>
   )
   if (typeof value !== "object" || value === null) {
-    const text = typeof value === "string" ? `"${value}"` : String(value)
-    return (
-      <div>
+    const shown = (
+      <>
         {label}
-        <span class={`json-${typeof value}`}>
-          <Text of={text} most={Infinity} />
+        <span class={`json-${typeof value === "bigint" ? "number" : typeof value}`}>
+          <Text of={typeof value === "string" ? `"${value}"` : String(value)} most={Infinity} />
         </span>
-      </div>
+      </>
     )
+    return <div>{showField(path, value, shown)}</div>
   }
   const entries = Object.entries(value)
   return (
@@ -94,7 +111,10 @@ const Json = ({ depth, name, value }: { readonly name?: string; readonly value: 
         {label}
         <span class="quiet">{Array.isArray(value) ? t.list(entries.length) : t.object(entries.length)}</span>
       </summary>
-      {isOpen && entries.map(([key, inner]) => <Json key={key} name={key} value={inner} depth={depth + 1} />)}
+      {isOpen &&
+        entries.map(([key, inner]) => (
+          <Json key={key} name={key} value={inner} path={[...path, key]} showField={showField} />
+        ))}
     </details>
   )
 }

@@ -1,0 +1,104 @@
+// Tells uPlot how to draw curves: a line for the mean, a band from minimum to maximum, and axes in the page's colours.
+// Invariant: uPlot gets no text of clients. It draws only numbers and times, on a canvas.
+import uPlot from "uplot"
+import { type Axis, type Curve, isSwitch } from "./Curve.ts"
+import type { Span } from "./ranges.ts"
+
+const dates = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat(undefined, options)
+const [seconds, minutes] = [dates({ timeStyle: "medium" }), dates({ timeStyle: "short" })]
+const days = dates({ month: "short", day: "numeric" })
+const digits = new Intl.NumberFormat(undefined, { maximumSignificantDigits: 15 })
+
+const timeLabel = (millis: number, step: number): string => {
+  const isMidnight = new Date(millis).setHours(0, 0, 0, 0) === millis
+  return (isMidnight ? days : step < 60_000 ? seconds : minutes).format(millis)
+}
+
+const numberLabel = (value: number): string => Math.abs(value) < 1e15 ? digits.format(value) : value.toExponential()
+
+const withMargin: uPlot.Range.Function = (_, min: number | null, max: number | null) => {
+  if (min === null || max === null) return [0, 1]
+  const margin = Math.max((max - min) / 12, Math.abs(max) * (min === max ? 0.02 : 1e-9)) || 1
+  return [min - margin, max + margin]
+}
+
+/** Each curve has three series: mean, maximum and minimum. The first list has the times. */
+export const plotData = (curves: ReadonlyArray<Curve>): uPlot.AlignedData =>
+  uPlot.join(curves.map(({ points }) => [
+    points.map(({ time }) => time),
+    ...(["mean", "max", "min"] as const).map((name) => points.map((point) => point[name]))
+  ]))
+
+export interface PlotSettings {
+  /** The colours and the font come from the style of this element. */
+  readonly element: HTMLElement
+  readonly curves: ReadonlyArray<Curve>
+  readonly axes: ReadonlyArray<Axis>
+  readonly span: () => Span
+}
+
+export const plotOptions = ({ axes, curves, element, span }: PlotSettings): uPlot.Options => {
+  const style = getComputedStyle(element)
+  const colour = (name: string) => style.getPropertyValue(`--${name}`)
+  const grid = { stroke: colour("line"), width: 1 }
+  const labels = { stroke: colour("quiet"), font: `12px ${style.fontFamily}`, ticks: { show: false }, gap: 8 }
+  const onlySwitches = !axes.includes("switch") && curves.some(isSwitch)
+
+  const numberAxis = (scale: Axis): uPlot.Axis => {
+    const [only, ...others] = axes.flatMap((axis, at) => axis === scale ? [at] : [])
+    const hasOwnColour = axes.includes("right") && others.length === 0
+    return {
+      ...labels,
+      ...(hasOwnColour && { stroke: colour(`curve-${only}`) }),
+      ...(onlySwitches && { splits: [0, 1] }),
+      scale,
+      side: scale === "left" ? 3 : 1,
+      grid: { ...grid, show: scale === "left" },
+      space: 36,
+      values: (_, values) => values.map(numberLabel),
+      size: (_, texts: ReadonlyArray<string> | null) =>
+        14 + 7 * Math.max(1, ...texts?.map(({ length }) => length) ?? [])
+    }
+  }
+
+  const seriesOf = (curve: Curve, at: number): Array<uPlot.Series> => {
+    const stroke = colour(`curve-${at}`)
+    const paths = isSwitch(curve) ? uPlot.paths.stepped?.({ align: 1 }) : undefined
+    const shared = { scale: axes[at] ?? "left", ...(paths && { paths }) }
+    const edge = { ...shared, width: 0, points: { show: false } }
+    return [{ ...shared, stroke, width: 1.75, points: { size: 5, fill: stroke } }, edge, edge]
+  }
+
+  return {
+    width: element.clientWidth,
+    height: element.clientHeight,
+    ms: 1,
+    padding: [8, axes.includes("right") ? 0 : 20, 0, 0],
+    legend: { show: false },
+    cursor: {
+      y: false,
+      drag: { x: true, setScale: false, dist: 8 },
+      hover: { prox: () => null },
+      points: { size: (_, series) => series % 3 === 1 ? 8 : 0 }
+    },
+    scales: {
+      x: { range: () => [...span()] },
+      left: { range: withMargin },
+      right: { range: withMargin },
+      switch: { range: [-0.15, 8] }
+    },
+    axes: [
+      {
+        ...labels,
+        grid,
+        size: 30,
+        space: 76,
+        values: (_plot, times, _axis, _space, step) => times.map((time) => timeLabel(time, step))
+      },
+      numberAxis("left"),
+      ...axes.includes("right") ? [numberAxis("right")] : []
+    ],
+    series: [{}, ...curves.flatMap(seriesOf)],
+    bands: curves.map((_, at) => ({ series: [3 * at + 2, 3 * at + 3], fill: `${colour(`curve-${at}`)}30` }))
+  }
+}

@@ -1,0 +1,71 @@
+// Follows the values of one topic, and keeps the last hundred. For Sparkplug B it asks the broker for the birth.
+// Invariant: answers are taken in their order, and a value keeps the names that it was first read with.
+import { useMemo, useState } from "preact/hooks"
+import type { KnownBirth, TopicValue, TopicValues } from "../../manage/topicTree/api.ts"
+import { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
+import { type Content, fromBase64 } from "../format/payload.ts"
+import { ask, messageOf, request, withQuery } from "../state/api.ts"
+import { type Answer, useAnswers } from "../state/live.ts"
+import { readerOf, type ReadPayload } from "./sparkplugContent.ts"
+
+export interface Value extends TopicValue {
+  /** The payload, or its start. */
+  readonly start: Uint8Array<ArrayBuffer>
+  readonly content: Content
+  readonly read: ReadPayload
+}
+
+export interface FollowedValues {
+  readonly answer: Answer<TopicValues>
+  /** The latest value comes first. */
+  readonly values: ReadonlyArray<Value>
+  readonly birth?: { readonly at: number; readonly names: MetricNames } | undefined
+}
+
+const kept = 100
+const mostLoadedBytes = 1024 * 1024
+/** Nodes get a birth at slightly different times. */
+const birthLeewayMillis = 1_000
+
+export const loadPayload = async (topic: string, id: string): Promise<Uint8Array<ArrayBuffer>> =>
+  new Uint8Array(await (await request("GET", withQuery("api/v1/topics/payload", { topic, id }))).arrayBuffer())
+
+const loadBirth = async (topic: string, at: number): Promise<FollowedValues["birth"]> => ({
+  at,
+  names: new MetricNames((await ask<KnownBirth>(withQuery("topics/birth", { topic }))).metrics)
+})
+
+const withAnswer = async (
+  known: FollowedValues,
+  answer: Answer<TopicValues>,
+  { topic, wantsWhole }: { readonly topic: string; readonly wantsWhole: boolean }
+): Promise<FollowedValues> => {
+  const { birth_at: birthAt, values: arrived = [] } = answer.value ?? {}
+  const birth = birthAt === undefined || birthAt === known.birth?.at ? known.birth : await loadBirth(topic, birthAt)
+  const valueOf = async (value: TopicValue): Promise<Value> => {
+    const { at, id, payload, payload_bytes: size } = value
+    const given = fromBase64(payload)
+    const loads = wantsWhole && value === arrived.at(-1) && given.length < size && size <= mostLoadedBytes
+    // The broker has only the latest payload as a whole. If another has come since, this one shows that it is cut.
+    const start = loads ? await loadPayload(topic, id).catch(() => given) : given
+    const read = readerOf(topic, [birth, known.birth].find((one) => one && one.at - birthLeewayMillis <= at)?.names)
+    return { ...value, start, read, content: read(start, start.length < size) }
+  }
+  const fresh = await Promise.all(arrived.filter(({ id }) => !known.values.some((one) => one.id === id)).map(valueOf))
+  const values = [...fresh.reverse(), ...known.values].sort((one, other) => other.at - one.at).slice(0, kept)
+  return { answer, birth, values }
+}
+
+/** `wantsWhole` loads the rest of a payload that the broker has cut. The arguments must stay the same. */
+export const useValues = (topic: string, wantsWhole: boolean): FollowedValues => {
+  const [followed, setFollowed] = useState<FollowedValues>({ answer: {}, values: [] })
+  const queue = useMemo(() => ({ last: Promise.resolve(followed) }), [])
+  useAnswers<TopicValues>(withQuery("topics/values", { topic }), (answer) => {
+    queue.last = queue.last.then((known) =>
+      withAnswer(known, answer, { topic, wantsWhole })
+        .catch((fault) => ({ ...known, answer: { fault: messageOf(fault) } }))
+    )
+    void queue.last.then(setFollowed)
+  })
+  return followed
+}
