@@ -50,7 +50,12 @@ export const recordedDay = async (nodeName: string) => {
     for (let minute = 1; minute <= minutesOfDay; minute++) {
       now += 60_000
       for (const [topic, reading] of Object.entries(readingsAt(minute))) {
-        const message = { topic, payload: JSON.stringify(reading), retain: minute === minutesOfDay, publisher: "bridge" }
+        const message = {
+          topic,
+          payload: JSON.stringify(reading),
+          retain: minute === minutesOfDay,
+          publisher: "bridge"
+        }
         publish(Message.make({ ...message, qos: 1, properties: null, now: scheduler.now }), brokerSource)
       }
       await setImmediate()

@@ -16,7 +16,7 @@ export type StartedBroker = Awaited<ReturnType<typeof startBroker>>
 /** `files` are written into the folder in which the broker runs. */
 export const startBroker = async (
   settings = "",
-  files: Record<string, string> = {},
+  files: Record<string, string | Uint8Array> = {},
   flags: ReadonlyArray<string> = []
 ) => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-dashboard-"))

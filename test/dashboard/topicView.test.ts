@@ -51,7 +51,9 @@ describe("the topic view", patient, () => {
   /** The share of the canvas's columns that have the colour of the first curve. */
   const drawnShare = () =>
     plot().locator("canvas").evaluate((canvas) => {
-      const colour = getComputedStyle(canvas).getPropertyValue("--curve-0").match(/\w\w/g).map((one) => parseInt(one, 16))
+      const colour = getComputedStyle(canvas).getPropertyValue("--curve-0").match(/\w\w/g).map((one) =>
+        parseInt(one, 16)
+      )
       const { data, width } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height)
       const columns = new Set()
       for (let at = 0; at < data.length; at += 4) {
@@ -110,12 +112,17 @@ describe("the topic view", patient, () => {
       await ui.page.locator(`[data-theme=${colorScheme}]`).waitFor()
       await eventually("the curve is drawn", async () => await drawnShare() > 0.5)
       const folder = process.env.PICTURES
-      if (folder !== undefined) await ui.page.screenshot({ path: `${folder}/${width}-${colorScheme}.png`, fullPage: true })
+      if (folder !== undefined) {
+        await ui.page.screenshot({ path: `${folder}/${width}-${colorScheme}.png`, fullPage: true })
+      }
       if ((width === 360) === (colorScheme === "dark")) await ui.checkAccessibility(`${width} px, ${colorScheme}`)
     }
     await ui.press("Close", ui.details)
     await ui.press("Remove from the chart")
-    assert.deepEqual(address().getAll("chart"), ["zigbee2mqtt/office#/window_open", "tele/heat-pump/SENSOR#/ENERGY/Power"])
+    assert.deepEqual(address().getAll("chart"), [
+      "zigbee2mqtt/office#/window_open",
+      "tele/heat-pump/SENSOR#/ENERGY/Power"
+    ])
   })
 
   it("charts live values without a stream, keeps names as text, and offers to keep the history", async () => {
