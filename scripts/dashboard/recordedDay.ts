@@ -1,5 +1,6 @@
 // Records the last day of two made-up sensors in a stream, for the test and the picture of the chart. A real broker
 // gets the messages while the date of this process runs through that day.
+import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { setImmediate } from "node:timers/promises"
@@ -60,6 +61,7 @@ export const recordedDay = async (nodeName: string) => {
       }
       await setImmediate()
     }
+    await Effect.runPromise(inner.broker.shutdown)
     await inner.end()
     return {
       end,

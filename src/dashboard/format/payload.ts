@@ -39,13 +39,15 @@ const attempt = <A>(read: () => A): A | undefined => {
   }
 }
 
-/** JavaScript would round long integers, such as ids, so they become bigints. Throws if the browser cannot do that. */
+/** JavaScript would round long integers, such as ids. Throws if a bigint cannot hold such a number either. */
+const withBigints = (_name: string, value: unknown, context?: { readonly source?: string }): unknown => {
+  if (typeof value !== "number" || Math.abs(value) < 1e15) return value
+  if (context?.source === undefined) throw new Error("this browser does not tell the digits of a number")
+  return /\d{16}/.test(context.source) ? BigInt(context.source) : value
+}
+
 const parseExactly = (text: string): unknown =>
-  !/[:,[]\s*-?\d{16}/.test(text) ? JSON.parse(text) : JSON.parse(
-    text,
-    (_, value: unknown, context?: { readonly source?: string }) =>
-      typeof value === "number" && Math.abs(value) >= 1e15 ? BigInt(context?.source ?? "unknown") : value
-  )
+  /[:,[]\s*-?\d{16}/.test(text) ? JSON.parse(text, withBigints) : JSON.parse(text)
 
 /** Writes JSON with all digits of its bigints. */
 export const jsonText = (value: unknown): string => {

@@ -2,6 +2,7 @@
 import { Decimal, type Json } from "../../platform/json/Json.ts"
 import { lazyOf } from "../../platform/json/LazyJson.ts"
 import { JsonFault, readJson, readLazily } from "../../platform/json/readJson.ts"
+import { chartedNumber } from "../topicTree/chartedNumber.ts"
 
 export interface ValueReader {
   /** Returns undefined if the payload has no such value. */
@@ -12,25 +13,6 @@ export interface ValueReader {
 
 /** Above this length, it is faster to read only the parts on the path. */
 const shortText = 4_096
-
-const words: ReadonlyMap<string, number> = new Map([["true", 1], ["false", 0], ["on", 1], ["off", 0]])
-const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/
-
-/** Many devices send numbers and switches as text, such as "21.5" and "ON". */
-const numberOfText = (text: string): number | undefined => {
-  const word = text.trim().toLowerCase()
-  return decimal.test(word) ? Number(word) : words.get(word)
-}
-
-/** Returns undefined for a value that a chart cannot show. */
-export const chartedNumber = (value: unknown): number | undefined => {
-  const number = typeof value === "string"
-    ? numberOfText(value)
-    : typeof value === "number" || typeof value === "boolean" || typeof value === "bigint" || value instanceof Decimal
-    ? Number(value)
-    : undefined
-  return Number.isFinite(number) ? number : undefined
-}
 
 /** `field` is a JSON pointer [RFC6901] if it begins with a slash. Otherwise dots separate its keys. */
 const keysOf = (field: string): ReadonlyArray<string> =>
@@ -53,6 +35,7 @@ export const fieldValue = (field: string): ValueReader["valueOf"] => {
     const text = payload.toString()
     const json = text.length > shortText ? readLazily(text) : readJson(text)
     if (json instanceof JsonFault) return keys.length === 0 ? chartedNumber(text) : undefined
-    return chartedNumber(keys.reduce(partOf, json))
+    const value = keys.reduce(partOf, json)
+    return chartedNumber(value instanceof Decimal ? value.text : value)
   }
 }

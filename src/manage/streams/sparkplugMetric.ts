@@ -6,7 +6,8 @@ import { MetricNames, noNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { ProtobufFault, ValueCount } from "../../mqtt/sparkplug/readProtobuf.ts"
 import type { StreamCursor } from "../../stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
-import { chartedNumber, type ValueReader } from "./fieldValue.ts"
+import { chartedNumber } from "../topicTree/chartedNumber.ts"
+import type { ValueReader } from "./fieldValue.ts"
 
 /** Decoding this many values takes some 10 ms. A larger payload is skipped. */
 const mostValues = 50_000

@@ -3,6 +3,7 @@
 import { useEffect, useRef } from "preact/hooks"
 import type { Chart } from "../../../manage/streams/api.ts"
 import { ask, messageOf, withQuery } from "../../state/api.ts"
+import { texts } from "../../texts.ts"
 import type { ChartedField } from "../address.ts"
 import { numberIn } from "../fields.ts"
 import { useValues } from "../useValues.ts"
@@ -45,9 +46,10 @@ let queue: Promise<unknown> = Promise.resolve()
 const readCurve = async (path: string, report: Props["report"]): Promise<number> => {
   const begun = performance.now()
   try {
-    const { interval_millis: width, missing, points, until } = await ask<Chart>(path)
+    const { interval_millis: width, lost, missing, points, until } = await ask<Chart>(path)
     const centred = points.map((point) => ({ ...point, time: Math.min(until, point.time + width / 2) }))
-    report({ points: centred, until, missing })
+    const damaged = lost.filter(({ reason }) => reason === "damaged").map(({ node }) => node)
+    report({ points: centred, until, missing, ...(damaged.length > 0 && { fault: texts.chart.damaged(damaged) }) })
     return Math.max(Math.min(width, longestPauseMillis), (performance.now() - begun) * pauseFactor)
   } catch (fault) {
     report({ points: [], fault: messageOf(fault) })

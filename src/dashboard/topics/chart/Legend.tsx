@@ -4,17 +4,15 @@ import { Name, Text, Time } from "../../widgets/Text.tsx"
 import { type ChartedField, keyOf, openTopic, removeFromChart } from "../address.ts"
 import { nameOf } from "../fields.ts"
 import { type Axis, type Curve, nearestPoint, type Point } from "./Curve.ts"
+import { valueText } from "./valueText.ts"
 
 const t = texts.chart
 
-const exact = new Intl.NumberFormat(undefined, { maximumSignificantDigits: 17 })
-const fine = new Intl.NumberFormat(undefined, { maximumSignificantDigits: 15 })
-
-/** A mean gets two more digits than the distance from minimum to maximum needs. */
+/** A mean is rounded to about a tenth of the distance from minimum to maximum. */
 const meanText = ({ max, mean, min }: Point): string => {
-  if (min === max) return exact.format(min)
+  if (min === max) return valueText(min)
   const step = 10 ** (Math.floor(Math.log10(max - min)) - 1)
-  return fine.format(Math.round(mean / step) * step)
+  return valueText(Math.round(mean / step) * step)
 }
 
 export interface Entry {
@@ -53,7 +51,7 @@ const Reading = ({ of }: { readonly of: Point | undefined }) =>
     <p>
       <strong>{meanText(of)}</strong>{" "}
       <span class="quiet">
-        {of.min < of.max && `${t.between(exact.format(of.min), exact.format(of.max))} · `}
+        {of.min < of.max && `${t.between(valueText(of.min), valueText(of.max))} · `}
         <Time at={of.time} />
       </span>
     </p>

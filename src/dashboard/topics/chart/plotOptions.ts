@@ -3,21 +3,23 @@
 import uPlot from "uplot"
 import { type Axis, type Curve, isSwitch } from "./Curve.ts"
 import type { Span } from "./ranges.ts"
+import { valueText } from "./valueText.ts"
 
 const dates = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat(undefined, options)
 const [seconds, minutes] = [dates({ timeStyle: "medium" }), dates({ timeStyle: "short" })]
 const days = dates({ month: "short", day: "numeric" })
-const digits = new Intl.NumberFormat(undefined, { maximumSignificantDigits: 15 })
 
 const timeLabel = (millis: number, step: number): string => {
   const isMidnight = new Date(millis).setHours(0, 0, 0, 0) === millis
   return (isMidnight ? days : step < 60_000 ? seconds : minutes).format(millis)
 }
 
-const numberLabel = (value: number): string => Math.abs(value) < 1e15 ? digits.format(value) : value.toExponential()
+/** uPlot finds no labels for larger numbers. A curve that has them leaves the chart. */
+const largest = 1e30
 
-const withMargin: uPlot.Range.Function = (_, min: number | null, max: number | null) => {
-  if (min === null || max === null) return [0, 1]
+const withMargin: uPlot.Range.Function = (_, lowest: number | null, highest: number | null) => {
+  if (lowest === null || highest === null) return [0, 1]
+  const [min = 0, max = 0] = [lowest, highest].map((value) => Math.max(-largest, Math.min(largest, value)))
   const margin = Math.max((max - min) / 12, Math.abs(max) * (min === max ? 0.02 : 1e-9)) || 1
   return [min - margin, max + margin]
 }
@@ -55,7 +57,7 @@ export const plotOptions = ({ axes, curves, element, span }: PlotSettings): uPlo
       side: scale === "left" ? 3 : 1,
       grid: { ...grid, show: scale === "left" },
       space: 36,
-      values: (_, values) => values.map(numberLabel),
+      values: (_, values) => values.map(valueText),
       size: (_, texts: ReadonlyArray<string> | null) =>
         14 + 7 * Math.max(1, ...texts?.map(({ length }) => length) ?? [])
     }
