@@ -1,35 +1,66 @@
-// Makes the two pictures of the README from a running broker. With pngquant they are a third of the size.
-//   node_modules/.bin/bun scripts/dashboard/pictures.ts [seconds for the curves to grow, default 300]
+// Makes the two pictures of the README from running brokers. With pngquant they are a third of the size.
+//   node_modules/.bin/bun scripts/dashboard/pictures.ts [topics] [clients]
 import { spawnSync } from "node:child_process"
 import * as path from "node:path"
+import type { Page } from "playwright-core"
 import { startChromium } from "./chromium.ts"
 import { startExamplePlant } from "./examplePlant.ts"
+import { recordedDay } from "./recordedDay.ts"
+import { startBroker } from "./startBroker.ts"
 
-const browser = await startChromium()
-const broker = await startExamplePlant()
-try {
-  const page = await browser.newPage({ viewport: { width: 1280, height: 860 }, locale: "en-GB", colorScheme: "dark" })
-  const shoot = async (name: string) => {
-    const file = path.resolve(import.meta.dirname, `../../docs/pictures/${name}.png`)
-    await page.mouse.move(0, 0)
-    await page.waitForTimeout(2_000)
+const shoot = async (page: Page, name: string): Promise<void> => {
+  const file = path.resolve(import.meta.dirname, `../../docs/pictures/dashboard-${name}.png`)
+  await page.waitForTimeout(2_000)
+  await page.screenshot({ path: file })
+  spawnSync("pngquant", ["--force", "--strip", "--nofs", "--output", file, file])
+  console.log(file)
+}
+
+const topics = async (page: Page): Promise<void> => {
+  const { files, settings } = await recordedDay("emqttd@home")
+  const broker = await startBroker(settings, files)
+  try {
+    await page.emulateMedia({ colorScheme: "dark" })
+    await page.goto(await broker.loginLink())
+    await page.getByRole("button", { name: "Topics" }).click()
+    for (const level of ["tele", "heat-pump", "zigbee2mqtt", "office"]) {
+      await page.getByRole("tree").getByText(level, { exact: true }).click()
+    }
+    for (const field of ["temperature:", "humidity:", "window_open:"]) {
+      await page.getByRole("button", { name: field }).click()
+    }
+    await page.getByRole("region", { name: "Chart" }).locator("strong").nth(2).waitFor()
     await page.evaluate(() => scrollTo(0, 0))
-    await page.screenshot({ path: file })
-    spawnSync("pngquant", ["--force", "--strip", "--nofs", "--output", file, file])
-    console.log(file)
+    await page.mouse.move(772, 240)
+    await shoot(page, "topics")
+  } finally {
+    await broker.stop()
   }
-  await page.goto(await broker.loginLink())
-  await page.getByRole("button", { name: "Topics" }).click()
-  for (const level of ["plant", "boiler", "line-a", "state"]) {
-    await page.getByRole("tree").getByText(level, { exact: true }).click()
-  }
-  await page.waitForTimeout(Number(process.argv[2] ?? 300) * 1000)
-  await shoot("dashboard-topics")
+}
 
-  await page.emulateMedia({ colorScheme: "light" })
-  await page.getByRole("button", { name: "pump-7" }).click()
-  await shoot("dashboard-clients")
+const clients = async (page: Page): Promise<void> => {
+  const broker = await startExamplePlant()
+  try {
+    await page.emulateMedia({ colorScheme: "light" })
+    await page.goto(await broker.loginLink())
+    await page.getByRole("navigation").getByRole("button", { name: "Clients" }).click()
+    // The rates of the clients need some time.
+    await page.waitForTimeout(20_000)
+    await page.getByRole("button", { name: "pump-7" }).click()
+    await page.mouse.move(0, 0)
+    await shoot(page, "clients")
+  } finally {
+    await broker.stop()
+  }
+}
+
+const wanted = process.argv.slice(2)
+const browser = await startChromium()
+try {
+  for (const [name, make] of Object.entries({ topics, clients })) {
+    if (wanted.length > 0 && !wanted.includes(name)) continue
+    await make(await browser.newPage({ viewport: { width: 1280, height: 860 }, locale: "en-GB" }))
+  }
 } finally {
   await browser.close()
-  await broker.stop()
 }
