@@ -68,7 +68,8 @@ export const topicTexts = {
     full: (most: number) => `The chart has ${most} fields already. Remove one first.`,
     range: "Range",
     rangeName: (range: string) => range === "all" ? "All" : range.replace(/\D/, " $&").replace("m", "min"),
-    damaged: (nodes: ReadonlyArray<string>) => `Values are missing, because the store of ${nodes.join(", ")} is damaged.`,
+    damaged: (nodes: ReadonlyArray<string>) =>
+      `Values are missing, because the store of ${nodes.join(", ")} is damaged.`,
     rightAxis: "right axis",
     noValues: "No value in this range.",
     between: (min: string, max: string) => `${min} to ${max}`,
