@@ -18,6 +18,7 @@ export interface JsonSchema {
   readonly prefixItems?: ReadonlyArray<JsonSchema>
   readonly properties?: Readonly<Record<string, JsonSchema>>
   readonly required?: ReadonlyArray<string>
+  readonly examples?: ReadonlyArray<unknown>
   readonly minimum?: number
   readonly minLength?: number
   readonly minItems?: number

@@ -15,6 +15,7 @@ export const exampleOf = (schema: JsonSchema, schemas: Schemas, name = "name", d
     const target = schemas[$ref.slice($ref.lastIndexOf("/") + 1)]
     return target === undefined || depth > deepest ? {} : exampleOf(target, schemas, name, depth + 1)
   }
+  if (schema.examples !== undefined) return schema.examples[0]
   if (choices !== undefined) return choices[0]
   if (anyOf !== undefined) return anyOf[0] === undefined ? null : exampleOf(anyOf[0], schemas, name, depth + 1)
   switch (type) {

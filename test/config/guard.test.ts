@@ -36,6 +36,8 @@ describe("each setting that can be stored and takes a free text", () => {
     streams: "filters",
     bridges: "client_id username password server_name alpn user local_status_topic remote_status_topic",
     "bridges.topics": "filter local_prefix remote_prefix",
+    "rewrite.rules": "filter pattern to",
+    "auto_subscribe.topics": "filter",
     access: "refused_subscriptions",
     auth_jwt: "secret algorithms issuer audience claim_client_id claim_user_name claim_superuser claim_acl",
     auth_http: "auth_req_params super_req_params acl_req_params headers",
@@ -192,8 +194,8 @@ describe("a stored address", () => {
 describe("a changed address", () => {
   const keysRefused = (stored: Values, change: Values) =>
     changeFaults(
-      confinedSettings(stored, fixed),
-      confinedSettings({ ...stored, ...change }, fixed),
+      confinedSettings(stored),
+      confinedSettings({ ...stored, ...change }),
       Object.keys(change)
     )
       .map(({ key }) => key)

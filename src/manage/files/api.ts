@@ -26,10 +26,13 @@ export const ListedFile = Schema.Struct({
 
 export const FilesList = Schema.Struct({ files: Schema.Array(ListedFile) })
 
+const examplePem =
+  "-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEAM8Yr63Ve32EMuBtyhCpwPuFL6jd1V58WFwvXYfEQ6ys=\n-----END PUBLIC KEY-----\n"
+
 export const NewFile = Schema.Struct({
   /** The name of the original, such as "server.crt". */
   name: Schema.String,
-  content: Schema.String,
+  content: Schema.String.annotate({ examples: [examplePem] }),
   /** Use "base64" for the bytes of a file whose form you do not know. */
   encoding: Schema.optional(Schema.Literals(["plain", "base64"]))
 })

@@ -42,7 +42,7 @@ export const SinkTrial = Schema.Struct({ ok: Schema.Boolean, steps: Schema.Array
 const Example = Schema.Struct({ topic: Schema.String, payload: Schema.String })
 
 export const RuleDraft = Schema.Struct({
-  sql: Schema.String,
+  sql: Schema.String.annotate({ examples: [`SELECT payload.temp AS temp FROM "sensors/#"`] }),
   template: Schema.optional(Schema.String),
   /** Messages to try before the recent ones. */
   messages: Schema.optional(Schema.Array(Example))
