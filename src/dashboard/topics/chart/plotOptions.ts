@@ -17,11 +17,15 @@ const timeLabel = (millis: number, step: number): string => {
 /** uPlot finds no labels for larger numbers. A curve that has them leaves the chart. */
 const largest = 1e30
 
-const withMargin: uPlot.Range.Function = (_, lowest: number | null, highest: number | null) => {
+/** Switches beside other curves get this part of the height, at the bottom. */
+const switchShare = 0.16
+
+/** `free` is the part of the height that stays empty below the curves. */
+const withMargin = (free: number): uPlot.Range.Function => (_, lowest: number | null, highest: number | null) => {
   if (lowest === null || highest === null) return [0, 1]
   const [min = 0, max = 0] = [lowest, highest].map((value) => Math.max(-largest, Math.min(largest, value)))
   const margin = Math.max((max - min) / 12, Math.abs(max) * (min === max ? 0.02 : 1e-9)) || 1
-  return [min - margin, max + margin]
+  return [max + margin - (max - min + 2 * margin) / (1 - free), max + margin]
 }
 
 /** Each curve has three series: mean, maximum and minimum. The first list has the times. */
@@ -45,6 +49,7 @@ export const plotOptions = ({ axes, curves, element, span }: PlotSettings): uPlo
   const grid = { stroke: colour("line"), width: 1 }
   const labels = { stroke: colour("quiet"), font: `12px ${style.fontFamily}`, ticks: { show: false }, gap: 8 }
   const onlySwitches = !axes.includes("switch") && curves.some(isSwitch)
+  const free = axes.includes("switch") ? switchShare : 0
 
   const numberAxis = (scale: Axis): uPlot.Axis => {
     const [only, ...others] = axes.flatMap((axis, at) => axis === scale ? [at] : [])
@@ -56,8 +61,13 @@ export const plotOptions = ({ axes, curves, element, span }: PlotSettings): uPlo
       scale,
       side: scale === "left" ? 3 : 1,
       grid: { ...grid, show: scale === "left" },
-      space: 36,
-      values: (_, values) => values.map(valueText),
+      space: 30,
+      filter: (plot, values) => {
+        const { max = 0, min = 0 } = plot.scales[scale] ?? {}
+        return values.map((value) => value < min + (max - min) * free ? null : value)
+      },
+      values: (_, values: ReadonlyArray<number | null>) =>
+        values.map((value) => value === null ? "" : valueText(value)),
       size: (_, texts: ReadonlyArray<string> | null) =>
         14 + 7 * Math.max(1, ...texts?.map(({ length }) => length) ?? [])
     }
@@ -68,7 +78,17 @@ export const plotOptions = ({ axes, curves, element, span }: PlotSettings): uPlo
     const paths = isSwitch(curve) ? uPlot.paths.stepped?.({ align: 1 }) : undefined
     const shared = { scale: axes[at] ?? "left", ...(paths && { paths }) }
     const edge = { ...shared, width: 0, points: { show: false } }
-    return [{ ...shared, stroke, width: 1.75, points: { size: 5, fill: stroke } }, edge, edge]
+    return [
+      {
+        ...shared,
+        ...(paths && { fill: `${stroke}30`, fillTo: 0 }),
+        stroke,
+        width: 1.75,
+        points: { size: 5, fill: stroke }
+      },
+      edge,
+      edge
+    ]
   }
 
   return {
@@ -85,16 +105,16 @@ export const plotOptions = ({ axes, curves, element, span }: PlotSettings): uPlo
     },
     scales: {
       x: { range: () => [...span()] },
-      left: { range: withMargin },
-      right: { range: withMargin },
-      switch: { range: [-0.15, 8] }
+      left: { range: withMargin(free) },
+      right: { range: withMargin(free) },
+      switch: { range: [-0.1, 1.3 / switchShare] }
     },
     axes: [
       {
         ...labels,
         grid,
         size: 30,
-        space: 76,
+        space: 88,
         values: (_plot, times, _axis, _space, step) => times.map((time) => timeLabel(time, step))
       },
       numberAxis("left"),
