@@ -40,7 +40,7 @@ export interface RunningBroker {
   }>
   /** The settings in force, with the stored ones. */
   readonly currentSettings: Settings
-  readonly nodeSettings: Pick<NodeSettings, "inForce" | "loaded" | "previewReload" | "reload">
+  readonly nodeSettings: Pick<NodeSettings, "inForce" | "previewReload" | "reload">
   /** Makes a link that logs a browser in. Fails if no browser can reach the broker. */
   readonly loginLink: Effect.Effect<{ readonly url: string }, unknown>
   /** Runs when an administrator asks for a reload. start.ts sets it. */
@@ -105,7 +105,6 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, vers
       changeLogLevel,
       hasAllWorkers,
       logTail,
-      loaded: () => nodeSettings.loaded,
       previewReload: Effect.suspend(() =>
         previewReload((next) => nodeSettings.previewReload(next), nodeSettings.inForce.base, readAgain)
       )

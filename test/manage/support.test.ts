@@ -28,7 +28,7 @@ const ask = async (method: string, path: string, body?: object) => {
 describe("the log level", () => {
   it("changes at once, for the log and for the program that writes it", async () => {
     const changes: Array<string> = []
-    broker.broker.program = { loaded: () => [], changeLogLevel: (level) => changes.push(level) }
+    broker.broker.program = { changeLogLevel: (level) => changes.push(level) }
     const { log } = broker.broker.services
     log.info("an event before", {})
     expect(await ask("PUT", "log/level", { level: "info" })).toEqual({ status: 200, body: { level: "info" } })

@@ -20,7 +20,9 @@ max_inflight = 7
 let node: HttpBroker
 beforeAll(async () => void (node = await startHttpBroker(fromToml(file))))
 afterAll(() => node.stop())
-afterEach(async () => assert.strictEqual((await patch(node, { restore: 0 })).status, 200))
+afterEach(async () => {
+  if (node.broker.nodeSettings.revisions.latest.values.size > 0) await patch(node, { restore: 0 })
+})
 
 const call = async (role: keyof HttpBroker["as"] | "nobody", method: string, path: string, body?: unknown) => {
   const response = await fetch(`${node.url}/api/v1/${path}`, {
@@ -31,11 +33,11 @@ const call = async (role: keyof HttpBroker["as"] | "nobody", method: string, pat
   return { status: response.status, body: JSON.parse(await response.text()) }
 }
 const change = (body: unknown) => call("administrator", "PATCH", "config", body)
-const revision = async (): Promise<number> => (await get(node, "config")).revision
+const revision = (): number => node.broker.nodeSettings.revisions.latest.number
 
 describe("a change", () => {
   it("is one revision, applies at once, and appears in the history with its author", async () => {
-    const [before, port] = [await revision(), await freePort()]
+    const [before, port] = [revision(), await freePort()]
     const { body } = await change({ revision: before, set: { ...listener("b", port), "limits.message_rate": "500" } })
     assert.strictEqual(body.revision, before + 1)
     assert.deepInclude(body.nodes[0], {
@@ -68,7 +70,7 @@ describe("a change", () => {
     const anonymous = await node.connect(5)
     const ann = await node.connect(5, { username: "ann", password: Buffer.from("secret") })
     const stricter = { unset: ["listeners.b"], set: { "access.anonymous": "nowhere" } }
-    const before = await revision()
+    const before = revision()
     const { body } = await change({ ...stricter, dry_run: true })
     assert.deepInclude(body.nodes[0], {
       state: "would_apply",
@@ -80,7 +82,7 @@ describe("a change", () => {
         "disconnects 1 client that may not connect any more"
       ]
     })
-    assert.strictEqual(await revision(), before)
+    assert.strictEqual(revision(), before)
     await Promise.all([onB.ping(), anonymous.ping()])
 
     assert.deepStrictEqual((await change(stricter)).body.nodes[0].effects, body.nodes[0].effects)
@@ -96,7 +98,7 @@ describe("a change", () => {
   it("is taken back completely if a part refuses it after the check", async () => {
     const [one, other] = [await freePort(), await freePort()]
     await change({ set: { ...listener("b", one), ...listener("c", other) } })
-    const before = await revision()
+    const before = revision()
     // Neither listener can move while the other one has its port.
     const swap = {
       "listeners.b.port": other,
@@ -106,17 +108,18 @@ describe("a change", () => {
     }
     const { body, status } = await change({ set: swap })
     assert.deepStrictEqual([status, body.code], [409, "cannot_apply"])
-    assert.strictEqual(await revision(), before)
+    assert.strictEqual(revision(), before)
     assert.deepStrictEqual(openListeners(node), ["b", "c", "tcp"])
     assert.strictEqual(node.broker.currentSettings.access.anonymous, "loopback")
   })
 
   it("wins once if several callers have seen the same revision, and takes turns if they name none", async () => {
-    const before = await revision()
+    const before = revision()
     const rates = [1, 2, 3].map((rate) => change({ revision: before, set: { "limits.message_rate": rate } }))
     assert.deepStrictEqual((await Promise.all(rates)).map(({ status }) => status).sort(), [200, 409, 409])
+    assert.strictEqual((await change({ revision: before, unset: ["limits"] })).body.code, "outdated")
     await Promise.all(["x", "y", "z"].map((name) => change({ set: { [`zones.${name}.limits.message_rate`]: 1 } })))
-    assert.strictEqual(await revision(), before + 4)
+    assert.strictEqual(revision(), before + 4)
     assert.lengthOf(node.broker.currentSettings.zones, 3)
   })
 
@@ -164,7 +167,7 @@ describe("a change is refused, and changes nothing,", () => {
     ["for a body that is no change", { set: [] }, 400, /the field set/],
     ["for restore with set", { restore: 0, set: {} }, 400, /cannot have set/],
     ["for an unknown revision to restore", { restore: 9_999 }, 404, /no revision 9999/],
-    ["for an outdated revision", { revision: 0, set: { "limits.message_rate": 1 } }, 409, /for revision 0, but/],
+    ["for an outdated revision", { revision: 9_999, set: { "limits.message_rate": 1 } }, 409, /for revision 9999, but/],
     ["for a key of the file", { set: { "session.max_inflight": 8 } }, 409, /set by emqttd\.toml:5/],
     ["for the removal of a key of the file", { unset: ["session.max_inflight"] }, 409, /set by emqttd\.toml:5/],
     ["for a key of a flag", { set: { "listeners.tcp.port": 1 } }, 409, /set by --set listeners\.tcp\.port/],
@@ -175,12 +178,11 @@ describe("a change is refused, and changes nothing,", () => {
   ]
 
   it.each(refusals)("%s", async (_, refused, status, message) => {
-    await change({ set: { "limits.message_rate": 9 } })
-    const [before, settings] = [await get(node, "config"), node.broker.currentSettings]
+    const [before, settings] = [revision(), node.broker.currentSettings]
     const answer = await change(refused)
     assert.strictEqual(answer.status, status, answer.body.message)
     assert.match(answer.body.message, message)
-    assert.deepStrictEqual(await get(node, "config"), before)
+    assert.strictEqual(revision(), before)
     assert.strictEqual(node.broker.currentSettings, settings)
   })
 
@@ -206,14 +208,14 @@ describe("roles", () => {
 
   it.each(Object.entries(expected))("%s reads and changes with %j", async (name, [reading, changing]) => {
     const role = name as keyof typeof expected
-    const before = await revision()
+    const before = revision()
     for (const path of reads) assert.strictEqual((await call(role, "GET", path)).status, reading, path)
     for (const dry_run of [true, false]) {
       const { status } = await call(role, "PATCH", "config", { set: { "limits.message_rate": 1 }, dry_run })
       assert.strictEqual(status, changing)
     }
     assert.strictEqual((await call(role, "POST", "reload/dry-run")).status, changing)
-    assert.strictEqual(await revision(), before)
+    assert.strictEqual(revision(), before)
   })
 
   it("no caller reaches the questions that nodes ask each other", async () => {

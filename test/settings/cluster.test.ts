@@ -107,8 +107,11 @@ describe("stored settings in a cluster", () => {
     assert.deepStrictEqual([a, b, c].map(rateOf), [7, 7, 0])
     assert.match((await concerns(c)).join(), /^c@t: It has not applied revision 1: .* keeps revision 0/)
 
+    // A new node has no settings to keep, so it lets nobody in.
+    assert.deepStrictEqual((await cluster.startOne("d@t")).broker.addresses, [])
+
     addFile(c)
-    await Effect.runPromise(c.broker.nodeSettings.applyLatest)
+    await Effect.runPromise(c.broker.nodeSettings.applyLatest())
     assert.deepStrictEqual([rateOf(c), await concerns(c)], [7, []])
   })
 })

@@ -58,7 +58,15 @@ describe("stored settings", { timeout: 120_000 }, () => {
       `bridges.own.addresses=mqtt://127.0.0.1:${port}`,
       `bridges.own.topics=[{ filter = "a/#", direction = "out" }]`
     ]
-    const set = await run(["ctl", "config", "set", ...bridge, "bridges.own.start=manual", "auth_jwt.secret=-"], {
+    const set = await run([
+      "ctl",
+      "config",
+      "set",
+      ...bridge,
+      "bridges.own.start=manual",
+      "bridges.own.protocol=3.1.1",
+      "auth_jwt.secret=-"
+    ], {
       cwd,
       input: "hunter\n"
     })

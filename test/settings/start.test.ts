@@ -70,7 +70,7 @@ describe("a start", () => {
     assert.include(node.lines.join(), "stored settings not applied")
 
     await free()
-    await Effect.runPromise(node.broker.nodeSettings.applyLatest)
+    await Effect.runPromise(node.broker.nodeSettings.applyLatest())
     assert.deepStrictEqual([openListeners(node), await concerns(node)], [["b", "c", "tcp"], []])
   })
 

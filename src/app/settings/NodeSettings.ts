@@ -95,12 +95,15 @@ export class NodeSettings {
       if (this.faults.length > 0) this.logFaults()
       if (this.mode !== "on") return
       yield* this.noteApplied
-      yield* Effect.forkScoped(Effect.forever(Effect.andThen(next, this.applyLatest)))
+      yield* Effect.forkScoped(Effect.forever(Effect.andThen(next, this.applyLatest())))
     })
   }
 
-  /** Does nothing if the latest revision is in force. */
-  get applyLatest(): Effect.Effect<void> {
+  /**
+   * Does nothing if the latest revision is in force. A new node that `isStarting` has no former settings to keep. If it
+   * cannot apply the revision, it takes those tables that work.
+   */
+  applyLatest({ isStarting = false } = {}): Effect.Effect<void> {
     return this.exclusively(Effect.gen({ self: this }, function* () {
       const { latest } = this.revisions
       const former = this.attempt
@@ -110,6 +113,10 @@ export class NodeSettings {
       if (Result.isSuccess(applied)) return yield* this.noteApplied
       const faults = applied.failure.faults.map(faultLine)
       this.attempt = { revision: latest, foreseen: nothingForeseen, faults, wasUndone: applied.failure.wasUndone }
+      if (isStarting && this.inForce.revision === noRevision) {
+        this.inForce = yield* usableSettings(this.inForce.base, [latest], this.faultsOf)
+        yield* this.give(this.inForce.loaded)
+      }
       if (former.revision.id !== latest.id || former.faults.join() !== faults.join()) this.logFaults()
     }))
   }

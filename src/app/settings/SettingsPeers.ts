@@ -98,7 +98,7 @@ export class SettingsPeers {
       Effect.timeoutOption(catchUpMillis / 2),
       Effect.andThen(() => Effect.forEach([...peers.keys()], latestOf, { concurrency: "unbounded" })),
       Effect.timeoutOption(catchUpMillis),
-      Effect.andThen(own.applyLatest)
+      Effect.andThen(own.applyLatest({ isStarting: true }))
     )
   }
 

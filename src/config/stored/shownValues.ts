@@ -34,11 +34,14 @@ export interface ValueDifference {
 
 /** A changed secret is listed, although it looks the same on both sides. */
 export const differenceOf = (before: StoredValues, after: StoredValues): ReadonlyArray<ValueDifference> =>
-  [...new Set([...before.keys(), ...after.keys()])].sort().flatMap((key) => {
-    const [former, next] = [before.get(key), after.get(key)]
-    return isDeepStrictEqual(former, next) ? [] : [{
-      key,
-      ...(former !== undefined && { before: shownValue(key, former) }),
-      ...(next !== undefined && { after: shownValue(key, next) })
-    }]
-  })
+  [...new Set([...before.keys(), ...after.keys()])]
+    .filter((key) => before.get(key) !== after.get(key) && !isDeepStrictEqual(before.get(key), after.get(key)))
+    .sort()
+    .map((key) => {
+      const [former, next] = [before.get(key), after.get(key)]
+      return {
+        key,
+        ...(former !== undefined && { before: shownValue(key, former) }),
+        ...(next !== undefined && { after: shownValue(key, next) })
+      }
+    })

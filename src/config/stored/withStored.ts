@@ -8,7 +8,7 @@ import type { KeyFault } from "../guard/tablesOf.ts"
 import { namesListeners } from "../listenerDefaults.ts"
 import type { LoadedSettings } from "../loadSettings.ts"
 import { defaultWebSocketListener, type Settings } from "../Settings.ts"
-import { assignmentSource, type SettingsSource } from "../SettingsSource.ts"
+import { assignmentSource, fileSource, type SettingsSource } from "../SettingsSource.ts"
 import { workerSettings } from "../workerSettings.ts"
 import { isWithinTable } from "./keys.ts"
 import type { StoredValues } from "./Revision.ts"
@@ -27,8 +27,10 @@ export const fixedAt = (base: LoadedSettings, key: string): string | undefined =
 export const valuesInEffect = (base: LoadedSettings, values: StoredValues): StoredValues =>
   new Map([...values].filter(([key]) => fixedAt(base, key) === undefined))
 
-export const storedSource = (values: StoredValues): SettingsSource =>
-  assignmentSource([...values].map(([key, value]) => ({ path: key.split("."), value, origin: storedOrigin })))
+export const storedSource = (values: StoredValues): SettingsSource => {
+  const { tree } = assignmentSource([...values].map(([key, value]) => ({ path: key.split("."), value, origin: "" })))
+  return fileSource(storedOrigin, tree, new Map())
+}
 
 /** True if the default WebSocket listener exists, although stored values name listeners. In a file they would close it. */
 export const keepsWebSocket = (base: LoadedSettings, values: StoredValues): boolean =>

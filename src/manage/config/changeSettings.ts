@@ -63,6 +63,7 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   const settles = revisions.unsettled.map(({ id }) => id)
   if (dry_run) return { ...answer, nodes: yield* settingsPeers.previews(values) }
   if (difference.length === 0 && (restored === undefined || settles.length === 0)) return { ...answer, nodes: [] }
+  if (node.isClosing) return yield* new Refused({ message: "the node is shutting down", code: "cannot_apply" })
   if (journal.failing !== null) {
     return yield* new Refused({
       message: `the store takes no changes: ${journal.failing.message}`,

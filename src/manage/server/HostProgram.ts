@@ -1,7 +1,6 @@
 // The interface between the management API and the program that started the broker. cli/start.ts implements it, because
 // only the program knows where the settings come from, and it owns the logger.
 import { Effect } from "effect"
-import type { SettingsWithOrigin } from "../../config/listSettings.ts"
 import type { LogLevel } from "../../config/Settings.ts"
 import { Refused } from "../faults.ts"
 import type { ReloadPreview } from "../node/api.ts"
@@ -9,8 +8,6 @@ import { LogTail } from "../support/LogTail.ts"
 
 export interface HostProgram {
   readonly logTail: LogTail
-  /** The settings of the last reload, then those of the start. */
-  readonly loaded: () => ReadonlyArray<SettingsWithOrigin & { readonly file: string | undefined }>
   /** Reads the settings again, and says what a reload would do. */
   readonly previewReload: Effect.Effect<ReloadPreview, Refused>
   readonly changeLogLevel: (level: LogLevel) => void
@@ -21,7 +18,6 @@ export interface HostProgram {
 /** The default for brokers that a test or another program starts from settings alone. */
 export const noProgram: HostProgram = {
   logTail: new LogTail(),
-  loaded: () => [],
   previewReload: Effect.fail(new Refused({ message: "this broker cannot reload its settings" })),
   changeLogLevel: () => {},
   hasAllWorkers: () => false

@@ -30,8 +30,10 @@ export const handlers: Handlers<typeof SupportApi> = (node) => ({
   })
 })
 
-const settingsInForce = ({ currentSettings, program, services: { log } }: ManagedNode): ReadonlyArray<ListedSetting> =>
-  listSettings(currentSettings, program.loaded()).map((setting) =>
+const settingsInForce = (
+  { currentSettings, nodeSettings, services: { log } }: ManagedNode
+): ReadonlyArray<ListedSetting> =>
+  listSettings(currentSettings, nodeSettings.loaded).map((setting) =>
     setting.key === "log.level" && setting.value !== log.level
       ? { ...setting, value: log.level, origin: "changed while the node runs" }
       : setting
