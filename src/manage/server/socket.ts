@@ -4,14 +4,13 @@
 // Invariant: a socket file that another process listens on is never removed.
 import { Data, Deferred, Effect, Exit, type Scope } from "effect"
 import * as path from "node:path"
-import { nobodyKnown } from "../../access/rules/Rule.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { serveOnSocket } from "../../http/serveOnSocket.ts"
 import type { Supervisor } from "../../otp/Supervisor.ts"
 import { hasSocketFiles, probeSocket, removeSocket } from "../../platform/unixSocket.ts"
-import type { CallerFacts } from "../Caller.ts"
 import { lazyApi } from "./lazyApi.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
+import { socketCaller } from "./socketCaller.ts"
 
 /** The socket cannot be used. The message is one line for the operator. */
 export class AdminSocketUnusable extends Data.TaggedError("AdminSocketUnusable")<{ readonly message: string }> {}
@@ -59,14 +58,6 @@ const asOwner = (node: ManagedNode) => {
     api(request, socketCaller).catch((defect: unknown) =>
       Response.json({ _tag: "Failed", message: `the node failed to answer: ${String(defect)}` }, { status: 500 })
     )
-}
-
-/** Only root and the broker's user can open the socket. */
-export const socketCaller: CallerFacts = {
-  name: "ctl",
-  role: "administrator",
-  subject: { ...nobodyKnown("emqttd-ctl"), superuser: true },
-  mountpoint: ""
 }
 
 /** Serves as a child of the supervision tree. The socket is open when this returns, and again after a crash. */
