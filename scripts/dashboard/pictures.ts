@@ -5,7 +5,7 @@ import * as path from "node:path"
 import type { Page } from "playwright-core"
 import { startChromium } from "./chromium.ts"
 import { startExamplePlant } from "./examplePlant.ts"
-import { recordedDay } from "./recordedDay.ts"
+import { readingsAt, recordedDay } from "./recordedDay.ts"
 import { startBroker } from "./startBroker.ts"
 
 const shoot = async (page: Page, name: string): Promise<void> => {
@@ -20,6 +20,10 @@ const topics = async (page: Page): Promise<void> => {
   const { files, settings } = await recordedDay("emqttd@home")
   const broker = await startBroker(settings, files)
   try {
+    const bridge = await broker.connect("bridge")
+    for (const [topic, reading] of Object.entries(readingsAt(24 * 60))) {
+      await bridge.publishAsync(topic, JSON.stringify(reading), { qos: 1, retain: true })
+    }
     await page.emulateMedia({ colorScheme: "dark" })
     await page.goto(await broker.loginLink())
     await page.getByRole("button", { name: "Topics" }).click()

@@ -34,11 +34,12 @@ const withSucrase = async (entry: string): Promise<string> => {
   const modules: Array<string> = []
   for (const file of files) {
     const source = await readFile(file, "utf8")
-    const code = file.endsWith(".cjs.js") ? source : file.endsWith(".mjs") ? withRequire(source) : transform(source, {
+    const code = file.endsWith(".mjs") ? withRequire(source) : transform(source, {
       transforms: file.endsWith(".tsx") ? ["typescript", "jsx", "imports"] : ["typescript", "imports"],
       jsxRuntime: "automatic",
       jsxImportSource: "preact",
       production: true,
+      preserveDynamicImport: true,
       disableESTransforms: true
     }).code
     const linked = code.replace(/(?<= = )require\(["']([^"']+)["']\)/g, (_, name: string) => {
@@ -46,9 +47,9 @@ const withSucrase = async (entry: string): Promise<string> => {
       if (!files.includes(imported)) files.push(imported)
       return `require(${files.indexOf(imported)})`
     })
-    modules.push(`(module, exports = module.exports) => {${linked}\n}`)
+    modules.push(`(exports) => {${linked}\n}`)
   }
   return `const modules = [${modules.join(",\n")}], loaded = []
-const require = (index) => (loaded[index] ?? modules[index](loaded[index] = { exports: {} }), loaded[index].exports)
+const require = (index) => (loaded[index] ?? modules[index](loaded[index] = {}), loaded[index])
 require(0)`
 }

@@ -25,7 +25,7 @@ export const parts = [
 export const patient = { timeout: 400_000 }
 
 const ownPaths =
-  /^(?:|login|logout|dashboard\/(?:page\.js|page\.css|icon\.svg|login|live|change)|api\/v1\/.*)(?:[?#].*)?$/
+  /^(?:|login|logout|dashboard\/(?:(?:page|uplot)\.js|page\.css|icon\.svg|login|live|change)|api\/v1\/.*)(?:[?#].*)?$/
 
 export const openPage = async (browser, base: string, link = `${base}/`, options = {}) => {
   const page = await browser.newPage({

@@ -2,6 +2,7 @@
 // src/dashboard/ when a browser asks for the first time.
 import { Buffer } from "node:buffer"
 import { readdir, readFile } from "node:fs/promises"
+import { createRequire } from "node:module"
 import { fileURLToPath } from "node:url"
 import { promisify } from "node:util"
 import { gzip } from "node:zlib"
@@ -25,9 +26,16 @@ const styleSheet = async (): Promise<Buffer> => {
   return Buffer.concat(await Promise.all([...inOrder].map((name) => readFile(source(name)))))
 }
 
+/** The page loads the chart library with its first chart, as a module. */
+const chartLibrary = async (): Promise<string> => {
+  const file = createRequire(import.meta.url).resolve("uplot/dist/uPlot.iife.min.js")
+  return `${await readFile(file, "utf8")}\nexport default uPlot`
+}
+
 export const dashboardFiles = async (): Promise<PackedFiles> =>
   typeof EMQTTD_DASHBOARD !== "undefined" ? EMQTTD_DASHBOARD : {
     "page.js": await packed(await bundleScript(source("main.tsx"))),
+    "uplot.js": await packed(await chartLibrary()),
     "page.css": await packed(await styleSheet()),
     "icon.svg": await packed(await readFile(source("icon.svg")))
   }

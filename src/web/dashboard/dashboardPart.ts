@@ -63,6 +63,7 @@ export const dashboardPart = (parts: DashboardParts): SitePart => {
     }],
     ["/logout", { POST: only(readers, (asked) => logOut(parts, asked)) }],
     ["/dashboard/page.js", { GET: ({ request }) => fileAnswer("page.js", request) }],
+    ["/dashboard/uplot.js", { GET: ({ request }) => fileAnswer("uplot.js", request) }],
     ["/dashboard/page.css", { GET: ({ request }) => fileAnswer("page.css", request) }],
     ["/dashboard/icon.svg", { GET: ({ request }) => fileAnswer("icon.svg", request) }],
     ["/dashboard/login", { GET: only(readers, (asked, caller) => describeLogin(parts, asked, caller)) }],

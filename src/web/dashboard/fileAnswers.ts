@@ -6,6 +6,7 @@ import { dashboardFiles, type PackedFiles } from "./dashboardFiles.ts"
 
 export const fileTypes = {
   "page.js": "text/javascript; charset=utf-8",
+  "uplot.js": "text/javascript; charset=utf-8",
   "page.css": "text/css; charset=utf-8",
   "icon.svg": "image/svg+xml"
 } as const

@@ -13,6 +13,7 @@ import { LiveCurve, StreamCurve } from "./CurveSource.tsx"
 import { Legend } from "./Legend.tsx"
 import { Plot } from "./Plot.tsx"
 import { defaultRange, isRange, offeredRanges, rangeOfSpan, type Span, spanOf } from "./ranges.ts"
+import { useUPlot } from "./useUPlot.ts"
 
 const t = texts.chart
 
@@ -28,6 +29,7 @@ const coveredBy = (curves: ReadonlyArray<Curve>): Span => {
 }
 
 export const ChartCard = ({ fields, streams }: Props) => {
+  const library = useUPlot()
   const [reported, setReported] = useState<ReadonlyMap<string, Curve>>(new Map())
   const [pointed, setPointed] = useState<number>()
   const keys = fields.map(keyOf)
@@ -56,15 +58,18 @@ export const ChartCard = ({ fields, streams }: Props) => {
     <div class="chart" ref={top}>
       <Card title={t.title} tools={<Tools offered={offeredRanges(used)} range={range} />}>
         {fields.map(sourceOf)}
-        {[...new Set(curves.map(({ fault }) => fault))].map((fault) => <Fault key={fault} of={fault} />)}
+        {[...new Set([library, ...curves].map(({ fault }) => fault))].map((fault) => <Fault key={fault} of={fault} />)}
         <MissingNodes of={curves.find(({ missing = [] }) => missing.length > 0)?.missing} />
-        <Plot
-          curves={curves}
-          axes={axes}
-          span={spanOf(range, coveredBy(curves))}
-          onPoint={setPointed}
-          onZoom={(span) => chooseRange(rangeOfSpan(span))}
-        />
+        {library.value === undefined ? <div class="plot" /> : (
+          <Plot
+            library={library.value}
+            curves={curves}
+            axes={axes}
+            span={spanOf(range, coveredBy(curves))}
+            onPoint={setPointed}
+            onZoom={(span) => chooseRange(rangeOfSpan(span))}
+          />
+        )}
         <Legend
           of={fields.map((field, at) => ({ field, curve: reported.get(keyOf(field)), axis: axes[at] }))}
           pointed={pointed}

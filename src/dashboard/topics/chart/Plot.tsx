@@ -1,14 +1,16 @@
 // Draws curves with uPlot. The pointer and the arrow keys choose a time, and dragging chooses a range.
 import { useLayoutEffect, useRef } from "preact/hooks"
-import uPlot from "uplot"
+import type uPlot from "uplot"
 import { useShared } from "../../state/Shared.ts"
 import { isDark } from "../../state/theme.ts"
 import { texts } from "../../texts.ts"
 import { type Axis, type Curve, isSwitch } from "./Curve.ts"
 import { plotData, plotOptions } from "./plotOptions.ts"
 import type { Span } from "./ranges.ts"
+import type { UPlot } from "./useUPlot.ts"
 
 interface Props {
+  readonly library: UPlot
   /** The plot takes new data whenever this is another list. */
   readonly curves: ReadonlyArray<Curve>
   readonly axes: ReadonlyArray<Axis>
@@ -31,7 +33,7 @@ const movePointer = (plot: uPlot, event: KeyboardEvent): void => {
 }
 
 export const Plot = (props: Props) => {
-  const { axes, curves, span } = props
+  const { axes, curves, library, span } = props
   const place = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot>(undefined)
   const latest = useRef(props)
@@ -51,8 +53,8 @@ export const Plot = (props: Props) => {
         if (width > 0) latest.current.onZoom([own.posToVal(left, "x"), own.posToVal(left + width, "x")])
       }]
     }
-    const options = plotOptions({ element, curves, axes, span: () => latest.current.span })
-    const made = plot.current = new uPlot({ ...options, hooks }, plotData(curves), element)
+    const options = plotOptions({ library, element, curves, axes, span: () => latest.current.span })
+    const made = plot.current = new library({ ...options, hooks }, plotData(library, curves), element)
     const resizing = new ResizeObserver(() =>
       made.setSize({ width: element.clientWidth, height: element.clientHeight })
     )
@@ -63,7 +65,7 @@ export const Plot = (props: Props) => {
     }
   }, [useShared(isDark), axes.join(), curves.map(isSwitch).join()])
 
-  useLayoutEffect(() => plot.current?.setData(plotData(curves)), [curves, ...span])
+  useLayoutEffect(() => plot.current?.setData(plotData(library, curves)), [curves, ...span])
 
   return (
     <div

@@ -1,8 +1,9 @@
 // Tells uPlot how to draw curves: a line for the mean, a band from minimum to maximum, and axes in the page's colours.
 // Invariant: uPlot gets no text of clients. It draws only numbers and times, on a canvas.
-import uPlot from "uplot"
+import type uPlot from "uplot"
 import { type Axis, type Curve, isSwitch } from "./Curve.ts"
 import type { Span } from "./ranges.ts"
+import type { UPlot } from "./useUPlot.ts"
 import { valueText } from "./valueText.ts"
 
 const dates = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat(undefined, options)
@@ -29,13 +30,14 @@ const withMargin = (free: number): uPlot.Range.Function => (_, lowest: number | 
 }
 
 /** Each curve has three series: mean, maximum and minimum. The first list has the times. */
-export const plotData = (curves: ReadonlyArray<Curve>): uPlot.AlignedData =>
-  uPlot.join(curves.map(({ points }) => [
+export const plotData = (library: UPlot, curves: ReadonlyArray<Curve>): uPlot.AlignedData =>
+  library.join(curves.map(({ points }) => [
     points.map(({ time }) => time),
     ...(["mean", "max", "min"] as const).map((name) => points.map((point) => point[name]))
   ]))
 
 export interface PlotSettings {
+  readonly library: UPlot
   /** The colours and the font come from the style of this element. */
   readonly element: HTMLElement
   readonly curves: ReadonlyArray<Curve>
@@ -43,7 +45,7 @@ export interface PlotSettings {
   readonly span: () => Span
 }
 
-export const plotOptions = ({ axes, curves, element, span }: PlotSettings): uPlot.Options => {
+export const plotOptions = ({ axes, curves, element, library, span }: PlotSettings): uPlot.Options => {
   const style = getComputedStyle(element)
   const colour = (name: string) => style.getPropertyValue(`--${name}`)
   const grid = { stroke: colour("line"), width: 1 }
@@ -75,7 +77,7 @@ export const plotOptions = ({ axes, curves, element, span }: PlotSettings): uPlo
 
   const seriesOf = (curve: Curve, at: number): Array<uPlot.Series> => {
     const stroke = colour(`curve-${at}`)
-    const paths = isSwitch(curve) ? uPlot.paths.stepped?.({ align: 1 }) : undefined
+    const paths = isSwitch(curve) ? library.paths.stepped?.({ align: 1 }) : undefined
     const shared = { scale: axes[at] ?? "left", ...(paths && { paths }) }
     const edge = { ...shared, width: 0, points: { show: false } }
     return [
