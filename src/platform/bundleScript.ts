@@ -27,6 +27,9 @@ const withRequire = (source: string): string =>
     .replace(/\bexport(\{[^}]*\})/g, (_, names) =>
       `Object.assign(exports, ${names.replace(/([\w$]+) as (\w+)/g, "$2:$1")})`)
 
+/** Sucrase keeps comments, which are an eighth of the compressed script. This removes those that begin a line. */
+const withoutComments = (source: string): string => source.replace(/^ *(?:\/\/.*|\/\*\*[^]*?\*\/)$/gm, "")
+
 const withSucrase = async (entry: string): Promise<string> => {
   // An import would put this development tool into the executable.
   const { transform }: typeof import("sucrase") = createRequire(entry)("sucrase")
@@ -34,7 +37,7 @@ const withSucrase = async (entry: string): Promise<string> => {
   const modules: Array<string> = []
   for (const file of files) {
     const source = await readFile(file, "utf8")
-    const code = file.endsWith(".mjs") ? withRequire(source) : transform(source, {
+    const code = file.endsWith(".mjs") ? withRequire(source) : transform(withoutComments(source), {
       transforms: file.endsWith(".tsx") ? ["typescript", "jsx", "imports"] : ["typescript", "imports"],
       jsxRuntime: "automatic",
       jsxImportSource: "preact",
