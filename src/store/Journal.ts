@@ -93,8 +93,11 @@ export class Journal implements Task {
   isOverQuota = false
   /** Called for every changed record, even if nothing is stored. The value is null if the record was deleted. */
   onRecord: ((kind: string, key: string, value: Uint8Array | null) => void) | null = null
-  /** Called before a batch goes to the writer, so that announced changes can still join it. */
-  beforeBatch: (() => void) | null = null
+  /**
+   * Called before a batch goes to the writer, so that announced changes can still join it. Returns true if changes that
+   * nobody waits for are held back. It is called again at the next tick then. With `needsAll` it holds none back.
+   */
+  beforeBatch: ((needsAll: boolean) => boolean) | null = null
   private readonly counters: Counters
   private readonly scheduler: Scheduler
   private readonly outage: Outage
@@ -489,7 +492,7 @@ export class Journal implements Task {
     const take = this.takeBatch
     if (take === null || (this.urgent === 0 && this.lazy === 0 && !this.beating)) return
     invariant(this.handed === null, "the writer gets a batch only when it has committed the one before")
-    this.beforeBatch?.()
+    const isHeldBack = this.beforeBatch?.(this.onIdle.length > 0) === true
     const batch = this.batch++
     const changes = this.forming.take(this.onUnstorable) ?? (this.beating ? noChanges : undefined)
     this.beating = false
@@ -497,7 +500,7 @@ export class Journal implements Task {
     this.urgentBefore = this.urgent
     this.urgent = this.awaited = 0
     clearTimeout(this.lingering)
-    this.lazy = this.ending.length
+    this.lazy = this.ending.length + Number(isHeldBack)
     for (const session of this.ending.splice(0, endingsAtOnce)) this.forming.end(session)
     // All changes of this batch were cancelled, so there is nothing to write.
     if (changes === undefined) return this.advance(batch)

@@ -139,9 +139,9 @@ export class Stream implements Subscriber {
     this.parts.log.warning("stream: message with QoS 0 not kept", { stream: this.name, topic, reason })
   }
 
-  /** Called before the journal closes its batch. */
-  recordRun(): void {
-    this.own?.recordRun()
+  /** See `Journal.beforeBatch`. */
+  recordRun(needsAll: boolean): boolean {
+    return this.own?.recordRun(needsAll) === true
   }
 
   /** Calls `watcher` for each matching message, until the returned function is called. */

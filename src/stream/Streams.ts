@@ -50,8 +50,10 @@ export class Streams {
     const segments = new SegmentReader(journal, blocks)
     this.local = new LocalSource({ ...this.parts, segments, streamOf: (name) => this.byName.get(name) })
     this.sources = new Sources(node, this.local, fork)
-    journal.beforeBatch = () => {
-      for (const stream of this.byName.values()) stream.recordRun()
+    journal.beforeBatch = (needsAll) => {
+      let isHeldBack = false
+      for (const stream of this.byName.values()) if (stream.recordRun(needsAll)) isHeldBack = true
+      return isHeldBack
     }
   }
 

@@ -22,7 +22,7 @@ const ownLog = () => [...node.broker.services.streams.find("s")?.logs.values() ?
 
 const seeded = (seed: number) => (below: number) => (seed = (seed * 48_271) % 2_147_483_647) % below
 const levels = ["a", "a!", "ab", "", "é", "😀", "\uffee", "z"]
-const filters = ["#", "t/#", "t/a", "t/a/#", "t/+/z", "+/é/+", "t/😀/#", "t//", "t/ab/ab", "t/none", "t"]
+const filters = ["#", "t/#", "t/a", "t/a/#", "t/+/z", "+/é/+", "t/😀/#", "t//", "t/ab/ab", "t/none", "t", "/#", "+"]
 
 describe("the log of a stream", () => {
   it.each([[1, "fsync"], [2, "memory"]] as const)(

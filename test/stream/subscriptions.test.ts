@@ -232,6 +232,16 @@ describe("a stream", () => {
     assert.strictEqual(stream()?.totals.notKept, 1)
   })
 
+  it("keeps a message with QoS 0 through a stop, and through a crash once it has waited for a second", async () => {
+    await (await start()).publish("t/a", "stop")
+    await node.restart()
+    await (await node.connect(4)).publish("t/a", "crash")
+    const [log] = stream()?.logs.values() ?? []
+    await eventually("the message is committed", () => log.readableEnd === log.head.end)
+    await node.crash()
+    assert.deepStrictEqual((await readAll(node.broker, "#")).payloads, ["stop", "crash"])
+  })
+
   it("is declared, changed and removed by a reload, and keeps its messages", async () => {
     await start((settings) => settings)
     const { broker } = node

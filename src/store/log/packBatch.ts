@@ -12,13 +12,14 @@ const inlineMaximum = 4096
 const noBody = () => {}
 
 /** Estimates the size of the packed batch. If the buffer had to grow, the copy would block the event loop. */
-const roomFor = ({ deliveries, deliveriesDone, deliveryStates, messages, retained }: Changes): number => {
+const roomFor = ({ deliveries, deliveriesDone, deliveryStates, messages, records, retained }: Changes): number => {
   let room = 256 + deliveries.length * 24 + Math.min(4096, (deliveriesDone.length + deliveryStates.length) * 20)
   for (const { topicFilter } of deliveries) room += topicFilter.length
   for (const { packet, publisher } of messages) room += 24 + publisher.length + packet.length
   for (const { message, topic } of retained) {
     room += 48 + topic.length + (message === null ? 0 : message.publisher.length + message.packet.length)
   }
+  for (const { key, kind, value } of records) room += 32 + 3 * (kind.length + key.length) + (value?.length ?? 0)
   return room
 }
 

@@ -92,6 +92,12 @@ export class RecordWriter {
     this.length += size
   }
 
+  /** Like `raw` for source[start..end), without the cost of a view. */
+  range(source: Buffer, start: number, end: number): void {
+    this.room(end - start)
+    this.length += source.copy(this.bytes, this.length, start, end)
+  }
+
   overwriteUint16(offset: number, value: number): void {
     this.view.setUint16(offset, value, true)
   }

@@ -1,6 +1,7 @@
 // The newest messages of a log, in memory and in the order in which they came. When the head is large or old enough, its
 // log cuts it into the blocks of a segment. Plain state of one StreamLog.
 // Invariant: written bytes never change, so the store and readers may keep views of them.
+import { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import { Items, mostItems, type Selection, writeItem } from "./items.ts"
@@ -12,6 +13,8 @@ export const blockBytes = 16 * 1024
 /** The topics of a head are sorted within one turn. */
 const mostTopics = 16_384
 
+const mostExpected = 4 * 1024 * 1024
+
 export class Head {
   /** The offset of the first message. */
   readonly first: number
@@ -19,13 +22,14 @@ export class Head {
   end: number
   firstTime = 0
   lastTime = 0
-  private readonly to = new RecordWriter()
+  private readonly to: RecordWriter
   private readonly starts: Array<number> = []
   private readonly topics: Array<string> = []
   /** The starts of the items of each topic. */
   private readonly byTopic = new Map<string, Array<number>>()
 
-  constructor(first: number) {
+  constructor(first: number, expectedBytes = 0) {
+    this.to = new RecordWriter(Math.min(mostExpected, 1024 + expectedBytes + (expectedBytes >> 6)))
     this.first = this.end = first
   }
 
@@ -86,14 +90,14 @@ export class Head {
       count: chosen.length,
       offset: (nth) => first + (chosen[nth] ?? 0),
       time: (nth) => items.time(startOf(nth)),
-      item: (nth) => items.bytes(startOf(nth))
+      copy: (nth, to) => items.copy(startOf(nth), to)
     }
   }
 
   /** Sorts the items by topic, so that the messages of one topic can be read without the others. */
   toBlocks(): ReadonlyArray<{ readonly bytes: Uint8Array; readonly lastTopic: string }> {
     const items = new Items(this.to.written())
-    const sorted = new Uint8Array(items.length)
+    const sorted = Buffer.allocUnsafeSlow(items.length)
     const blocks: Array<{ readonly bytes: Uint8Array; readonly lastTopic: string }> = []
     let blockStart = 0
     let filled = 0

@@ -93,7 +93,7 @@ export class SegmentReader {
           if (bytes === undefined) continue
           const items = new Items(bytes)
           for (let at = 0; at < items.length; at = items.end(at)) {
-            if (choice.matches(items.topic(at))) places.push(placeOf(items.index(at), blocks.length, at))
+            if (items.matches(at, choice)) places.push(placeOf(items.index(at), blocks.length, at))
           }
           blocks.push(items)
         }
@@ -143,6 +143,6 @@ const selectionOf = (
     count: places.length,
     offset: (nth) => first + Math.floor((places[nth] ?? 0) / (blockBytes * mostItems)),
     time: (nth) => blockOf(nth).time(startOf(nth)),
-    item: (nth) => blockOf(nth).bytes(startOf(nth))
+    copy: (nth, to) => blockOf(nth).copy(startOf(nth), to)
   }
 }

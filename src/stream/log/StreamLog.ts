@@ -22,6 +22,8 @@ import {
 
 /** A shorter run is written again with the next messages. So slow traffic does not make a record for each message. */
 const shortRunBytes = 1024
+/** Messages with QoS 0 that nobody reads wait this long for their run. Under load they are in a segment by then. */
+const gatherMillis = 1_000
 /** The room that a block takes in the store beside its items. */
 const blockOverhead = 256
 /** Times ascend within a segment. If the system's clock goes back by more than this, a new segment begins. */
@@ -44,7 +46,8 @@ export class StreamLog {
   private runKeys = new Set<string>()
   /** The offset at which the next run begins. */
   private runFrom: number
-  private hasUnrecorded = false
+  /** When the next run has to be recorded, by `performance.now`. Infinity: all messages are recorded. */
+  private runDueAt = Infinity
   /** The end of the log in each batch that may not be committed yet. */
   private readonly pending: Array<{ readonly batch: number; readonly end: number }> = []
   private committedEnd: number
@@ -114,14 +117,24 @@ export class StreamLog {
     if (now < this.head.lastTime - clockStepMillis) this.seal()
     const { head } = this
     head.append(message, Math.max(now, head.lastTime))
-    if (message.qos > 0 || !this.hasUnrecorded) this.journal.announce(message.qos > 0)
-    this.hasUnrecorded = true
+    if (this.runDueAt === Infinity) {
+      this.runDueAt = performance.now() + gatherMillis
+      this.journal.announce(false)
+    }
+    if (message.qos > 0) this.hurry()
     return head.end - 1
   }
 
-  /** Called before the journal closes its batch. */
-  recordRun(): void {
-    if (!this.hasUnrecorded) return
+  /** Returns a batch that has all messages so far, and that is committed soon. */
+  hurry(): number {
+    if (this.runDueAt !== Infinity) this.runDueAt = 0
+    return this.journal.announce(true)
+  }
+
+  /** See `Journal.beforeBatch`. */
+  recordRun(needsAll: boolean): boolean {
+    if (this.runDueAt === Infinity) return false
+    if (!needsAll && performance.now() < this.runDueAt) return true
     const { head, runFrom } = this
     const key = partKey(this.id, head.first, runFrom - head.first)
     const items = head.bytesFrom(runFrom)
@@ -129,6 +142,7 @@ export class StreamLog {
     this.runKeys.add(key)
     if (items.length >= shortRunBytes) this.runFrom = head.end
     this.recorded()
+    return false
   }
 
   /** Turns the head into a segment. */
@@ -148,11 +162,13 @@ export class StreamLog {
     this.runFrom = end
     this.formerHead = head
     this.addSegment(segment)
+    // If the head was large, the next one will be too. A buffer that grows would copy its items again and again.
+    this.head = new Head(end, head.bytes)
     this.recorded()
   }
 
   private recorded(): void {
-    this.hasUnrecorded = false
+    this.runDueAt = Infinity
     if (this.readableEnd < this.head.end) this.pending.push({ batch: this.journal.batch, end: this.head.end })
   }
 

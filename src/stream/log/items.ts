@@ -10,6 +10,7 @@ import { Shape } from "../../mqtt/publishLayout.ts"
 import { publishPropertiesSize, writePublishProperties } from "../../mqtt/publishProperties.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import type { RecordWriter } from "../../store/records/RecordWriter.ts"
+import type { TopicChoice } from "./TopicChoice.ts"
 
 /** The index has two bytes. */
 export const mostItems = 65_536
@@ -37,7 +38,7 @@ export const writeItem = (to: RecordWriter, index: number, time: number, message
     writePublishProperties(properties, bytes, 0)
     to.raw(bytes)
   }
-  to.raw(message.payload)
+  to.range(message.buffer, message.end - message.payloadLength, message.end)
   to.overwriteUint32(start, to.length - start)
 }
 
@@ -82,8 +83,14 @@ export class Items {
     return this.reader
   }
 
-  bytes(at: number): Uint8Array {
-    return this.buffer.subarray(at, this.end(at))
+  matches(at: number, choice: TopicChoice): boolean {
+    const from = this.fromTopic(at)
+    const size = from.skipShortText()
+    return choice.matchesAt(this.buffer, from.offset - size, from.offset)
+  }
+
+  copy(at: number, to: RecordWriter): void {
+    to.range(this.buffer, at, this.end(at))
   }
 }
 
@@ -92,5 +99,5 @@ export interface Selection {
   readonly count: number
   offset(nth: number): number
   time(nth: number): number
-  item(nth: number): Uint8Array
+  copy(nth: number, to: RecordWriter): void
 }

@@ -71,7 +71,7 @@ export class LocalSource implements LogSource {
     const stream = this.parts.streamOf(name)
     const all = [...stream?.logs.values() ?? []]
     // A new reader gets everything that was published before it, also with QoS 0.
-    if (all.some((log) => log.readableEnd < log.head.end)) yield* this.committed
+    for (const log of all) if (log.readableEnd < log.head.end) yield* this.committed(log)
     const from = Math.max(since, stream?.oldestAllowed ?? 0)
     const logs: Array<Answers["seek"]["logs"][number]> = []
     for (const log of all) {
@@ -121,7 +121,7 @@ export class LocalSource implements LogSource {
         if (selection.time(nth) > until) return page(true, true)
         if (to.length >= bytes) return page(false, false)
         to.float64(next++)
-        to.raw(selection.item(nth))
+        selection.copy(nth, to)
       }
       next = Math.max(next, Math.min(end, readableEnd))
     }
@@ -169,7 +169,7 @@ export class LocalSource implements LogSource {
       }
       return Effect.sync(stop)
     })
-    if (offset !== undefined && offset >= log.readableEnd) yield* awaitBatch(journal, journal.announce(true))
+    if (offset !== undefined && offset >= log.readableEnd) yield* awaitBatch(journal, log.hurry())
     return { next: Math.min(offset ?? Infinity, log.readableEnd) }
   }
 
@@ -212,11 +212,12 @@ export class LocalSource implements LogSource {
       : Effect.succeed({ stream, log })
   }
 
-  /** Waits for the changes so far, but not for a store that stalls. */
-  private readonly committed = Effect.callback<void>((resume) => {
-    const { journal } = this.parts
-    whenCommittedOrStalled(journal, journal.announce(true), () => resume(Effect.void))
-  })
+  /** Waits for the messages so far, but not for a store that stalls. */
+  private committed(log: StreamLog): Effect.Effect<void> {
+    return Effect.callback((resume) =>
+      whenCommittedOrStalled(this.parts.journal, log.hurry(), () => resume(Effect.void))
+    )
+  }
 }
 
 /** If `most` messages match, the part ends behind them. */

@@ -13,6 +13,21 @@ import type { Items } from "../log/items.ts"
 /** The two user properties without their values: identifier, name and both lengths. */
 const stampBytes = 5 + "ts".length + 5 + "key".length
 
+/** Small packets share a buffer, because making one costs more than filling it. */
+const slabBytes = 4096
+let slab = Buffer.alloc(0)
+let slabUsed = 0
+
+/** Returns the start of so many bytes in `slab`. */
+const reserve = (size: number): number => {
+  if (slabUsed + size > slab.length) {
+    slab = Buffer.allocUnsafeSlow(Math.max(slabBytes, size))
+    slabUsed = 0
+  }
+  slabUsed += size
+  return slabUsed - size
+}
+
 export class StreamMessage {
   /** When its node received the message, in ms since 1970. */
   readonly time: number
@@ -78,24 +93,28 @@ export class StreamMessage {
     const propertiesBytes = payloadStart - propertiesStart +
       (isStamped ? stampBytes + time.length + Buffer.byteLength(key) : 0)
     const identifierBytes = this.qos === 0 ? 0 : 2
-    const remaining = 2 + topicEnd - topicStart + identifierBytes + variableByteIntegerSize(propertiesBytes) +
-      propertiesBytes + end - payloadStart
-    const packet = Buffer.allocUnsafe(1 + variableByteIntegerSize(remaining) + remaining)
-    packet[0] = 0x30 | this.shape
-    let at = packet.writeUInt16BE(topicEnd - topicStart, writeVariableByteInteger(packet, 1, remaining))
+    // Without properties, the packet has the form in which MQTT 3 sends it.
+    const remaining = 2 + topicEnd - topicStart + identifierBytes + end - payloadStart +
+      (propertiesBytes === 0 ? 0 : variableByteIntegerSize(propertiesBytes) + propertiesBytes)
+    const size = 1 + variableByteIntegerSize(remaining) + remaining
+    const start = reserve(size)
+    const packet = slab
+    packet[start] = 0x30 | this.shape
+    let at = packet.writeUInt16BE(topicEnd - topicStart, writeVariableByteInteger(packet, start + 1, remaining))
     at += buffer.copy(packet, at, topicStart, topicEnd)
     if (identifierBytes > 0) at = packet.writeUInt16BE(1, at)
-    at = writeVariableByteInteger(packet, at, propertiesBytes)
+    if (propertiesBytes > 0) at = writeVariableByteInteger(packet, at, propertiesBytes)
     if (payloadStart > propertiesStart) at += buffer.copy(packet, at, propertiesStart, payloadStart)
     if (isStamped) at = writeUserProperty(packet, writeUserProperty(packet, at, "ts", time), "key", key)
     buffer.copy(packet, at, payloadStart, end)
 
     const interval = this.properties?.messageExpiryInterval
-    const shape = this.shape | Shape.Version5 | (interval === undefined ? 0 : Shape.Expiry)
+    const shape = this.shape | (propertiesBytes === 0 ? 0 : Shape.Version5) |
+      (interval === undefined ? 0 : Shape.Expiry)
     const receivedAt = this.time + clockOffset
     const expiresAt = interval === undefined ? 0 : Math.max(1, receivedAt + interval * 1000)
     const topic = topics.lookup(buffer, topicStart, topicEnd)
-    return new Message(topic, publisher, packet, 0, packet.length, end - payloadStart, shape, receivedAt, expiresAt)
+    return new Message(topic, publisher, packet, start, start + size, end - payloadStart, shape, receivedAt, expiresAt)
   }
 }
 
