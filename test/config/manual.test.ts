@@ -7,6 +7,7 @@ import * as path from "node:path"
 import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { streamDefaults } from "../../src/config/sections/streams.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
 import { renderJson, renderToml, settingsTree } from "../../src/config/renderSettings.ts"
@@ -20,7 +21,7 @@ const manual = read("etc/emqttd.toml")
 const isSetting = /^#([a-z][a-z0-9_]* = )/
 /** There is no bridge by default, so the headers of their tables are comments too. */
 const isTableHeader =
-  /^#(\[{1,2}(?:bridges\.cloud|rewrite\.|auto_subscribe\.|message_rules\.|sinks\.|plugin_settings\.))/
+  /^#(\[{1,2}(?:bridges\.cloud|rewrite\.|auto_subscribe\.|streams\.|message_rules\.|sinks\.|plugin_settings\.))/
 const uncommented = manual.split("\n").map((line) => line.replace(isSetting, "$1").replace(isTableHeader, "$1"))
   .join("\n").replace("addresses = []", 'addresses = ["mqtt://broker.invalid"]').replace(
     /^(filter|to) = ""/gm,
@@ -38,6 +39,7 @@ const complete: Settings = {
   }],
   rewrite: { rules: [{ action: "all", filter: "a", pattern: "", to: "a" }] },
   auto_subscribe: { topics: [{ filter: "a", qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 }] },
+  streams: [{ ...streamDefaults, name: "sensors" }],
   message_rules: [{ ...messageRuleDefaults, name: "temperatures", sql: "" }],
   sinks: [{ ...sinkDefaults, name: "database", type: "postgres" }],
   plugin_settings: [{ name: "humidity", inProcess: false, values: {} }]
