@@ -15,7 +15,8 @@ import { Detours } from "../publish/Detours.ts"
 import { makePublish } from "../publish/publish.ts"
 import { SparkplugBirths } from "../publish/SparkplugBirths.ts"
 import { limitNames, Retainer } from "../retain/Retainer.ts"
-import { type Marks, Router } from "../router/Router.ts"
+import { Router, type RouterOptions } from "../router/Router.ts"
+import { GroupQueues } from "../session/groups/GroupQueues.ts"
 import { Arena } from "../session/outgoing/Outlet.ts"
 import { QueuedMemory } from "../session/outgoing/QueuedMemory.ts"
 import { ZoneDrops } from "../session/outgoing/ZoneDrops.ts"
@@ -75,10 +76,11 @@ export const startCore = Effect.fn("startCore")(function* (
   const wheel = new TimerWheel<Timed>(tickMillis, wheelSlots, scheduler.refresh())
   const retainer = makeRetainer(foundation, store, wheel)
   const marks = makeMarks(foundation, store, () => ({ current: identity(), former: sessions.bridges.identities }))
-  const router = makeRouter(foundation, clusteredNode, marks, () => sessions.subscriptions())
+  const groups: GroupQueues = new GroupQueues(() => services)
+  const router = makeRouter(foundation, clusteredNode, { marks, queues: groups }, () => sessions.subscriptions())
   clusteredNode?.routes.use(router)
   const streams = yield* startStreams(foundation, store, router)
-  const services = makeServices(parts, { wheel, retainer, router, streams })
+  const services = makeServices(parts, { wheel, retainer, router, groups, streams })
   const sparkplug = () => parts.access.builtIn.settings().sparkplug
   services.publish.hooks.births = new SparkplugBirths({ ...services, settings: sparkplug })
   const sessions: Sessions = new Sessions(services, sessionSupervisor)
@@ -138,12 +140,12 @@ const makeMarks = (
 const makeRouter = (
   { counters, log, scheduler, settings }: Foundation,
   clusteredNode: ClusteredNode | undefined,
-  marks: Marks,
+  parts: Pick<RouterOptions, "marks" | "queues">,
   subscriptionsOfSessions: () => ReturnType<Sessions["subscriptions"]>
 ): Router =>
   new Router({
     scheduler,
-    marks,
+    ...parts,
     strategy: settings.shared.strategy,
     topicCache: settings.router.topicCache,
     mailboxCapacity: settings.router.mailboxCapacity,
@@ -161,7 +163,7 @@ const makeRouter = (
 
 const makeServices = (
   { access: { authentication, bans, builtIn, rules }, foundation, store }: CoreParts,
-  made: Pick<ConnectionServices, "wheel" | "retainer" | "router" | "streams">
+  made: Pick<ConnectionServices, "wheel" | "retainer" | "router" | "groups" | "streams">
 ): ConnectionServices => {
   const { counters, log, scheduler, settings, topics } = foundation
   const { node, sys } = settings

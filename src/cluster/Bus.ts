@@ -47,6 +47,10 @@ export const FrameKind = {
   MessagesProgress: 0xa9,
   Overtake: 0xaa,
   OvertakeAnswer: 0xab,
+  /** QueueRelay.ts: the queues of shared groups. 0xb8 to 0xbf */
+  HasGroupQueues: 0xb8,
+  GroupOffer: 0xb9,
+  GroupGrant: 0xba,
   /** Directory and take-over. 0x40 to 0x5f */
   Claim: 0x40,
   ClaimAnswer: 0x41,

@@ -4,6 +4,7 @@
 import type { Message } from "../mqtt/Message.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
 import type { Forward } from "./Forward.ts"
+import { noOtherMembers, type OtherMembers } from "./GroupElsewhere.ts"
 import type { SharedGroup } from "./SharedGroup.ts"
 
 /** The strongest delivery guarantee that the subscriptions of a filter need. Shared subscriptions do not count. */
@@ -73,6 +74,7 @@ export interface RemoteRoutes {
   holdsSubscribe(goOn: () => void): boolean
   /** A member has joined or left this shared group. With `size` 0 the group is gone. */
   groupChanged(group: SharedGroup): void
+  readonly otherMembers: OtherMembers
   /** The router has made a new table: every filter may have changed, and all groups are new objects. */
   replaced(): void
 }
@@ -92,5 +94,6 @@ export const noRemoteRoutes: RemoteRoutes = {
   changed: () => {},
   holdsSubscribe: () => false,
   groupChanged: () => {},
+  otherMembers: noOtherMembers,
   replaced: () => {}
 }

@@ -14,6 +14,8 @@ export interface Subscriber {
   readonly durable?: object | null
   /** In a cluster, the later connection of a client id has the greater token. */
   readonly token?: number
+  /** False: the queue of a shared group has to wait. Only for subscribers other than sessions. */
+  readonly hasRoom?: boolean
   /**
    * Puts the message into the inbox of the session. It never blocks and never throws. `route` has the QoS and the
    * subscription identifiers, and may be kept.
@@ -21,17 +23,9 @@ export interface Subscriber {
   deliver(message: Message, route: Route): void
 }
 
-/**
- * The shared group of a route, as a session sees it. The session gives back messages that it could not deliver.
- * `SharedGroup` implements this interface.
- */
+/** The shared group of a route. */
 export interface Share {
   readonly name: string
-  readonly filter: string
-  /** Returns true if another connected member gets the message. */
-  redispatch(message: Message, from: Subscriber): boolean
-  /** Returns false if no other member of this node may read the message. */
-  passOn(message: Message, from: Subscriber, refused: ReadonlySet<Subscriber>): boolean
 }
 
 /** Replaces a subscriber that has ended, so that an old answer keeps no session in memory. */
@@ -95,9 +89,7 @@ export class Route {
     )
   }
 
-  /**
-   * Makes the route of a delivery that was stored before a restart. `group` is its shared group, if that still exists.
-   */
+  /** Makes the route of a delivery that comes from the store or from another node. */
   static stored(
     subscriber: Subscriber,
     row: {
@@ -105,12 +97,11 @@ export class Route {
       readonly retain: boolean
       readonly topicFilter: string
       readonly subscriptionIdentifiers: ReadonlyArray<number>
-    },
-    group?: Share
+    }
   ): Route {
     const { qos, retain, subscriptionIdentifiers, topicFilter } = row
     const identifiers = subscriptionIdentifiers.length === 0 ? undefined : subscriptionIdentifiers
-    return new Route(subscriber, qos, retain, identifiers, group, topicFilter, "self")
+    return new Route(subscriber, qos, retain, identifiers, undefined, topicFilter, "self")
   }
 
   /** Merges the routes of a subscriber whose filters overlap. `routes` has at least one. */

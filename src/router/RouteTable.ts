@@ -11,6 +11,7 @@ import type { TopicName } from "../mqtt/TopicTable.ts"
 import { FilterSubscribers } from "./FilterSubscribers.ts"
 import { Matches, noGroups, noRoutes } from "./Matches.ts"
 import { groupsOf, type Leaf, mergedRoutes, searched } from "./mergedRoutes.ts"
+import { noQueues, type Queues } from "./Queues.ts"
 import { noRemoteRoutes, type RemoteRoutes, RouteLevel } from "./RemoteRoutes.ts"
 import { Route, type Subscriber } from "./Route.ts"
 import { type Random, SharedGroup } from "./SharedGroup.ts"
@@ -25,6 +26,7 @@ export interface RouteTableOptions {
    */
   readonly topicCache?: number
   readonly remote?: RemoteRoutes
+  readonly queues?: Queues
   /** Called with the cost of an answer that was not in the cache: the nodes visited plus the subscriptions found. */
   readonly spend?: (visits: number) => void
 }
@@ -40,6 +42,7 @@ export interface FilterUse {
 export class RouteTable {
   private strategy: SharedStrategy
   private readonly random: Random
+  private readonly queues: Queues
   private readonly topicCache: number
   private readonly spend: ((visits: number) => void) | undefined
   /** Gets a call for each filter and each group that changes. */
@@ -58,6 +61,7 @@ export class RouteTable {
   constructor(options: RouteTableOptions = {}) {
     this.strategy = options.strategy ?? "round_robin"
     this.random = options.random ?? Math.random
+    this.queues = options.queues ?? noQueues
     this.topicCache = Math.max(1, options.topicCache ?? 65_536)
     this.remote = options.remote ?? noRemoteRoutes
     this.spend = options.spend
@@ -239,7 +243,8 @@ export class RouteTable {
     }
     let group = several.group(name)
     if (group === undefined) {
-      group = new SharedGroup(name, filter, this.strategy, this.random)
+      const { queues, random, strategy } = this
+      group = new SharedGroup(name, filter, { strategy, random, queues, isLocal: local })
       several.addGroup(group)
       this.changed(filter)
     }

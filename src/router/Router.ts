@@ -9,8 +9,9 @@ import type { TopicName } from "../mqtt/TopicTable.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Matches } from "./Matches.ts"
+import { noQueues, type Queues } from "./Queues.ts"
 import { noRemoteRoutes, type RemoteRoutes, type RouteLevel } from "./RemoteRoutes.ts"
-import type { Route, Share, Subscriber } from "./Route.ts"
+import type { Route, Subscriber } from "./Route.ts"
 import { type FilterUse, RouteTable, type RouteTableOptions } from "./RouteTable.ts"
 import type { Random, SharedGroup } from "./SharedGroup.ts"
 import type { Subscription } from "./Subscription.ts"
@@ -87,6 +88,7 @@ export interface RouterOptions {
   /** `router.mailbox_capacity` */
   readonly mailboxCapacity?: number
   readonly remote?: RemoteRoutes
+  readonly queues?: Queues
   readonly random?: Random
   readonly marks?: Marks
   /**
@@ -121,6 +123,8 @@ export class Router extends MailboxActor<Request> {
   readonly others = new Map<Subscriber, ReadonlyArray<Subscription>>()
   /** The subscribers on other nodes. */
   readonly remote: RemoteRoutes
+  /** The messages that wait for shared groups. */
+  readonly queues: Queues
   /**
    * Requests to unsubscribe that arrived while the mailbox was full, oldest first. The router never refuses them,
    * because their routes would stay for ever. Their number never exceeds the number of subscriptions.
@@ -142,6 +146,7 @@ export class Router extends MailboxActor<Request> {
     this.options = options
     this.marks = options.marks ?? noMarks
     this.remote = options.remote ?? noRemoteRoutes
+    this.queues = options.queues ?? noQueues
     this.table = this.makeTable(this.remote)
   }
 
@@ -194,8 +199,8 @@ export class Router extends MailboxActor<Request> {
 
   /**
    * Delivers a message to the sessions of this node that have a matching subscription [MQTT-4.5.0-1] [MQTT5-4.5.0-1]
-   * [MQTT-3.3.2-3] [MQTT5-3.3.2-3]: to each session once, and to one member of each shared group. Returns how many got
-   * it. `publish/publish.ts` calls it, and hands the message to other nodes afterwards.
+   * [MQTT-3.3.2-3] [MQTT5-3.3.2-3]: to each session once, and to one member or the queue of each shared group. Returns
+   * how many got it. `publish/publish.ts` calls it, and hands the message to other nodes afterwards.
    */
   publish(message: Message): number {
     const { groups, routes } = this.match(message.topicName)
@@ -226,7 +231,7 @@ export class Router extends MailboxActor<Request> {
   }
 
   /** Returns the group of a shared filter, "$share/name/filter". */
-  share(topicFilter: string): Share | undefined {
+  share(topicFilter: string): SharedGroup | undefined {
     return this.table.share(topicFilter)
   }
 
@@ -430,6 +435,7 @@ export class Router extends MailboxActor<Request> {
     const { makeTable, random, strategy, topicCache } = this.options
     const options: RouteTableOptions = {
       remote,
+      queues: this.queues,
       spend: (visits) => this.scheduler.spend(visits * stepsPerVisit),
       ...(strategy === undefined ? {} : { strategy }),
       ...(topicCache === undefined ? {} : { topicCache }),

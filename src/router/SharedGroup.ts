@@ -1,16 +1,33 @@
 // A shared group: the sessions that subscribed to one filter with one share name. It chooses the member that gets a
-// message. Owned by the RouteTable. Sessions keep a reference in their routes, to give back messages that they could
-// not deliver. Invariant: a message goes to one member, and each session is a member once.
+// message. If no member is connected, or older messages wait, the queue of the group gets it. Owned by the RouteTable.
+// Invariant: a message goes to one member, and each session is a member once.
 import type { SharedStrategy } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { invariant } from "../otp/invariant.ts"
 import type { GroupElsewhere } from "./GroupElsewhere.ts"
+import { groupKey } from "./groupKey.ts"
+import { noQueues, type Queue, type Queues } from "./Queues.ts"
 import { Route, type Share, type Subscriber } from "./Route.ts"
 import type { Subscription } from "./Subscription.ts"
 import { fnv1a } from "./textHash.ts"
 
 /** A random number in [0, 1). */
 export type Random = () => number
+
+/** Narrows the choice among the connected members. */
+type Accepts = (member: Route) => boolean
+
+export interface GroupOptions {
+  readonly strategy: SharedStrategy
+  readonly random: Random
+  readonly queues?: Queues
+  /** True for "$local/$share/…". */
+  readonly isLocal?: boolean
+}
+
+/** True if the strategy wants one certain member for a message. The message then waits while this member is busy. */
+export const tiesMessages = (strategy: SharedStrategy): boolean =>
+  strategy === "sticky" || strategy === "hash_clientid" || strategy === "hash_topic"
 
 /** After this many random draws of disconnected members, the next connected member in the list is taken. */
 const randomDraws = 8
@@ -19,8 +36,10 @@ export class SharedGroup implements Share {
   /** The share name; "$queue" for "$queue/…". */
   readonly name: string
   readonly filter: string
+  readonly key: string
   strategy: SharedStrategy
   private readonly random: Random
+  private readonly queues: Queues
   private readonly members: Array<Route> = []
   private readonly positions = new Map<Subscriber, number>()
   private turn = 0
@@ -28,11 +47,21 @@ export class SharedGroup implements Share {
   /** The members on other nodes. The cluster sets it. */
   elsewhere: GroupElsewhere | undefined = undefined
 
-  constructor(name: string, filter: string, strategy: SharedStrategy, random: Random) {
+  constructor(name: string, filter: string, { isLocal, queues = noQueues, random, strategy }: GroupOptions) {
     this.name = name
     this.filter = filter
+    this.key = groupKey(name, filter, isLocal)
     this.strategy = strategy
     this.random = random
+    this.queues = queues
+  }
+
+  get queue(): Queue | undefined {
+    return this.queues.get(this.key)
+  }
+
+  get tiesMessages(): boolean {
+    return tiesMessages(this.strategy)
   }
 
   get size(): number {
@@ -55,6 +84,7 @@ export class SharedGroup implements Share {
   join(subscriber: Subscriber, subscription: Subscription): boolean {
     const route = Route.of(subscriber, subscription, this)
     const position = this.positions.get(subscriber)
+    this.queues.joined(this.key, route)
     if (position !== undefined) {
       this.members[position] = route
       return true
@@ -78,20 +108,18 @@ export class SharedGroup implements Share {
     }
     gone.release()
     if (this.favourite === subscriber) this.favourite = undefined
+    this.queues.left(this.key, subscriber)
     return true
   }
 
   /**
-   * Returns the member that gets the message. If no member is connected, it returns an offline member, whose session
-   * queues the message. Undefined: there is no member, or a member on another node gets it.
+   * Returns the route of the member that gets the message, or that of the queue. Undefined: there is no member, or
+   * another node gets the message.
    */
-  pick(message: Message, except?: Subscriber): Route | undefined {
-    return this.elsewhere === undefined ? this.pickHere(message, except) : this.elsewhere.pick(message)
-  }
-
-  /** Like `pick`, but only among the members of this node. */
-  pickHere(message: Message, except?: Subscriber): Route | undefined {
-    return this.pickConnected(message, except) ?? this.pickAny(message, except)
+  pick(message: Message): Route | undefined {
+    if (this.elsewhere?.takes(message) === true) return undefined
+    const member = this.queue?.holdsBack(message) === true ? undefined : this.pickConnected(message)
+    return member ?? this.queues.open(this.key)?.route
   }
 
   /** Counts the connected members and stops at `enough`. The cost grows with the number of disconnected members. */
@@ -101,128 +129,67 @@ export class SharedGroup implements Share {
     return count
   }
 
-  /**
-   * `from` has not acknowledged the message, so another connected member gets it. Returns false if there is none: then
-   * `from` keeps the message. Do not call it for a QoS 2 message that was sent once, because such a message stays with
-   * its session [MQTT-4.8.2-5].
-   */
-  redispatch(message: Message, from: Subscriber): boolean {
-    const route = this.pickConnected(message, from)
-    if (route === undefined) return this.elsewhere?.redispatch(message) === true
-    route.subscriber.deliver(message, route)
-    return true
-  }
-
-  /**
-   * `from` may not read the message, so another member of this node gets it. Connected members come first. `refused`
-   * has all members that may not read it, including `from`. Returns false if no other member is left.
-   */
-  passOn(message: Message, from: Subscriber, refused: ReadonlySet<Subscriber>): boolean {
+  /** Returns the next accepted member in the list after this one. Connected members come first. */
+  memberAfter(member: Subscriber, accepts: Accepts): Route | undefined {
     const { members } = this
-    const count = members.length
-    // The search starts after `from`, because the members before it may have refused the message already.
-    const start = (this.positions.get(from) ?? -1) + 1
-    let away: Route | undefined
-    for (let step = 0; step < count; step++) {
-      const route = members[(start + step) % count]
-      if (route === undefined || refused.has(route.subscriber)) continue
-      if (route.subscriber.connected) {
-        route.subscriber.deliver(message, route)
-        return true
-      }
-      away ??= route
-    }
-    away?.subscriber.deliver(message, away)
-    return away !== undefined
+    return members[this.nextConnected((this.positions.get(member) ?? -1) + 1, accepts)] ?? members.find(accepts)
   }
 
-  pickConnected(message: Message, except: Subscriber | undefined): Route | undefined {
+  pickConnected(message: Message, accepts?: Accepts): Route | undefined {
     const count = this.members.length
     if (count === 0) return undefined
     switch (this.strategy) {
       case "round_robin":
       case "local": { // Prefers this node to others. Within a node it is like round_robin.
-        const position = this.nextConnected(this.turn, except)
+        const position = this.nextConnected(this.turn, accepts)
         if (position < 0) return undefined
         this.turn = position + 1
         return this.members[position]
       }
       case "random":
-        return this.members[this.randomConnected(except)]
+        return this.members[this.randomConnected(accepts)]
       case "hash_clientid":
-        return this.members[this.nextConnected(hash(message.publisher) % count, except)]
+        return this.members[this.nextConnected(hash(message.publisher) % count, accepts)]
       case "hash_topic":
-        return this.members[this.nextConnected(hash(message.topic) % count, except)]
+        return this.members[this.nextConnected(hash(message.topic) % count, accepts)]
       case "sticky": {
-        const favourite = this.favourite
-        if (favourite !== undefined && favourite.connected && favourite !== except) {
-          const position = this.positions.get(favourite)
-          if (position !== undefined) return this.members[position]
-        }
-        const route = this.members[this.randomConnected(except)]
+        const favourite = this.favourite === undefined
+          ? undefined
+          : this.members[this.positions.get(this.favourite) ?? -1]
+        if (isAvailable(favourite, accepts)) return favourite
+        const route = this.members[this.randomConnected(accepts)]
         if (route !== undefined) this.favourite = route.subscriber
         return route
       }
     }
   }
 
-  /** For the case that no member is connected. Uses the order of the strategy. */
-  private pickAny(message: Message, except: Subscriber | undefined): Route | undefined {
-    const count = this.members.length
-    if (count === 0) return undefined
-    let start: number
-    switch (this.strategy) {
-      case "hash_clientid":
-        start = hash(message.publisher) % count
-        break
-      case "hash_topic":
-        start = hash(message.topic) % count
-        break
-      case "random":
-        start = Math.floor(this.random() * count)
-        break
-      case "sticky":
-        start = (this.favourite === undefined ? undefined : this.positions.get(this.favourite)) ?? 0
-        break
-      case "round_robin":
-      case "local":
-        start = this.turn % count
-    }
-    let route = this.members[start]
-    if (route?.subscriber === except) {
-      if (count === 1) return undefined
-      start = (start + 1) % count
-      route = this.members[start]
-    }
-    this.turn = start + 1
-    return route
-  }
-
   /**
    * Returns the position of the first connected member from `start` on. The search continues at the beginning of the
    * list. Returns -1 if no member is connected. The cost grows with the number of disconnected members.
    */
-  private nextConnected(start: number, except: Subscriber | undefined): number {
+  private nextConnected(start: number, accepts: Accepts | undefined): number {
     const members = this.members
     const count = members.length
     for (let step = 0, position = start >= count ? start % count : start; step < count; step++) {
-      const subscriber = members[position]?.subscriber
-      if (subscriber !== undefined && subscriber.connected && subscriber !== except) return position
+      if (isAvailable(members[position], accepts)) return position
       if (++position === count) position = 0
     }
     return -1
   }
 
-  private randomConnected(except: Subscriber | undefined): number {
+  private randomConnected(accepts: Accepts | undefined): number {
     const count = this.members.length
     for (let draw = 0; draw < randomDraws; draw++) {
       const position = Math.floor(this.random() * count)
-      const subscriber = this.members[position]?.subscriber
-      if (subscriber !== undefined && subscriber.connected && subscriber !== except) return position
+      if (isAvailable(this.members[position], accepts)) return position
     }
-    return this.nextConnected(Math.floor(this.random() * count), except)
+    return this.nextConnected(Math.floor(this.random() * count), accepts)
   }
 }
+
+const isAvailable = (member: Route | undefined, accepts: Accepts | undefined): boolean =>
+  member !== undefined && member.subscriber.connected && (accepts === undefined || accepts(member))
 
 /**
  * FNV-1a over UTF-16 units. The high bits are mixed into the low bits, because the callers use the remainder. Never

@@ -34,7 +34,6 @@ import { type DepartingSession, SessionReadout } from "./move/SessionReadout.ts"
 import { type SessionHead, type SessionState, takenOverElsewhere } from "./move/RemoteSessions.ts"
 import { type MovingSession, SessionMove } from "./move/SessionMove.ts"
 import { Outgoing } from "./outgoing/Outgoing.ts"
-import { StoredHandOver } from "./outgoing/StoredHandOver.ts"
 import { countDrop } from "./outgoing/ZoneDrops.ts"
 import { countDropped, recordEnd } from "./reportEnd.ts"
 import type { SessionServices } from "./SessionServices.ts"
@@ -208,11 +207,17 @@ export class Session extends Actor
     return this.connection !== null && !this.connection.accepting
   }
 
+  /** True while CONNACK, SUBACK or UNSUBACK has not left yet. */
+  get awaitsAnswer(): boolean {
+    return this.answers !== null || this.awaitsConnack
+  }
+
   // --- what others leave in the inbox ------------------------------------------------------------------------------
 
   /** The router delivers a message, in the turn of its publisher. */
   deliver(message: Message, route: Route): void {
-    if (this.isFinished) return this.deliverTooLate(message, route)
+    // The router does not know yet that the session has ended.
+    if (this.isFinished) return void this.services.counters.deliveries_dropped_session_ended_total++
     // A message of a shared group is always accepted, because no other member gets it. Other messages may have reached
     // the session on its new node.
     if (this.lazyMove !== null && route.group === undefined && this.lazyMove.isElsewhere(message)) return
@@ -249,12 +254,6 @@ export class Session extends Actor
     })
     log.history.record(this.clientId, { event: "messages_dropped", reason: "the mailbox is full", by: limit })
     return false
-  }
-
-  /** The session has ended, but the router does not know this yet. */
-  private deliverTooLate(message: Message, route: Route): void {
-    if (route.group?.redispatch(message, this) === true) return
-    this.services.counters.deliveries_dropped_session_ended_total++
   }
 
   /** The client has sent a PUBACK, PUBREC or PUBCOMP: packet identifier | reason code << 16 | packet type << 24. */
@@ -309,6 +308,7 @@ export class Session extends Actor
     if (commands !== null) this.handleAll(commands)
     // [MQTT-3.2.0-1] [MQTT5-3.2.0-1] Nothing goes out before CONNACK. The connection wakes its session after it.
     if (this.isFinished || this.awaitsConnack) return
+    if (this.connected) this.services.groups.wakeQueuesOf(this)
     this.lazyMove?.runDeferred()
     this.takeMessages(this.messagesPerRun)
     if (this.timer !== undefined && !this.timer.active) {
@@ -482,9 +482,14 @@ export class Session extends Actor
     this.connection = null
     this.connected = false
     this.lazyOutgoing?.detach()
-    // Messages that wait in the inbox belong to the queue now, and may be handed over with it.
-    this.takeMessages()
-    this.lazyOutgoing?.handOver(false)
+    this.giveBack()
+  }
+
+  /** Shared groups take back the messages that the client does not get (groups/GiveBack.ts). */
+  giveBack(): void {
+    // Messages that wait in the inbox belong to the queue now, and may go back with it.
+    if (!this.connected) this.takeMessages()
+    if (!this.isLeaving && !this.isFinished) this.services.groups.takeBack(this)
   }
 
   // --- answers that wait for the store -----------------------------------------------------------------------------
@@ -578,6 +583,7 @@ export class Session extends Actor
     // The session ends before a client can resume it, but not while its will is in doubt.
     if (this.expiresAt <= this.scheduler.now) return this.command({ _tag: "Step", run: () => this.onDeadline() })
     if (hadClient) this.save()
+    if (!this.isOutdated) this.giveBack()
     this.setTimer()
   }
 
@@ -733,6 +739,9 @@ export class Session extends Actor
     move.isLeaving = move.isLingering = false
     this.willChanges()
     this.setTimer()
+    // It may have left its shared groups already.
+    const shared = [...this.subscriptions?.values() ?? []].filter(({ group }) => group !== undefined)
+    if (shared.length > 0) this.route(shared, () => {})
     this.owner.stays(this, done)
   }
 
@@ -804,7 +813,7 @@ export class Session extends Actor
 
   /**
    * Ends the session and removes its subscriptions. A waiting will is published [MQTT5-3.1.2-8]. Messages of shared
-   * subscriptions go to another member.
+   * subscriptions go back to their groups.
    */
   private terminate(reasonCode: number, reason: string, detail = reason): void {
     const { reconciler } = this.services.cluster
@@ -838,22 +847,18 @@ export class Session extends Actor
   private cleanUp(): void {
     this.isCleanedUp = true
     // The most important steps come first, because a later step may throw.
-    const handOver = this.leavesShared && this.durable !== null
-      ? new StoredHandOver(this.services, this, this.durable, (dropped) => countDropped(this, dropped))
-      : undefined
-    if (handOver === undefined) this.durable?.leave()
+    if (!this.leavesShared) this.durable?.leave()
     this.keptWill?.forget()
     this.lazyMove?.end()
     this.owner.sessionEnded(this)
     for (const late of this.inbox.takeCommands() ?? []) this.refuse(late)
     this.lazyMove?.runDeferred()
+    this.services.groups.sessionEnded(this)
+    this.services.groups.takeBack(this, () => this.dropMessages())
     if (this.subscriptions !== null) {
       this.services.router.removeSubscriber(this, this.subscriptions.keys())
       this.subscriptions = null
     }
-    if (handOver === undefined) countDropped(this, this.lazyOutgoing?.end() ?? this.stored)
-    this.lazyOutgoing?.release()
-    handOver?.begin()
     this.willChanges()
     this.lastWill?.publish(this.services, this.clientId)
     if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
@@ -861,19 +866,27 @@ export class Session extends Actor
     if (this.isOfClient) this.services.counters.sessions_ended_total++
   }
 
+  private dropMessages(): void {
+    this.durable?.leave()
+    countDropped(this, this.owed)
+    // Without a store of its own, the session may have records of the queue of a shared group.
+    if (this.durable === null) this.lazyOutgoing?.finishRecords()
+    this.lazyOutgoing?.release()
+  }
+
   /**
    * A new session replaces this one. This call ends the old session in the store at once. It returns the batch for
    * which the CONNACK of the new session has to wait.
    */
   forget(): number {
-    // If the session has messages of shared subscriptions, it first reads them to hand them over. If the broker
+    // If the session has messages of shared subscriptions, it first gives them back. If the broker
     // restarts in between, the store has two sessions of one client, and the later one counts.
     return this.leavesShared ? 0 : this.durable?.end() ?? 0
   }
 
-  /** Deliveries of shared subscriptions may be in the store and not in memory. */
+  /** Deliveries of shared subscriptions may be in the store. */
   private get leavesShared(): boolean {
-    if (this.durable === null || (this.stored === 0 && this.lazyOutgoing?.hasBacklog !== true)) return false
+    if (this.durable === null || this.owed + this.inbox.messageCount === 0) return false
     return this.subscriptions !== null && this.subscriptions.topicFilters().some(isShared)
   }
 

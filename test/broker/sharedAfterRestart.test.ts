@@ -1,8 +1,9 @@
-// Deliveries of a shared subscription that were queued before a restart: when their session ends they go to another member, as before it.
+// Deliveries of a shared subscription that were in a session before a restart go to another member. Its other deliveries stay.
 import { Effect } from "effect"
 import { afterEach, beforeEach, expect, it } from "vitest"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
+import { range, take } from "../support/groupMembers.ts"
 import type { TestClient } from "../support/TestClient.ts"
 import { changes, session, subscription } from "../store/rows.ts"
 
@@ -12,23 +13,19 @@ beforeEach(async () => {
 })
 afterEach(() => broker.stop())
 
-/** The one member, "a", is away with `count` messages on "q", every other with QoS 2, and one on "own"; then the broker is started again. */
+/** The one member, "a", is busy with a message on "own". Behind it wait `count` messages on "q", every other with QoS 2; then the broker crashes. */
 const queued = async (count: number) => {
-  const a = await broker.durable(5, "a")
+  const a = await broker.durable(5, "a", { properties: { receiveMaximum: 1 } })
   await a.subscribe("$share/g/q", 2)
   await a.subscribe("own", 1)
-  await a.disconnect()
   const publisher = await broker.connect(5, { clientId: "p" })
-  while (broker.broker.sessions.get("a")?.connected !== false) await publisher.ping()
   await publisher.publish("own", "own", { qos: 1 })
   for (let at = 1; at <= count; at++) await publisher.publish("q", `${at}`, { qos: at % 2 === 0 ? 2 : 1 })
   await broker.crash()
 }
 
 const receives = async (client: TestClient, first: number, last: number) => {
-  const publishes = []
-  for (let at = first; at <= last; at++) publishes.push(await client.receive("publish", { payload: `${at}` }))
-  for (const publish of publishes) await client.acknowledge(publish)
+  expect(await take(client, last - first + 1)).toEqual(range(first, last))
 }
 
 const endOf = async (clientId: string, client: TestClient) => {
@@ -69,16 +66,15 @@ it("a clean start of their client is an end too", async () => {
   await again.expectNothing()
 })
 
-it("what its client had read back goes when it disconnects", async () => {
+it("its client gets only its own messages when it returns", async () => {
   await queued(4)
   const b = await broker.durable(5, "b")
   await b.subscribe("$share/g/q", 1)
-  // With room for one at a time, and none acknowledged.
-  const properties = { sessionExpiryInterval: 1000, receiveMaximum: 1 }
-  const a = await broker.durable(5, "a", { properties })
-  await a.receive("publish", { payload: "own" })
-  a.drop()
   await receives(b, 1, 4)
+  const a = await broker.durable(5, "a")
+  await a.receive("publish", { payload: "own" })
+  await a.expectNothing()
+  a.drop()
   await endOf("a", b)
   await b.expectNothing()
 })

@@ -15,10 +15,10 @@ const strategies: ReadonlyArray<SharedStrategy> = [
 const messages = Array.from({ length: 40 }, (_, n) => messageOn(`x/${n % 8}`, { publisher: `p${n % 5}` }))
 
 const groupBy = (random: (n: number) => number, strategy: SharedStrategy): SharedGroup =>
-  new SharedGroup("g", "x/+", strategy, () => random(1 << 30) / (1 << 30))
+  new SharedGroup("g", "x/+", { strategy, random: () => random(1 << 30) / (1 << 30) })
 
 describe("SharedGroup, whatever its members do", () => {
-  it("[MQTT-4.8.2-3] every message goes to one member, to a connected one if there is one, never to who was excepted (1,200 runs)", () => {
+  it("[MQTT-4.8.2-3] every message goes to one connected member if there is one, never to who was excepted (1,200 runs)", () => {
     for (let seed = 1; seed <= 1_200; seed++) {
       const random = randomOf(seed)
       const strategy = strategies[seed % strategies.length] ?? "random"
@@ -41,27 +41,13 @@ describe("SharedGroup, whatever its members do", () => {
           case 2:
             session.connected = !session.connected
             break
-          case 3: {
-            const before = sessions.map(({ got }) => got.length)
-            const able = [...members].some((member) => member !== session && member.connected)
-            holds(group.redispatch(message, session) === able, label)
-            const after = sessions.map(({ got }) => got.length)
-            const changed = sessions.filter((_, n) => after[n] !== before[n])
-            holds(changed.length === (able ? 1 : 0), label)
-            holds(
-              changed.every((member) => members.has(member) && member.connected && member !== session),
-              label
-            )
-            break
-          }
           default: {
             const except = random(2) === 0 ? session : undefined
             const candidates = [...members].filter((member) => member !== except)
             const connected = candidates.filter((member) => member.connected)
-            const route = group.pick(message, except)
-            const allowed = connected.length > 0 ? connected : candidates
+            const route = group.pickConnected(message, ({ subscriber }) => subscriber !== except)
             holds(
-              allowed.length === 0 ? route === undefined : allowed.some((member) => member === route?.subscriber),
+              connected.length === 0 ? route === undefined : connected.some((member) => member === route?.subscriber),
               label
             )
           }
@@ -83,7 +69,7 @@ describe("SharedGroup, whatever its members do", () => {
       }
       for (const session of sessions) if (random(5) === 0) group.leave(session)
       const rest = sessions.filter((session) => group.has(session))
-      const turns = rest.some((session) => session.connected) ? rest.filter((session) => session.connected) : rest
+      const turns = rest.filter((session) => session.connected)
       const counts = new Map<string, number>(turns.map(({ clientId }) => [clientId, 0]))
       for (const message of messages) {
         const id = group.pick(message)?.subscriber.clientId
@@ -104,7 +90,7 @@ describe("SharedGroup, whatever its members do", () => {
       const sessions = Array.from({ length: 1 + random(10) }, (_, n) => new Recorder(`m${n}`))
       for (const session of sessions) {
         group.join(session, subscription("$share/g/x/+"))
-        session.connected = random(3) > 0
+        session.connected = session === sessions[0] || random(3) > 0
       }
       const chosen = new Map<string, string | undefined>()
       for (const message of [...messages, ...messages]) {

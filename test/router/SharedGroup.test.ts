@@ -1,5 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import type { SharedStrategy } from "../../src/config/Settings.ts"
+import { noQueues } from "../../src/router/Queues.ts"
+import { Route } from "../../src/router/Route.ts"
 import { SharedGroup } from "../../src/router/SharedGroup.ts"
 import { messageOn, randomOf, Recorder, subscription } from "./recorder.ts"
 
@@ -12,16 +14,22 @@ const strategies: ReadonlyArray<SharedStrategy> = [
   "local"
 ]
 
-const groupOf = (strategy: SharedStrategy, count: number, seed = 1) => {
-  const random = randomOf(seed)
-  const group = new SharedGroup("g", "x/+", strategy, () => random(1 << 30) / (1 << 30))
+const waiting = new Recorder("queue")
+const queueOf = (holdsBack: boolean) => {
+  const queue = { route: Route.of(waiting, subscription("$share/g/x/+"), undefined), holdsBack: () => holdsBack }
+  return { ...noQueues, get: () => queue, open: () => queue }
+}
+
+const groupOf = (strategy: SharedStrategy, count: number, queues = queueOf(false)) => {
+  const random = randomOf(1)
+  const group = new SharedGroup("g", "x/+", { strategy, random: () => random(1 << 30) / (1 << 30), queues })
   const members = Array.from({ length: count }, (_, n) => new Recorder(`m${n}`))
   for (const member of members) group.join(member, subscription("$share/g/x/+"))
   return { group, members }
 }
 
-const picked = (group: SharedGroup, message = messageOn("x/y"), except?: Recorder): string | undefined =>
-  group.pick(message, except)?.subscriber.clientId
+const picked = (group: SharedGroup, message = messageOn("x/y")): string | undefined =>
+  group.pick(message)?.subscriber.clientId
 
 describe("SharedGroup", () => {
   it("round_robin and local take turns", () => {
@@ -61,7 +69,7 @@ describe("SharedGroup", () => {
   })
 
   it("sticky forgets a favourite that left, also when it comes back", () => {
-    const group = new SharedGroup("g", "x", "sticky", () => 0)
+    const group = new SharedGroup("g", "x", { strategy: "sticky", random: () => 0 })
     const members = ["m0", "m1", "m2"].map((id) => new Recorder(id))
     for (const member of members) group.join(member, subscription("$share/g/x"))
     assert.strictEqual(picked(group), "m0")
@@ -88,58 +96,29 @@ describe("SharedGroup", () => {
     }
   })
 
-  it("a disconnected member is passed over while another is connected, and queues when none is", () => {
+  it("a disconnected member is passed over while another is connected, and the queue gets the message when none is", () => {
     for (const strategy of strategies) {
       const { group, members } = groupOf(strategy, 4)
       const [, , connected] = members
       for (const member of members) member.connected = member === connected
       for (let n = 0; n < 20; n++) assert.strictEqual(picked(group), "m2", strategy)
       if (connected !== undefined) connected.connected = false
-      for (let n = 0; n < 20; n++) assert.isDefined(picked(group), strategy)
+      for (let n = 0; n < 20; n++) assert.strictEqual(picked(group), "queue", strategy)
     }
   })
 
-  it("nobody connected: round_robin still takes turns", () => {
-    const { group, members } = groupOf("round_robin", 3)
-    for (const member of members) member.connected = false
-    assert.deepStrictEqual([1, 2, 3, 4].map(() => picked(group)), ["m0", "m1", "m2", "m0"])
+  it("a new message goes behind those that wait", () => {
+    for (const strategy of strategies) assert.strictEqual(picked(groupOf(strategy, 3, queueOf(true)).group), "queue")
   })
 
-  it("except is never picked; nobody else means nobody", () => {
+  it("a member that is not accepted is never picked; nobody else means nobody", () => {
     for (const strategy of strategies) {
-      for (const connected of [true, false]) {
-        const { group, members } = groupOf(strategy, 3)
-        const [except] = members
-        if (except === undefined) return
-        for (const member of members) member.connected = connected
-        for (let n = 0; n < 50; n++) {
-          const id = picked(group, messageOn(`x/${n}`, { publisher: `p${n}` }), except)
-          assert.isDefined(id)
-          assert.notStrictEqual(id, "m0", `${strategy} ${connected}`)
-        }
-        for (const member of members) if (member !== except) group.leave(member)
-        assert.isUndefined(picked(group, messageOn("x/y"), except), strategy)
-        group.leave(except)
-        assert.isUndefined(picked(group), strategy)
-      }
-    }
-  })
-
-  it("redispatch gives the message to another connected member, and to nobody when there is none", () => {
-    for (const strategy of strategies) {
-      const { group, members } = groupOf(strategy, 3)
-      const [from, away, other] = members
-      if (from === undefined || away === undefined || other === undefined) return
-      from.connected = false
-      away.connected = false
-      const message = messageOn("x/y")
-      assert.isTrue(group.redispatch(message, from))
-      assert.strictEqual(other.got[0]?.message, message)
-      assert.strictEqual(other.got[0]?.route.group, group)
-      other.connected = false
-      from.connected = true
-      assert.isFalse(group.redispatch(message, from), strategy)
-      assert.deepStrictEqual([from, away, other].map(({ got }) => got.length), [0, 0, 1], strategy)
+      const { group, members: [first, ...others] } = groupOf(strategy, 3)
+      const pick = (n: number) =>
+        group.pickConnected(messageOn(`x/${n}`, { publisher: `p${n}` }), ({ subscriber }) => subscriber !== first)
+      for (let n = 0; n < 50; n++) assert.include(others, pick(n)?.subscriber, strategy)
+      for (const member of others) member.connected = false
+      assert.isUndefined(pick(0), strategy)
     }
   })
 
@@ -156,7 +135,7 @@ describe("SharedGroup", () => {
   })
 
   it("No Local means nothing in a shared subscription", () => {
-    const group = new SharedGroup("g", "x", "round_robin", Math.random)
+    const group = new SharedGroup("g", "x", { strategy: "round_robin", random: Math.random })
     const member = new Recorder("m")
     group.join(member, subscription("$share/g/x", { noLocal: true }))
     const route = group.pick(messageOn("x", { publisher: "m" }))

@@ -99,6 +99,7 @@ export const makeClusterRoutes = (
   })
   cluster.add(
     routes.stores,
+    routes.otherMembers,
     routes,
     routes.routes,
     routes.forwarder,

@@ -68,10 +68,12 @@ export const prepareLeaving = (
     )
   // A node that has just started has no links yet, and may have sessions that have ended elsewhere.
   const consulted = () => waitUntil(() => later.reconciler?.isConsulting !== true)
-  // Relayed messages and those in the outboxes would be lost with this node.
+  // Relayed messages and those in the outboxes and in the queues of shared groups would be lost with this node.
   const drained = () =>
     Effect.gen(function* () {
-      const owed = () => [...links.peers.keys()].reduce((sum, name) => sum + routes.forwarder.owedTo(name).messages, 0)
+      const { groups } = sessions.services
+      const owed = () =>
+        [...links.peers.keys()].reduce((sum, name) => sum + routes.forwarder.owedTo(name).messages, groups.waiting)
       const progress = () => counters.forward_received_total + counters.sessions_moved_out_total - owed()
       const isDone = () =>
         !sessions.hasClaims && takeover.moving === 0 && takeover.departures.relaying === 0 && owed() === 0

@@ -4,12 +4,13 @@
 import { Clock, Effect } from "effect"
 import { delayedKind } from "../../publish/delayed/DelayedMessage.ts"
 import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
+import { groupOfRow } from "../../session/groups/Line.ts"
 import type { Session } from "../../session/Session.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
 import { storedSubscription } from "../../session/subscriptions/Subscriptions.ts"
 import { takenKind } from "../../session/move/TakenDeliveries.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
-import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
+import { type StoredSession, type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import { beatMillis } from "../../store/Journal.ts"
 import { readableMessage } from "../../store/storedMessage.ts"
 import type { Core } from "../startCore.ts"
@@ -51,12 +52,19 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   const committedAt = Math.min(livedUntil, services.scheduler.refresh())
   yield* eachRecord(engine, bridgeRecords, ({ key, value }) => sessions.bridges.load(key, value))
   const found: Array<{ readonly session: Session; readonly crashed: boolean }> = []
+  const lines = new Map<string, Array<StoredSession>>()
   let owed = 0
   for (let after = 0;;) {
     const page = yield* readable(`sessions after number ${after}`, engine.readSessions(after, sessionsPerPage))
     for (const stored of page) {
       after = stored.row.session
       owed += stored.owed
+      const group = groupOfRow(stored.row)
+      if (group !== undefined) {
+        if (lines.get(group)?.push(stored) === undefined) lines.set(group, [stored])
+        continue
+      }
+      sessionCount++
       const subscriptions = stored.subscriptions.flatMap(storedSubscription)
       const session = sessions.restore(stored, subscriptions, committedAt)
       found.push({ session, crashed: stored.row.connected })
@@ -65,7 +73,6 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
         yield* idle(services)
       }
     }
-    sessionCount += page.length
     if (page.length === 0) break
     yield* progress()
   }
@@ -98,10 +105,12 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   const beginSessions = Effect.suspend(() => {
     for (const { crashed, session } of found.splice(0)) session.begin(crashed)
     sessions.transfers.mergeRestored()
+    services.groups.begin()
     return services.cluster.reconciler === null ? idle(services) : Effect.void
   })
   yield* idle(services)
-  if (sessionCount + retained === 0) return beginSessions
+  services.groups.restore(lines)
+  if (sessionCount + retained + owed === 0) return beginSessions
   const milliseconds = (yield* Clock.currentTimeMillis) - started
   yield* Effect.logInfo("the store has been read", { sessions: sessionCount, messages: owed, retained, milliseconds })
   return beginSessions

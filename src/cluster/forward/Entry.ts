@@ -21,12 +21,8 @@ export interface Target {
 
 export const noGroupKeys: ReadonlyArray<string> = []
 export const toRoutes: Target = { routes: true, groups: noGroupKeys, hops: 0 }
+/** A message with this many hops goes to the queue of its group. Messages from another node's queue have them at once. */
 export const mostHops = 3
-/**
- * The highest hop count that fits into a frame. A node without a group member may pass a message on even after
- * `mostHops`.
- */
-export const mostHopsInFrame = 7
 
 /**
  * A gap key may stand where a target has the key of a shared group. It selects the sessions that have this gap

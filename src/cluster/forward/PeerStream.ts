@@ -482,7 +482,9 @@ export class PeerStream {
   down(now: number): void {
     this.isDown = true
     const lost = this.takeAll()
-    const stays = (entry: Entry) => entry.isOwed && !this.returns(entry)
+    // This node does not know whether it had sent an entry before its restart.
+    const mayBeSent = ({ message, storedIn }: Entry) => message.qos === 2 && storedIn < 0
+    const stays = (entry: Entry) => entry.isOwed && (!this.returns(entry) || mayBeSent(entry))
     this.entries = lost.filter(stays)
     // All go into one batch, so that a crash cannot keep the later ones and lose the earlier ones.
     this.secureOverdue(now)

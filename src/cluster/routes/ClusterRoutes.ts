@@ -7,7 +7,7 @@ import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
 import type { Forward } from "../../router/Forward.ts"
-import type { GroupElsewhere } from "../../router/GroupElsewhere.ts"
+import { noQueues, type Queues } from "../../router/Queues.ts"
 import { type ForwardResult, type Place, type RemoteRoutes, RouteLevel } from "../../router/RemoteRoutes.ts"
 import { hasDurableSubscriber } from "../../router/hasDurableSubscriber.ts"
 import type { Matches } from "../../router/Matches.ts"
@@ -15,15 +15,7 @@ import type { Subscriber } from "../../router/Route.ts"
 import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
 import type { BusPart, Members } from "../Bus.ts"
 import { StoreStates } from "../StoreStates.ts"
-import {
-  isGapKey,
-  mostHops,
-  mostHopsInFrame,
-  originalPosition,
-  type PeerMessage,
-  type Target,
-  toRoutes
-} from "../forward/Entry.ts"
+import { isGapKey, mostHops, originalPosition, type PeerMessage, type Target, toRoutes } from "../forward/Entry.ts"
 import { Backlogs } from "../forward/Backlogs.ts"
 import { GapFiller } from "../forward/GapFiller.ts"
 import type { PeerStream } from "../forward/PeerStream.ts"
@@ -32,9 +24,10 @@ import { Redelivery, redeliveryKeys } from "../forward/Redelivery.ts"
 import { SessionGaps } from "../forward/SessionGaps.ts"
 import { AbsentSubscribers, type AbsentSubscribersOptions } from "./AbsentSubscribers.ts"
 import { HolderLists } from "./HolderLists.ts"
+import { QueueRelay } from "./QueueRelay.ts"
 import type { RemoteGroup } from "./RemoteGroup.ts"
 import { RemoteTable } from "./RemoteTable.ts"
-import { groupKey, groupState, isGroupKey } from "./routeKey.ts"
+import { backlogBit, groupState, isGroupKey } from "./routeKey.ts"
 import { type OwnFilters, RouteExchange } from "./RouteExchange.ts"
 import { here, type Nodes, SharedPick } from "./SharedPick.ts"
 import { SubscribePacer } from "./SubscribePacer.ts"
@@ -53,6 +46,7 @@ export interface LocalRouter {
   levelOf(filter: string): number
   filters(): Iterable<string>
   sharedGroups(): Iterable<SharedGroup>
+  readonly queues: Queues
 }
 
 /** The knowledge of the registry about sessions. */
@@ -84,7 +78,8 @@ const noRouter: LocalRouter = {
   durableSubscribers: () => [],
   levelOf: () => 0,
   filters: () => [],
-  sharedGroups: () => []
+  sharedGroups: () => [],
+  queues: noQueues
 }
 
 /**
@@ -130,6 +125,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   readonly redelivery: Redelivery
   readonly holders: HolderLists
   readonly absent: AbsentSubscribers
+  readonly otherMembers: QueueRelay
   /** Set before the first link is up. */
   sessions: SessionKnowledge = { hasEnded: () => false, mayLack: () => true }
   /** The result of `publish`, used again for each message. */
@@ -162,6 +158,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     this.shared = new SharedPick(strategy, random ?? Math.random, this)
     const table = new RemoteTable(topicCache === undefined ? {} : { topicCache })
     table.onGroup = (group, there) => this.remoteGroup(group, there)
+    table.onMembers = ({ key }) => this.router.queues.get(key)?.wake()
     this.startedAt = options.now()
     this.routes = new RouteExchange({
       bus,
@@ -237,6 +234,17 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       lists: this.holders,
       routesHere: (topicName) => this.router.match(topicName).forwardedRoutes,
       hasEnded: (holder, node) => this.sessions.hasEnded(holder, node)
+    })
+    this.otherMembers = new QueueRelay({
+      ...options,
+      forwarder,
+      table,
+      nodes: this,
+      shared: this.shared,
+      queues: () => this.router.queues,
+      send: (node, key, message) => this.hand(node, message, key, mostHops),
+      knowsAllRoutes: () => [...this.others()].every((name) => routes.isCurrent(name)),
+      touch: (key) => this.touch(key)
     })
   }
 
@@ -328,8 +336,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   stateOf(key: string): number {
     if (!isGroupKey(key)) return this.router.levelOf(key)
     const group = this.groups.get(key)
-    if (group === undefined || group.size === 0) return 0
-    return groupState(group.connectedCount(countedAtMost), group.size)
+    const hasBacklog = this.router.queues.get(key)?.isBacklog === true && this.otherMembers.haveAllQueues
+    return groupState(group?.connectedCount(countedAtMost) ?? 0, group?.size ?? 0) + (hasBacklog ? backlogBit : 0)
   }
 
   *keys(): IterableIterator<string> {
@@ -342,7 +350,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   }
 
   groupChanged(group: SharedGroup): void {
-    const key = groupKey(group.name, group.filter)
+    const { key } = group
     if (group.size === 0) this.groups.delete(key)
     else if (this.groups.get(key) !== group) this.groups.set(key, group)
     else return this.touch(key)
@@ -353,9 +361,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   replaced(): void {
     this.groups.clear()
     for (const group of this.router.sharedGroups()) {
-      const key = groupKey(group.name, group.filter)
-      this.groups.set(key, group)
-      this.link(key)
+      this.groups.set(group.key, group)
+      this.link(group.key)
     }
     this.routes.touchAll()
     this.options.post(() => this.routes.flush())
@@ -405,7 +412,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   /** True if the shared group has a member here, or on a node with a link. */
   private hasMember(key: string): boolean {
-    return this.groups.has(key) || this.routes.table.group(key)?.nodes.some(({ node }) => this.isUp(node)) === true
+    const nodes = this.routes.table.group(key)?.nodes ?? []
+    return this.groups.has(key) || nodes.some(({ all, node }) => all > 0 && this.isUp(node))
   }
 
   private remoteGroup(group: RemoteGroup, there: boolean): void {
@@ -422,32 +430,38 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     const own = this.groups.get(key)
     const remote = this.routes.table.group(key)
     if (remote !== undefined) remote.local = own
-    if (own !== undefined) own.elsewhere = remote === undefined ? undefined : this.elsewhere(remote, own)
+    if (own !== undefined) own.elsewhere = remote && { takes: (message) => this.pickNode(remote, message) }
   }
 
-  private elsewhere(remote: RemoteGroup, own: SharedGroup): GroupElsewhere {
-    return {
-      pick: (message) => {
-        const node = this.shared.node(remote, this.routes.ownState(remote.key), message)
-        if (node === here || node === undefined) return own.pickHere(message)
-        this.picked(message, node, remote.key)
-        return undefined
-      },
-      redispatch: (message) => {
-        const state = this.routes.ownState(remote.key)
-        const node = this.shared.node(remote, state, message, { notHere: true, onlyConnected: true })
-        if (node === undefined) return false
-        this.hand(node, message, { routes: false, groups: [remote.key], hops: 0 }, RouteLevel.Durable)
-        return true
-      }
-    }
-  }
-
-  private picked(message: Message, node: number, key: string): void {
+  /** Returns true if another node gets this new message of the group. `sendToGroups` then sends it there. */
+  private pickNode(group: RemoteGroup, message: Message): boolean {
+    const node = this.nodeFor(group, message)
+    if (node === here) return false
     if (this.pickedFor !== message) this.forgetPicked()
     this.pickedFor = message
     this.pickedNodes.push(node)
-    this.pickedKeys.push(key)
+    this.pickedKeys.push(group.key)
+    return true
+  }
+
+  /** A new message follows the messages that wait for its group. It waits here if no node with a member has a link. */
+  private nodeFor(group: RemoteGroup, message: Message): number {
+    const queue = this.router.queues.get(group.key)
+    const keeper = queue?.isBacklog === true ? undefined : this.shared.nodeWithBacklog(group)
+    if (keeper !== undefined) return keeper
+    const ownState = group.local === undefined ? 0 : this.routes.ownState(group.key)
+    const node = this.shared.node(group, ownState, message) ?? here
+    if (node === here) return here
+    if (!this.isUp(node)) return message.qos === 0 && group.local === undefined ? node : here
+    // A node of an earlier release gets the queue only slowly, so new messages must not wait behind it.
+    return queue?.holdsBack(message) === true && this.otherMembers.hasQueues(node) ? here : node
+  }
+
+  /** Returns false if the group has no member. */
+  private enqueue(key: string, message: Message): boolean {
+    const route = this.router.queues.open(key)?.route
+    route?.subscriber.deliver(message, route)
+    return route !== undefined
   }
 
   private forgetPicked(): void {
@@ -474,9 +488,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     const sequence = message.qos === 0 ? 0 : this.sequenceOf(message)
     for (const group of groups) {
       // The router has asked the groups that have a member here.
-      if (group.local !== undefined) continue
-      const node = this.shared.node(group, 0, message, { notHere: true })
-      if (node !== undefined) this.picked(message, node, group.key)
+      if (group.local !== undefined || this.pickNode(group, message)) continue
+      if (this.enqueue(group.key, message)) result.receivers++
     }
     for (let index = 0; index < nodes.length; index++) {
       const node = nodes[index]
@@ -597,10 +610,12 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   }
 
   /**
-   * Hands on a message that came from another node. Returns what must finish before that node gets its acknowledgement.
+   * Hands on a message of a shared group that came from another node or from the queue. Returns what must finish before
+   * that node gets its acknowledgement.
    */
-  private hand(node: number, message: Message, target: Target, level: RouteLevel): Forward | null {
+  private hand(node: number, message: Message, key: string, hops: number): Forward | null {
     const { forwarder } = this
+    const target = { routes: false, groups: [key], hops }
     const stream = this.stream(node)
     if (message.qos === 0) {
       forwarder.loose(stream, message, target)
@@ -612,7 +627,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return forwarder.keep(stream, {
       message,
       target,
-      level,
+      level: RouteLevel.Durable,
       sequence,
       recipients: undefined,
       forward: null,
@@ -626,8 +641,9 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   // --- messages in -------------------------------------------------------------------------------------------------
 
-  /** A message for a shared group without a connected member here goes on to another node, through the store. */
+  /** A message for a shared group without a connected member here goes to its queue or to another node. */
   private needsStore({ topicName }: Message, target: Target): boolean {
+    if (target.hops >= mostHops) return true
     const routes = target.routes ? this.router.match(topicName).forwardedRoutes : []
     const groups = target.groups.flatMap((key) => this.groups.get(key) ?? []).filter((one) => one.connectedCount(1) > 0)
     return groups.length < target.groups.length || hasDurableSubscriber({ routes, groups })
@@ -675,34 +691,33 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return forward
   }
 
+  /** Gives a message of a shared group that has been on its way to a member, to the queue, or to a third node. */
   private serve(key: string, message: Message, hops: number, except?: number): Forward | null {
-    const own = this.groups.get(key)
-    const connected = own?.pickConnected(message, undefined)
-    if (connected !== undefined) {
-      connected.subscriber.deliver(message, connected)
+    const { queues } = this.router
+    if (hops >= mostHops) {
+      const queue = queues.open(key)
+      if (queue === undefined) this.options.counts.forward_nobody_total++
+      queue?.takeOver(message)
       return null
     }
-    const remote = this.routes.table.group(key)
-    if (remote !== undefined && hops < mostHops) {
-      const others = except === undefined ? {} : { except: [except] }
-      const node = this.shared.node(remote, 0, message, { ...others, notHere: true, onlyConnected: own !== undefined })
-      if (node !== undefined) {
-        return this.hand(node, message, { routes: false, groups: [key], hops: hops + 1 }, RouteLevel.Durable)
-      }
+    if (queues.get(key)?.holdsBack(message) !== true) {
+      const node = this.nextNode(key, message, except)
+      if (node !== here) return this.hand(node, message, key, hops + 1)
+      const member = this.groups.get(key)?.pickConnected(message)
+      member?.subscriber.deliver(message, member)
+      if (member !== undefined) return null
     }
-    const waiting = own?.pickHere(message)
-    if (waiting !== undefined) {
-      waiting.subscriber.deliver(message, waiting)
-      return null
-    }
-    // The only members may be on the node that is down. Then the message waits for it.
-    const last = remote === undefined || hops >= mostHopsInFrame
-      ? undefined
-      : this.shared.node(remote, 0, message, { notHere: true })
-    if (last !== undefined) {
-      return this.hand(last, message, { routes: false, groups: [key], hops: hops + 1 }, RouteLevel.Durable)
-    }
-    this.options.counts.forward_nobody_total++
+    if (!this.enqueue(key, message)) this.options.counts.forward_nobody_total++
     return null
+  }
+
+  /** The sender has chosen this node for its connected members, unless it has only followed the backlog. */
+  private nextNode(key: string, message: Message, except: number | undefined): number {
+    const own = this.groups.get(key)
+    const remote = this.routes.table.group(key)
+    const isChosen = own !== undefined && own.connectedCount(1) > 0 && own.queue?.isBacklog !== true
+    if (remote === undefined || isChosen) return here
+    const node = this.shared.node(remote, this.stateOf(key), message, except === undefined ? {} : { except: [except] })
+    return node !== undefined && node !== here && this.isUp(node) ? node : here
   }
 }

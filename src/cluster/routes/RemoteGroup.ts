@@ -1,5 +1,5 @@
 // The number of members that a shared group has on each other node. Plain state of the RemoteTable. SharedPick uses it
-// to choose a node. Invariant: a group lists only nodes that have a member.
+// to choose a node. Invariant: a group lists only nodes that have a member or a backlog.
 import type { SharedGroup } from "../../router/SharedGroup.ts"
 import { connectedOf, membersOf } from "./routeKey.ts"
 

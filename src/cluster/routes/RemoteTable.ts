@@ -90,6 +90,8 @@ export class RemoteTable {
   private readonly unneeded = new Map<number, ReadonlySet<string>>()
   /** Called when a group appears, and when it is gone. */
   onGroup: (group: RemoteGroup, there: boolean) => void = () => {}
+  /** Called when the members of a group on some node have changed. */
+  onMembers: (group: RemoteGroup) => void = () => {}
 
   constructor(options: { readonly topicCache?: number; readonly random?: () => number } = {}) {
     this.topicCache = options.topicCache ?? 65_536
@@ -296,6 +298,7 @@ export class RemoteTable {
     if (before !== 0 && state === 0) this.groupRoutes--
     this.countSystem(node, group.filter, before, state)
     if (group.isEmpty) this.removeGroup(group)
+    if (before !== state) this.onMembers(group)
     return before
   }
 

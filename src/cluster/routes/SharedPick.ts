@@ -3,9 +3,9 @@
 // ClusterRoutes. Invariant: nodes with a connected member come first, and a node is always found if one has a member.
 import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import type { Random } from "../../router/SharedGroup.ts"
+import { type Random, tiesMessages } from "../../router/SharedGroup.ts"
 import type { NodeMembers, RemoteGroup } from "./RemoteGroup.ts"
-import { connectedOf, membersOf } from "./routeKey.ts"
+import { backlogBit, connectedOf, membersOf } from "./routeKey.ts"
 import { fnv1a, mixed } from "../../router/textHash.ts"
 
 /** The number that stands for this node. */
@@ -45,6 +45,21 @@ export class SharedPick {
     this.nodes = nodes
   }
 
+  get tiesMessages(): boolean {
+    return tiesMessages(this.strategy)
+  }
+
+  /** True if all nodes choose the same node for a message. */
+  get isByHash(): boolean {
+    return this.strategy === "hash_clientid" || this.strategy === "hash_topic"
+  }
+
+  /** Returns a reachable node on which older messages of the group wait. */
+  nodeWithBacklog(group: RemoteGroup): number | undefined {
+    for (const { node, state } of group.nodes) if ((state & backlogBit) !== 0 && this.nodes.isUp(node)) return node
+    return undefined
+  }
+
   /**
    * `ownState` describes the members of this node as its peers know them. 0: there are none. Returns undefined if no
    * node has a member.
@@ -56,10 +71,10 @@ export class SharedPick {
     const connected = candidates(up, connectedIn, notHere ? 0 : connectedOf(ownState), group)
     if (connected.length > 0) return this.choose(group, connected, message)
     if (onlyConnected) return undefined
-    // No member is connected. The session of a member queues the message, if possible on this node.
+    // No member is connected. The messages wait on one node, so that they keep their order: on this one, if possible.
     if (!notHere && membersOf(ownState) > 0) return here
     const waiting = candidates(up.length > 0 ? up : others, membersIn, 0, group)
-    return waiting.length > 0 ? this.choose(group, waiting, message) : undefined
+    return waiting.length > 0 ? this.byHash(waiting, group.key) : undefined
   }
 
   private choose(group: RemoteGroup, candidates: ReadonlyArray<Candidate>, message: Message): number {

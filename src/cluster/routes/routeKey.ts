@@ -5,9 +5,6 @@ import { parseSharedFilter } from "../../mqtt/Topic.ts"
 
 export const isGroupKey = (key: string): boolean => key.startsWith("$share/") || key.startsWith("$queue/")
 
-export const groupKey = (name: string, filter: string): string =>
-  name === "$queue" ? `$queue/${filter}` : `$share/${name}/${filter}`
-
 /** Parses a key for which `isGroupKey` is true. Returns undefined if it is malformed. */
 export const groupOf = (key: string): { readonly name: string; readonly filter: string } | undefined => {
   const parsed = parseSharedFilter(key)
@@ -28,8 +25,11 @@ const rounded = (count: number): number => {
 
 /** The state of a group has the number of connected members and of all members. */
 export const groupState = (connected: number, all: number): number => rounded(connected) * 0x8000 + rounded(all)
-export const connectedOf = (state: number): number => state >>> 15
+export const connectedOf = (state: number): number => (state >>> 15) & most
 export const membersOf = (state: number): number => state & most
+
+/** This bit in the state of a group says that its queue on that node has a backlog (`Queue.isBacklog`). */
+export const backlogBit = 1 << 30
 
 /** The sum of the hashes of all rows, in two halves. It does not depend on their order, and each change updates it. */
 export class Digest {

@@ -53,6 +53,10 @@ export class MessageStream implements Subscriber {
     this.subscriptions = options.subscriptions
   }
 
+  get hasRoom(): boolean {
+    return this.endedBecause === undefined && this.bytes * 2 <= this.options.maxBytes()
+  }
+
   deliver(message: Message, _route: Route): void {
     if (this.endedBecause !== undefined) return
     if (this.mayRead !== null && !this.mayRead(message.topic)) return

@@ -118,13 +118,14 @@ const expiryGauge = (broker: ManagedNode): Family => {
 }
 
 const messageGauges = (
-  { services: { delayed, memory, nodeLimits: { subscriptions }, retainer, router }, sessions }: ManagedNode
+  { services: { delayed, groups, memory, nodeLimits: { subscriptions }, retainer, router }, sessions }: ManagedNode
 ): ReadonlyArray<Family> => {
   return [
     gauge("sessions", "Sessions of clients, connected or not.", sessions.clientCount),
     gauge("subscriptions", "Subscriptions of all clients.", router.clientSubscriptionCount),
     gauge("subscriptions_limit", "Limit for the subscriptions of all sessions.", finite(subscriptions)),
     gauge("subscriptions_shared", "Shared subscriptions of all sessions.", router.sharedSubscriptionCount),
+    gauge("shared_waiting_messages", "Messages that wait in the queues of shared groups.", groups.waiting),
     gauge("topic_filters", "Different topic filters of the subscriptions.", router.filterCount),
     gauge("retained_messages", "Retained messages.", retainer.count, "same"),
     gauge("retained_messages_limit", "Limit for retained messages.", retainer.settings.maxMessages, "same"),

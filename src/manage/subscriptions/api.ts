@@ -26,6 +26,20 @@ export const SubscriptionsQuery = Schema.Struct({
   group: Schema.optional(Schema.String)
 })
 
+export const WaitingGroup = Schema.Struct({
+  ...nodeField,
+  /** The filter of the group, such as "$share/workers/jobs". */
+  topic_filter: Schema.String,
+  /** The messages that wait on this node, in memory and on disk. Those that a member has taken do not count. */
+  messages: Schema.Int,
+  bytes: Schema.Int,
+  /** The members on all nodes. Above 16 on another node, their number is rounded. */
+  members: Schema.Int,
+  connected: Schema.Int
+})
+
+export const WaitingGroupsPage = Schema.Struct({ ...pageFields, groups: Schema.Array(WaitingGroup) })
+
 export const NewSubscription = Schema.Struct({
   client_id: Schema.String,
   topic_filter: Schema.String,
@@ -53,6 +67,14 @@ export const SubscriptionsApi = group("subscriptions", {
       summary: "List the subscriptions",
       description:
         `Filters by client, topic filter, QoS and shared group. prefix and search apply to the topic filter. ${paging}`,
+      combining: mergedPages
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.get("waiting", "/waiting", { query: pageQuery, success: WaitingGroupsPage, error: Invalid }),
+    {
+      summary: "List the shared groups for which messages wait",
+      description: `In a cluster a group has one row for each node on which messages wait. ${paging}`,
       combining: mergedPages
     }
   ),

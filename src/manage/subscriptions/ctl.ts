@@ -26,6 +26,19 @@ const list = Command.make("list", {
     Command.withExamples([{ command: "emqttd ctl subscriptions list --client meter-17" }])
   )
 
+const waiting = Command.make("waiting", listFlags, (query) =>
+  Effect.gen(function* () {
+    const page = yield* ask((api) => api.subscriptions.waiting({ query }))
+    yield* printPage({ ...page, rows: page.groups }, {
+      field: "groups",
+      headings: ["GROUP", "MESSAGES", "BYTES", "MEMBERS", "CONNECTED"],
+      cells: ({ bytes, connected, members, messages, topic_filter }) => [
+        plain(topic_filter),
+        ...[messages, bytes, members, connected].map(String)
+      ]
+    })
+  })).pipe(Command.withDescription("List the shared groups for which messages wait"))
+
 const subscription = {
   client_id: clientId,
   topic_filter: namedArgument("topic-filter", "The topic filter, with the mount point of the client if it has one")
@@ -62,5 +75,5 @@ const remove = Command.make("delete", subscription, (query) =>
 
 export const subscriptionsCommand = Command.make("subscriptions").pipe(
   Command.withDescription("List subscriptions, and subscribe and unsubscribe clients"),
-  Command.withSubcommands([list, add, remove])
+  Command.withSubcommands([list, waiting, add, remove])
 )

@@ -1,4 +1,5 @@
-// Lists subscriptions, and subscribes and unsubscribes clients. A change runs in the turn of the session.
+// Lists subscriptions and the queues of shared groups, and subscribes and unsubscribes clients. A change runs in the turn
+// of the session.
 import { Effect } from "effect"
 import { shownId } from "../../config/sessionIds.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
@@ -10,6 +11,7 @@ import { subscriptionRow } from "../clients/handlers.ts"
 import { NotFound, Refused } from "../faults.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
+import { nodeName } from "../server/ManagedNode.ts"
 import { answerPage } from "../server/pageAnswer.ts"
 import { askSession, findSession, noSession } from "../sessions/handlers.ts"
 import type { ListedSubscription, SubscriptionsApi } from "./api.ts"
@@ -30,6 +32,21 @@ export const handlers: Handlers<typeof SubscriptionsApi> = (node) => ({
       rowOf: ({ clientId, subscription }) => listed(clientId, subscription)
     }))
   },
+  waiting: ({ query }) =>
+    answerPage(node, "groups", query, () => ({
+      entries: atMost(node.services.groups.size, node.services.groups.values()),
+      // Other nodes have the same groups, and their lists are merged with this one.
+      nameOf: ({ clientId: key }) => `${key}\0${nodeName(node)}`,
+      searchedOf: ({ clientId: key }) => key,
+      matches: ({ lines }) => lines.size > 0,
+      rowOf: ({ clientId: key, counts, lines }) => ({
+        topic_filter: key,
+        messages: lines.size,
+        bytes: lines.bytes,
+        members: counts.all,
+        connected: counts.reachable
+      })
+    })),
   add: Effect.fnUntraced(function* ({ payload: wanted }) {
     const { client_id, identifier = 0, qos = 0, topic_filter } = wanted
     const session = yield* findSession(node, client_id)

@@ -8,13 +8,14 @@ import type { Permissions } from "../../access/rules/Permissions.ts"
 import { isOfClient } from "../../config/sessionIds.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import type { Route, Share } from "../../router/Route.ts"
+import type { Route } from "../../router/Route.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"
 import { judgedFilter } from "../../router/Subscription.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import { countDrop } from "../outgoing/ZoneDrops.ts"
 import { isNotice } from "../streams/notices.ts"
+import { isShared } from "../subscriptions/isShared.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 
 /** Number of topics whose answer is remembered. */
@@ -69,23 +70,27 @@ export class ReadJudge {
     this.removed = removed
   }
 
+  allows(message: Message, qos: number): boolean {
+    return isNotice(message.topic) || (this.mayRead(message.topic, qos) && this.passesPlugins(message))
+  }
+
   /**
    * Returns true if the client may not read the message. The message is counted, and another member of a shared group
    * gets it.
    */
   refuses(message: Message, qos: number, route: Route | null): boolean {
+    if (this.allows(message, qos)) return false
     const { topic } = message
-    if (isNotice(topic) || (this.mayRead(topic, qos) && this.passesPlugins(message))) return false
     const { services: { counters, drops, log }, sessionId } = this.connection
     countDrop(drops, "denied")
-    if (!this.checksAll) {
+    const isPassedOn = route !== null && isShared(route.topicFilter) && this.offer(message, route)
+    if (isPassedOn) counters.shared_redispatched_total++
+    if (this.checksAll) counters.deliveries_filtered_total++
+    else if (!isPassedOn) {
       counters.deliveries_dropped_denied_total++
       log.warning("message not delivered: the client may not read it any more", { client_id: sessionId, topic })
       log.history.record(sessionId, { event: "messages_dropped", reason: "the client may not read them any more" })
-      return true
     }
-    counters.deliveries_filtered_total++
-    if (route?.group !== undefined) this.offer(message, route.group, route.subscriber)
     return true
   }
 
@@ -93,11 +98,11 @@ export class ReadJudge {
    * Offers the message to each other member on this node once. If it were offered to other nodes too, a message that no
    * member may read would never stop moving between them.
    */
-  private offer(message: Message, group: Share, subscriber: Subscriber): void {
+  private offer(message: Message, route: Route): boolean {
     const refused = refusedBy.get(message) ?? new Set()
     refusedBy.set(message, refused)
-    refused.add(subscriber)
-    if (group.passOn(message, subscriber, refused)) this.connection.services.counters.shared_redispatched_total++
+    refused.add(route.subscriber)
+    return this.connection.services.groups.passOn(message, route, refused)
   }
 
   private mayRead(topic: string, qos: number): boolean {

@@ -36,6 +36,7 @@ export interface MovingSession extends Subscriber {
   readonly keepsExchanges: boolean
   /** False for the sessions of bridges and message rules. */
   readonly isOfClient: boolean
+  giveBack(): void
   wake(): void
 }
 
@@ -323,6 +324,7 @@ export class SessionMove {
     this.came = null
     this.stopHolding()
     this.refusesAll = false
+    if (!session.connected && !this.isOutdated) session.giveBack()
     session.wake()
   }
 

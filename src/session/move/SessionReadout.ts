@@ -15,7 +15,7 @@ import type { Readout, SessionHead } from "./RemoteSessions.ts"
 import type { SessionMove } from "./SessionMove.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { subscriptionRow, type Subscriptions } from "../subscriptions/Subscriptions.ts"
-import type { Subscriber } from "../../router/Subscriber.ts"
+import type { MemberSession } from "../groups/Member.ts"
 import { isShared } from "../subscriptions/isShared.ts"
 
 const smallPage = 128
@@ -24,7 +24,7 @@ const largePage = 1_024
 const longQueue = 10_000
 
 /** The session, as its readout sees it. */
-export interface DepartingSession extends Subscriber {
+export interface DepartingSession extends MemberSession {
   readonly clientId: string
   readonly userName: string | null | undefined
   readonly expiresAt: number
@@ -34,7 +34,6 @@ export interface DepartingSession extends Subscriber {
   readonly durable: DurableState | null
   readonly move: SessionMove
   readonly outgoing: Outgoing
-  readonly services: { readonly zone: string }
   command(command: SessionCommand): void
   /** The token and the flag `outdated` for the session's row. */
   readonly clusterColumns: Pick<SessionHead["row"], "outdated" | "token">
@@ -122,11 +121,12 @@ export class SessionReadout implements Readout {
     const shared = departing.subscriptions?.topicFilters().filter(isShared) ?? []
     if (this.over || shared.length === 0) return
     this.afterSeal = []
-    this.services.router.unsubscribe(departing, shared, () => {
+    const goOn = () => {
       const steps = this.afterSeal ?? []
       this.afterSeal = null
       for (const run of steps) this.step(run)
-    })
+    }
+    this.services.router.unsubscribe(departing, shared, () => departing.services.groups.bequeath(departing, goOn))
   }
 
   get hasUnread(): boolean {

@@ -3,8 +3,6 @@
 // Outgoing. Invariants: the backlog returns each of its deliveries once, in the order of their sequences, and no other
 // delivery. Only the last few are in memory.
 import type { Message } from "../../mqtt/Message.ts"
-import { Route } from "../../router/Route.ts"
-import type { Subscriber } from "../../router/Subscriber.ts"
 import { type DeliveryPage, hasMore, type StoredDelivery } from "../../store/Engine.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
@@ -50,12 +48,18 @@ export interface SessionMessages {
 }
 
 /** The sequences between `after` and `before`, without these two. */
-interface Range {
+export interface Range {
   readonly after: number
   readonly before: number
 }
 
 const isIn = ({ after, before }: Range, sequence: number): boolean => after < sequence && sequence < before
+
+/** Returns a new range that has the sequence too. */
+export const widened = (range: Range | null, sequence: number): Range => ({
+  after: Math.min(range?.after ?? Infinity, sequence - 1),
+  before: Math.max(range?.before ?? 0, sequence + 1)
+})
 
 export class Backlog {
   /**
@@ -69,6 +73,8 @@ export class Backlog {
   isTooLarge = false
   /** True while exchanges that were under way may be unread. Until then no packet identifier is free. */
   exchangesUnread = true
+  /** The deliveries of shared subscriptions lie in this range. Null: there are none. */
+  shared: Range | null
   private unread: number
   private fresh: Array<RecordedDelivery> = []
   private readonly journal: Journal
@@ -91,6 +97,8 @@ export class Backlog {
   private pageSize = smallPage
   private reading = false
   private arrived: DeliveryPage | null = null
+  /** True if the page that is being read may have deliveries that were removed meanwhile. */
+  private isPageOutdated = false
   /** The batch that has the newest unread delivery. */
   private batch = 0
   /**
@@ -126,7 +134,7 @@ export class Backlog {
     this.reads = reads
     this.durable = durable
     this.unreadBytes = durable.storedBytes
-    this.restored = { after: 0, before: durable.storedSequence + 1 }
+    this.shared = this.restored = { after: 0, before: durable.storedSequence + 1 }
     this.last = this.youngest = durable.storedSequence
     this.unread = unread
     this.owner = owner
@@ -185,6 +193,8 @@ export class Backlog {
       : { ...backlog.restored, after: Math.max(backlog.after, backlog.restored.after) }
     next.unreadBytes = backlog?.bytes ?? 0
     for (const { message } of leaving) if (message !== null) next.unreadBytes += storedSize(message)
+    next.shared = backlog?.shared ?? null
+    for (const { record } of leaving) if (record !== null) next.noteShared(record)
     next.excess = backlog?.excess ?? 0
     next.isTooLarge = backlog?.isTooLarge ?? false
     next.exchangesUnread = exchanges.length > 0 || backlog?.exchangesUnread === true
@@ -200,6 +210,10 @@ export class Backlog {
     this.youngest = sequence
   }
 
+  private noteShared({ sequence, topicFilter }: DurableDelivery): void {
+    if (isShared(topicFilter)) this.shared = widened(this.shared, sequence)
+  }
+
   /** Drops a new delivery. It needs no gap if it never reaches the disk. */
   refuse(record: DurableDelivery): void {
     if (record.sequence === this.youngest + 1 && record.batch === this.journal.batch) this.youngest++
@@ -210,19 +224,24 @@ export class Backlog {
   add(delivery: RecordedDelivery): void {
     if (delivery.record.sequence <= this.youngest) return this.recordAgain(delivery)
     this.advanceTo(delivery.record.sequence)
-    const last = this.fresh[this.fresh.length - 1]
-    if (last !== undefined && (this.fresh.length >= freshAtMost || this.freshBytes >= freshBytesAtMost)) {
-      this.unread += this.fresh.length
-      this.batch = Math.max(this.batch, last.record.batch)
-      this.last = last.record.sequence
-      // A page that was requested earlier may not have these deliveries.
-      this.askedWhole = false
-      this.unreadBytes += this.freshBytes
-      this.release()
-    }
+    this.noteShared(delivery.record)
+    if (this.fresh.length >= freshAtMost || this.freshBytes >= freshBytesAtMost) this.leaveFreshOnDisk()
     this.fresh.push(delivery)
     this.freshBytes += storedSize(delivery.message)
     this.memory.hold(delivery.message)
+  }
+
+  /** The new deliveries in memory are read back like the others. */
+  leaveFreshOnDisk(): void {
+    const last = this.fresh[this.fresh.length - 1]
+    if (last === undefined) return
+    this.unread += this.fresh.length
+    this.batch = Math.max(this.batch, last.record.batch)
+    this.last = last.record.sequence
+    // A page that was requested earlier may not have these deliveries.
+    this.askedWhole = false
+    this.unreadBytes += this.freshBytes
+    this.release()
   }
 
   /** This delivery has waited while newer deliveries came from another node. It has to follow them on disk too. */
@@ -252,12 +271,28 @@ export class Backlog {
     const ended = older.length < rows.length || (this.short && this.askedWhole)
     const own = this.gaps.length === 0 ? older : this.outsideGaps(older)
     this.unread = ended ? 0 : Math.max(1, this.unread - own.length)
-    const read = own.reduce(
-      (sum, row) => sum + (isIn(this.restored, row.sequence) ? deliveryBytes(row) : row.stored.packet.length),
-      0
-    )
+    const read = own.reduce((sum, row) => sum + this.bytesOf(row), 0)
     this.unreadBytes = ended ? 0 : Math.max(0, this.unreadBytes - read)
     return own
+  }
+
+  private bytesOf(row: StoredDelivery): number {
+    return isIn(this.restored, row.sequence) ? deliveryBytes(row) : row.stored.packet.length
+  }
+
+  /** True if this row of the session is one of the unread deliveries. */
+  has({ sequence }: StoredDelivery): boolean {
+    return sequence > this.after && sequence <= this.last && !this.gaps.some((gap) => isIn(gap, sequence))
+  }
+
+  /** An unread delivery was finished in the current batch, because its shared group has taken it back. */
+  remove(row: StoredDelivery): void {
+    this.unread = Math.max(0, this.unread - 1)
+    this.unreadBytes = Math.max(0, this.unreadBytes - this.bytesOf(row))
+    this.excess = Math.max(0, this.excess - 1)
+    this.notBefore = this.journal.barrier()
+    this.arrived = null
+    this.isPageOutdated = this.reading
   }
 
   /** Also forgets the gaps that lie before the last row. */
@@ -300,8 +335,8 @@ export class Backlog {
       after: this.after,
       limit: this.pageSize,
       reply: (rows) => {
-        this.reading = false
-        this.arrived = rows
+        this.arrived = this.isPageOutdated ? null : rows
+        this.reading = this.isPageOutdated = false
         this.owner.wake()
       }
     })
@@ -328,10 +363,3 @@ export const storedMessage = (
       reason
     })
   })
-
-/** Returns the route of the original delivery. A shared subscription is looked up again. */
-export const storedRoute = (
-  row: StoredDelivery,
-  subscriber: Subscriber,
-  { router }: Pick<SessionServices, "router">
-): Route => Route.stored(subscriber, row, isShared(row.topicFilter) ? router.share(row.topicFilter) : undefined)

@@ -86,6 +86,11 @@ export class Exchanges {
     return this.resend.length === 0 && !this.inflight.isFull && this.hasRoom
   }
 
+  /** How many new messages may go now. */
+  get room(): number {
+    return this.canBegin ? Math.min(this.window - this.outstanding, this.inflight.capacity - this.inflight.size) : 0
+  }
+
   private get hasRoom(): boolean {
     // While the memory for queued messages is full, one message at a time is enough.
     const window = this.memory.isFull ? 1 : this.window
@@ -258,9 +263,9 @@ export class Exchanges {
 
   private sendAgain(connection: ClientConnection, entry: InflightEntry, judge: ReadJudge | null): void {
     if (!entry.written && this.isWithdrawn(entry.record)) return this.finish(entry)
-    if (entry.message !== null && judge?.refuses(entry.message, entry.qos, entry.route) === true) {
-      return this.finish(entry)
-    }
+    // [MQTT5-4.8.2-5] Without its route, a QoS 2 message that was sent goes to no other member of a shared group.
+    const route = entry.written && entry.qos === 2 ? null : entry.route
+    if (entry.message !== null && judge?.refuses(entry.message, entry.qos, route) === true) return this.finish(entry)
     // [MQTT5-3.2.2-11] The peer of a bridge may take a lower QoS than on the earlier connection.
     const maximumQoS = connection.translation?.maximumQoS ?? 2
     if (entry.qos > maximumQoS && entry.message !== null && entry.route !== null) {

@@ -6,7 +6,7 @@
 import { isOfClient } from "../../config/sessionIds.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
-import type { Route } from "../../router/Route.ts"
+import { Route } from "../../router/Route.ts"
 import type { Subscriber, Subscription } from "../../router/Subscriber.ts"
 import { DurableDelivery } from "../../store/DurableDelivery.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
@@ -16,10 +16,9 @@ import type { ClientConnection } from "../ClientConnection.ts"
 import type { DurableState } from "../DurableState.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { StreamReaders } from "../streams/StreamReaders.ts"
-import { Backlog, storedMessage, storedRoute } from "./Backlog.ts"
+import { Backlog, storedMessage } from "./Backlog.ts"
 import { DropLog } from "./DropLog.ts"
 import { Exchanges } from "./Exchanges.ts"
-import { handOver } from "./handOver.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import { type Delivery, OutgoingQueue } from "./OutgoingQueue.ts"
 import { PacketWriter } from "./PacketWriter.ts"
@@ -30,6 +29,13 @@ const fewMessages = 32
 const fewBytes = 32 * 1024
 const longQueue = 50_000
 const longQueueBytes = 64 * 1024 * 1024
+/** The queue of a shared group gives a member at most this many messages at a time. */
+const mostRoom = 64
+
+interface Owner extends Subscriber, Waiter {
+  /** True for a line in the queue of a shared group. It has no client, so it continues no exchange. */
+  readonly isLine?: true
+}
 
 export class Outgoing implements MemoryHolder {
   readonly queue: OutgoingQueue
@@ -39,13 +45,13 @@ export class Outgoing implements MemoryHolder {
   /** Null while no client is connected that reads a stream. */
   private streams: StreamReaders | null = null
   /** Messages that are on disk and not in memory. Null: there are none. */
-  private backlog: Backlog | null = null
+  backlog: Backlog | null = null
   private connection: ClientConnection | null = null
   /** Checks each message. It is set while there may be messages that the client may not read. */
   judge: ReadJudge | null = null
   private readonly services: SessionServices
   private readonly journal: Journal
-  private readonly session: Subscriber & Waiter
+  private readonly session: Owner
   /** Null: the session does not outlive the process. */
   private readonly durable: DurableState | null
   private readonly drops: DropLog
@@ -59,7 +65,7 @@ export class Outgoing implements MemoryHolder {
   /** `stored` is the number of deliveries that are in the store and not in memory. */
   constructor(
     services: SessionServices,
-    session: Subscriber & Waiter,
+    session: Owner,
     durable: DurableState | null = null,
     stored = 0
   ) {
@@ -90,6 +96,12 @@ export class Outgoing implements MemoryHolder {
   /** The messages that are on disk and not in memory. */
   get onDisk(): { readonly messages: number; readonly bytes: number } {
     return { messages: this.backlog?.size ?? 0, bytes: this.backlog?.bytes ?? 0 }
+  }
+
+  /** How many new messages would go at once. */
+  get room(): number {
+    const { backlog, exchanges, queue } = this
+    return queue.size > 0 || backlog !== null ? 0 : Math.min(exchanges.room, queue.capacity, mostRoom)
   }
 
   // --- the connection comes and goes -------------------------------------------------------------------------------
@@ -294,18 +306,6 @@ export class Outgoing implements MemoryHolder {
     return this.durable !== null && this.journal.lacksLease
   }
 
-  /** Passes the unacknowledged messages of shared subscriptions to another member. */
-  handOver(sessionEnds: boolean): void {
-    handOver(this, this.services, this.session, sessionEnds)
-  }
-
-  /** The session ends. Gives messages of shared subscriptions to other members. Returns how many messages are left. */
-  end(): number {
-    this.connection = null
-    this.handOver(true)
-    return this.owed
-  }
-
   // --- the store ---------------------------------------------------------------------------------------------------
 
   /** At the start of a turn: takes what was read from the store, and asks for more. */
@@ -315,7 +315,7 @@ export class Outgoing implements MemoryHolder {
     if (backlog === null) return
     for (const row of backlog.take() ?? []) {
       const record = DurableDelivery.stored(row)
-      const isQueued = row.state === DeliveryState.Queued
+      const isQueued = row.state === DeliveryState.Queued || this.session.isLine === true
       // An exchange that was under way is never dropped, because its client may hold the identifier.
       if (backlog.excess > 0 && isQueued) {
         backlog.excess--
@@ -325,7 +325,7 @@ export class Outgoing implements MemoryHolder {
       if (isQueued) backlog.exchangesUnread = false
       const message = storedMessage(row, this.session.clientId, this.services)
       if (message === undefined) continue
-      const route = storedRoute(row, this.session, this.services)
+      const route = Route.stored(this.session, row)
       if (isQueued || !this.exchanges.restore(message, route, record)) this.enqueue(message, route, record)
     }
     const { rest } = backlog
@@ -334,11 +334,6 @@ export class Outgoing implements MemoryHolder {
     this.backlog = null
     for (const { message, record, route } of rest) this.enqueue(message, route, record)
     backlog.release()
-  }
-
-  /** True while some deliveries are in the store and not in memory. */
-  get hasBacklog(): boolean {
-    return this.backlog !== null
   }
 
   /** True until the session knows which packet identifiers were in use before a restart. */
@@ -410,10 +405,16 @@ export class Outgoing implements MemoryHolder {
     this.leaveOnDisk(durable, Math.ceil(Math.min(stored, longQueue) / 10))
   }
 
-  private leaveOnDisk(durable: DurableState, kept: number): void {
+  /** Frees the memory of the stored messages, except for the oldest `kept` ones. */
+  leaveOnDisk(durable: DurableState, kept: number): void {
     const { backlog, connection, inflight, queue, services, session } = this
     const keepsExchanges = connection !== null || kept > 0
     this.backlog = Backlog.fromMemory({ services, session, durable, queue, inflight, backlog, keepsExchanges, kept })
+  }
+
+  /** Removes the messages in memory from the store. */
+  finishRecords(): void {
+    for (const { record } of [...this.inflight.unordered(), ...this.queue.toArray()]) this.forget(record)
   }
 
   /** The session does not need its messages any more. */

@@ -21,6 +21,7 @@ import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { withStreamRequests } from "../streams/streamRequests.ts"
 import { grantSubscriptions, routerIsFull } from "./grantSubscriptions.ts"
+import { isShared } from "./isShared.ts"
 import { Subscriptions } from "./Subscriptions.ts"
 
 /** The session, as its requests for subscriptions see it. */
@@ -35,6 +36,7 @@ export interface SubscribingSession extends Subscriber {
   subscriptions: Subscriptions | null
   subscribedAt: ReadonlyArray<Place> | null
   command(command: SessionCommand): void
+  giveBack(): void
   /** Sends the answer once the store has the changes of the session. */
   answer(answer: HeldAnswer): void
 }
@@ -85,6 +87,7 @@ export const unsubscribe = (session: SubscribingSession, connection: Requester, 
   const reasonCodes = removeSubscriptions(session, packet.topicFilters, () => session.command(done))
   const removed = packet.topicFilters.filter((_, index) => reasonCodes[index] === ReasonCode.Success)
   record(session, "unsubscribed", connection, removed)
+  if (removed.some(isShared)) session.giveBack()
   const done = { _tag: "Unsubscribed", connection, packetIdentifier: packet.packetIdentifier, reasonCodes } as const
   if (!reasonCodes.includes(ReasonCode.Success)) session.answer({ connection, event: done, replays: [] })
 }

@@ -1,0 +1,166 @@
+// All queues of shared groups on this node. The router and the cluster put messages into them, and sessions report
+// what concerns them. Plain code, called in the turns of all these parts.
+// Invariant: `ofMember` lists a queue for a subscriber exactly while the queue has it among its members.
+import type { Message } from "../../mqtt/Message.ts"
+import { groupKeyOf, isLocalGroup } from "../../router/groupKey.ts"
+import type { Queues } from "../../router/Queues.ts"
+import type { Route, Subscriber } from "../../router/Route.ts"
+import type { StoredSession } from "../../store/Engine.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import { GiveBack } from "./GiveBack.ts"
+import { GroupQueue, type QueueOwner } from "./GroupQueue.ts"
+import { isMember, isSession, type MemberSession } from "./Member.ts"
+
+export class GroupQueues implements QueueOwner, Queues {
+  isStarted = true
+  private readonly byKey = new Map<string, GroupQueue>()
+  private readonly ofMember = new Map<Subscriber, Set<GroupQueue>>()
+  /** The sessions whose stored messages are being searched for those of shared groups. */
+  private readonly searches = new Map<MemberSession, GiveBack>()
+  private readonly services: () => SessionServices
+
+  /** `services` is a function, because the router and the services are made after this object. */
+  constructor(services: () => SessionServices) {
+    this.services = services
+  }
+
+  get size(): number {
+    return this.byKey.size
+  }
+
+  /** How many messages wait in all queues. */
+  get waiting(): number {
+    let messages = 0
+    for (const { lines } of this.byKey.values()) messages += lines.size
+    return messages
+  }
+
+  get(key: string): GroupQueue | undefined {
+    return this.byKey.size === 0 ? undefined : this.byKey.get(key)
+  }
+
+  keys(): Iterable<string> {
+    return this.byKey.keys()
+  }
+
+  values(): Iterable<GroupQueue> {
+    return this.byKey.values()
+  }
+
+  open(key: string): GroupQueue | undefined {
+    const queue = this.get(key)
+    if (queue !== undefined) return queue.hasMembers ? queue : undefined
+    const { router } = this.services()
+    const isHere = router.share(key)?.routes.some(({ subscriber, topicFilter }) => isMember(subscriber, topicFilter))
+    const isElsewhere = !isLocalGroup(key) && router.remote.otherMembers.count(key).all > 0
+    return isHere === true || isElsewhere ? this.create(key, []) : undefined
+  }
+
+  private create(key: string, stored: ReadonlyArray<StoredSession>): GroupQueue {
+    const queue = new GroupQueue(key, this.services(), this, stored)
+    this.byKey.set(key, queue)
+    for (const member of queue.members.all) this.list(member, queue)
+    return queue
+  }
+
+  ended(queue: GroupQueue): void {
+    this.byKey.delete(queue.clientId)
+    for (const member of queue.members.all) this.unlist(member, queue)
+  }
+
+  // --- the start of the broker -------------------------------------------------------------------------------------
+
+  /** Takes the stored lines by the keys of their groups, once the router has all restored subscriptions. */
+  restore(lines: ReadonlyMap<string, ReadonlyArray<StoredSession>>): void {
+    this.isStarted = false
+    for (const [key, stored] of lines) this.create(key, stored)
+  }
+
+  /** The node has joined its cluster. From now on a queue without members ends. */
+  begin(): void {
+    this.isStarted = true
+    for (const queue of this.byKey.values()) queue.wake()
+  }
+
+  // --- members come and go -----------------------------------------------------------------------------------------
+
+  joined(key: string, member: Route): void {
+    const queue = this.get(key)
+    if (queue === undefined) return
+    queue.members.add(member)
+    this.list(member.subscriber, queue)
+    queue.wake()
+  }
+
+  /** A session that moves to another node leaves the router early. It stays a member until it has arrived. */
+  left(key: string, member: Subscriber): void {
+    const queue = this.get(key)
+    if (queue === undefined || (isSession(member) && queue.members.filterOf(member) !== undefined)) return
+    this.unlist(member, queue)
+    queue.leave(member)
+  }
+
+  /** This comes before the router knows of the end, so that the client's next session finds no old queue. */
+  sessionEnded(session: MemberSession): void {
+    const queues = this.ofMember.get(session) ?? []
+    this.ofMember.delete(session)
+    for (const queue of queues) queue.leave(session)
+  }
+
+  /** The session moves to another node. Calls `done` when it has the messages of groups that end here without it. */
+  bequeath(session: MemberSession, done: () => void): void {
+    let open = 1
+    const partDone = () => {
+      if (--open === 0) done()
+    }
+    for (const queue of this.ofMember.get(session) ?? []) if (queue.bequeath(session, partDone)) open++
+    partDone()
+  }
+
+  private list(member: Subscriber, queue: GroupQueue): void {
+    this.ofMember.set(member, (this.ofMember.get(member) ?? new Set<GroupQueue>()).add(queue))
+  }
+
+  private unlist(member: Subscriber, queue: GroupQueue): void {
+    const queues = this.ofMember.get(member)
+    if (queues?.delete(queue) === true && queues.size === 0) this.ofMember.delete(member)
+  }
+
+  // --- what sessions report ----------------------------------------------------------------------------------------
+
+  /** The session may have room for messages now, or its client has gone. Its queues take turns in being first. */
+  wakeQueuesOf(session: Subscriber): void {
+    const queues = this.ofMember.size === 0 ? undefined : this.ofMember.get(session)
+    if (queues === undefined) return
+    for (const queue of queues) queue.wake()
+    const [first] = queues
+    if (first !== undefined && queues.size > 1 && queues.delete(first)) queues.add(first)
+  }
+
+  /** See GiveBack.ts. `done` is called when the session has given back everything, which may be at once. */
+  takeBack(session: MemberSession, done?: () => void): void {
+    this.wakeQueuesOf(session)
+    this.searches.get(session)?.stop()
+    if (session.owed === 0) return done?.()
+    const giveBack = new GiveBack(session, (key) => this.open(key), () => {
+      this.searches.delete(session)
+      done?.()
+    })
+    this.searches.set(session, giveBack)
+    giveBack.begin()
+  }
+
+  /**
+   * The member of this route may not read the message, so another member of this node gets it. `refused` has all that
+   * may not read it. Returns false if no other member is left.
+   */
+  passOn(message: Message, { subscriber, topicFilter }: Route, refused: ReadonlySet<Subscriber>): boolean {
+    const key = groupKeyOf(topicFilter)
+    const isWilling = (one: Route) => !refused.has(one.subscriber) && isMember(one.subscriber, one.topicFilter)
+    const next = key === undefined ? undefined : this.services().router.share(key)?.memberAfter(subscriber, isWilling)
+    if (key === undefined || next === undefined) return false
+    next.subscriber.deliver(message, next)
+    if (!next.subscriber.connected && isSession(next.subscriber)) this.open(key)?.keptBy(next.subscriber)
+    return true
+  }
+}

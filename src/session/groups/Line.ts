@@ -1,0 +1,167 @@
+// One line of messages in the queue of a shared group. It is the sending half of a session without a client, so it has
+// the limits of a session, and leaves a long backlog on disk. Plain state of one GroupQueue.
+// In the store a line is a session without subscriptions. Its id is that of a message rule, so that no client can open
+// it, and an earlier release keeps its messages.
+// Invariant: a line has a row in the store from its first stored message to its end.
+import { ruleZone } from "../../config/ruleNames.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { Route, type Subscriber } from "../../router/Route.ts"
+import type { DurableDelivery } from "../../store/DurableDelivery.ts"
+import { DeliveryState, type SessionRow, type StoredSession } from "../../store/Engine.ts"
+import type { Waiter } from "../../store/Journal.ts"
+import { DurableState } from "../DurableState.ts"
+import { Outgoing } from "../outgoing/Outgoing.ts"
+import type { Delivery } from "../outgoing/OutgoingQueue.ts"
+import type { SessionServices } from "../SessionServices.ts"
+
+const zone = ruleZone("$group")
+
+/** Returns the key of the group if the row is that of a line. */
+export const groupOfRow = (row: SessionRow): string | undefined =>
+  row.zone === zone ? /^[^ ]+ \d+ (.*)$/s.exec(row.clientId)?.[1] : undefined
+
+/** A route that changes nothing in a message. The member's own route decides on QoS and RETAIN later. */
+export const routeTo = (subscriber: Subscriber, key: string): Route =>
+  Route.stored(subscriber, { qos: 2, retain: true, topicFilter: key, subscriptionIdentifiers: [] })
+
+export class Line implements Subscriber, Waiter {
+  /** The key of the group. The log shows it with each dropped message. */
+  readonly clientId: string
+  readonly connected = false
+  readonly isLine = true
+  /** True once the store has a row for the line. */
+  isSaved: boolean
+  private isOver = false
+  private readonly services: SessionServices
+  private readonly owner: Waiter
+  private readonly state: DurableState | null
+  private readonly outgoing: Outgoing
+  private readonly route: Route
+  /** Deliveries that sessions without a store have taken. They stay on disk until their clients acknowledge them. */
+  private loans: Array<DurableDelivery> = []
+
+  constructor(key: string, services: SessionServices, owner: Waiter, stored?: StoredSession) {
+    const { journal } = services
+    this.clientId = key
+    this.services = services
+    this.owner = owner
+    this.isSaved = stored !== undefined
+    this.state = stored !== undefined
+      ? new DurableState(journal, stored.row.session, stored.lastSequence, stored.owedBytes)
+      : journal.enabled
+      ? new DurableState(journal, journal.nextSession(), 0)
+      : null
+    this.outgoing = new Outgoing(services, this, this.state, stored?.owed)
+    this.route = routeTo(this, key)
+    this.allow(this.size, this.bytes)
+  }
+
+  get size(): number {
+    return this.outgoing.owed
+  }
+
+  get bytes(): number {
+    return this.outgoing.queue.bytes + (this.outgoing.backlog?.bytes ?? 0)
+  }
+
+  /** How much of its limits the line uses, from 0 to 1. */
+  get filling(): number {
+    const { capacity, maxBytes } = this.outgoing.queue
+    return Math.max(this.size / capacity, this.bytes / maxBytes)
+  }
+
+  get hasQos0(): boolean {
+    return this.outgoing.queue.qos0Size > 0
+  }
+
+  /** Raises the limits. They never fall, because that would drop messages that were acknowledged. */
+  allow(messages: number, bytes: number): void {
+    const { queue } = this.outgoing
+    queue.capacity = Math.max(queue.capacity, messages)
+    queue.maxBytes = Math.max(queue.maxBytes, bytes)
+  }
+
+  wake(): void {
+    this.owner.wake()
+  }
+
+  // --- messages in -------------------------------------------------------------------------------------------------
+
+  deliver(message: Message): void {
+    this.add(message, this.isSaved)
+  }
+
+  /** Returns false if the line has ended. */
+  add(message: Message, isStored: boolean): boolean {
+    if (this.isOver) return false
+    const { route, state } = this
+    if (isStored && message.qos > 0) this.save()
+    this.outgoing.deliver(message, route, this.isSaved ? state?.deliver(message, route, message.retain) ?? null : null)
+    this.wake()
+    return true
+  }
+
+  save(): void {
+    const { clientId: key, state } = this
+    if (this.isSaved || state === null) return
+    this.isSaved = true
+    const clientId = `${zone} ${state.number} ${key}`
+    state.save({ clientId, zone, expiryMillis: Infinity, expiresAt: Infinity, connected: false, will: null })
+  }
+
+  // --- messages out ------------------------------------------------------------------------------------------------
+
+  /** Takes the page that has come from the store. With `isWanted` it asks for the next one in time. */
+  read(isWanted: boolean): void {
+    const { outgoing, outgoing: { queue } } = this
+    outgoing.readBack()
+    if (isWanted) outgoing.backlog?.readOn(queue.size, true, queue.bytes)
+  }
+
+  /** Undefined: the line is empty, or its next message is on disk. */
+  get first(): Delivery | undefined {
+    return this.outgoing.queue.peek()
+  }
+
+  /** Drops the first message if no member may get it any more. Returns true if it did. */
+  dropObsolete({ message, record }: Delivery): boolean {
+    const { counters, scheduler } = this.services
+    const state = record?.state
+    // [MQTT5-4.8.2-5] Before a crash, the message was sent with QoS 2 to a session that has ended with the broker.
+    const wasSent = state === DeliveryState.AwaitingPubrec || state === DeliveryState.AwaitingPubcomp
+    if (wasSent) counters.deliveries_dropped_session_ended_total++
+    else if (record?.recorded.withdrawn === true) counters.deliveries_withdrawn_total++
+    else if (message.isExpired(scheduler.now)) counters.deliveries_dropped_expired_total++ // [MQTT5-3.3.2-5]
+    else return false
+    this.removeFirst(false)
+    return true
+  }
+
+  /** With `isLent`, the session that has taken the message finishes its record. */
+  removeFirst(isLent: boolean): void {
+    const record = this.outgoing.queue.shift()?.record ?? null
+    if (record === null) return
+    if (isLent) this.loans.push(record)
+    else this.services.journal.done(record)
+  }
+
+  // --- the end -----------------------------------------------------------------------------------------------------
+
+  /** Forgets the loans that are acknowledged. Returns true if nothing is left of the line. */
+  settle(): boolean {
+    this.loans = this.loans.filter(({ done }) => !done)
+    return this.size === 0 && this.loans.length === 0
+  }
+
+  get hasLoans(): boolean {
+    return this.loans.length > 0
+  }
+
+  end(): void {
+    this.isOver = true
+    // The store must get no later change of these deliveries.
+    for (const loan of this.loans) loan.done = true
+    this.outgoing.release()
+    if (this.isSaved) this.state?.end()
+  }
+}
