@@ -10,6 +10,7 @@ import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
 import type { Forward } from "../../src/router/Forward.ts"
+import { noQueues } from "../../src/router/Queues.ts"
 import { RouteLevel } from "../../src/router/RemoteRoutes.ts"
 import { Journal } from "../../src/store/Journal.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
@@ -30,6 +31,7 @@ interface Session {
 class Node implements LocalRouter {
   readonly name: string
   readonly counters = new Counters()
+  readonly queues = noQueues
   readonly disk: Disk
   readonly journal: Journal
   readonly cluster: ClusterRoutes

@@ -98,7 +98,7 @@ describe("the queue of a shared group in a cluster", { timeout: 60_000 }, () => 
     await away(a, "one")
     await away(a, "two")
     await publish(a, range(1, 700))
-    await Effect.runPromise(a.broker.clusteredNode.leave())
+    await Effect.runPromise(a.broker.clusteredNode.leave([]))
     expect(waiting(a)).toBe(0)
     await cluster.kill("a")
     expect(await take(await member(b, "two"), 700)).toEqual(range(1, 700))

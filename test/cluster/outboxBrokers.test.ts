@@ -138,8 +138,8 @@ describe("a flood in a full outbox", { timeout: 120_000 }, () => {
 
     const { bytes, messages } = a.remote.forwarder.owedTo("c")
     assert.isAtMost({ bytes, messages }[limit], Object.values(limits)[0])
-    // After its start, a node does not know that only a group wants the job, and keeps it twice.
-    const commands = restarts ? 5 : 4
+    // The jobs wait in the queue of their group. After its start, a node does not know that only a group wants one.
+    const commands = restarts ? 3 : 2
     assert.strictEqual(a.broker.counters.forward_dropped_full_total, 600 + commands - messages)
     const [back] = await cluster.start("c")
     await until("c has all", () => a.remote.forwarder.owedTo("c").messages === 0)

@@ -84,7 +84,7 @@ describe("the removal of a dead member", { timeout: 120_000 }, () => {
     await cluster.settled()
     await publish(a, "t/both", "4")
 
-    assert.deepInclude(await remove(b, "c", { deliver: true }), { messages: 5, delivered: 4 })
+    assert.deepInclude(await remove(b, "c", { deliver: true }), { messages: 4, delivered: 3 })
     await until("a has dropped one", () => a.broker.counters.forward_dropped_removed_total === 1)
     await publish(a, "t/both", "end")
     assert.deepStrictEqual(await takeUntil(steady[0], "end"), ["1", "2", "4", "end"])
