@@ -77,12 +77,12 @@ export const prepareLeaving = (
       const progress = () => counters.forward_received_total + counters.sessions_moved_out_total - owed()
       const isDone = () =>
         !sessions.hasClaims && takeover.moving === 0 && takeover.departures.relaying === 0 && owed() === 0
-      takeover.hasHandedOver = true
+      takeover.hasHandedOver = routes.otherMembers.isLeaving = true
       for (let round = 0, before = NaN; round < mostDrainRounds && !isDone() && progress() !== before; round++) {
         before = progress()
         yield* waitUntil(isDone)
       }
-      takeover.hasHandedOver = false
+      takeover.hasHandedOver = routes.otherMembers.isLeaving = false
     })
   // The claim of a client that has just been sent away can still bring its session here.
   const handOverAll = (notTo: ReadonlyArray<string>) =>

@@ -452,9 +452,13 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     const ownState = group.local === undefined ? 0 : this.routes.ownState(group.key)
     const node = this.shared.node(group, ownState, message) ?? here
     if (node === here) return here
-    if (!this.isUp(node)) return message.qos === 0 && group.local === undefined ? node : here
+    if (!this.canServe(group, node)) return message.qos === 0 && group.local === undefined ? node : here
     // A node of an earlier release gets the queue only slowly, so new messages must not wait behind it.
     return queue?.holdsBack(message) === true && this.otherMembers.hasQueues(node) ? here : node
+  }
+
+  private canServe(group: RemoteGroup, node: number): boolean {
+    return this.isUp(node) && !this.otherMembers.wouldHide(group, node)
   }
 
   /** Returns false if the group has no member. */
@@ -718,6 +722,6 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     const isChosen = own !== undefined && own.connectedCount(1) > 0 && own.queue?.isBacklog !== true
     if (remote === undefined || isChosen) return here
     const node = this.shared.node(remote, this.stateOf(key), message, except === undefined ? {} : { except: [except] })
-    return node !== undefined && node !== here && this.isUp(node) ? node : here
+    return node !== undefined && node !== here && this.canServe(remote, node) ? node : here
   }
 }

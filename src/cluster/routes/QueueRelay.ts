@@ -48,6 +48,8 @@ const orphanedMessages = 1_024
 
 export class QueueRelay implements BusPart, OtherMembers {
   readonly kinds = [FrameKind.HasGroupQueues, FrameKind.GroupOffer, FrameKind.GroupGrant]
+  /** True while this node leaves its cluster. */
+  isLeaving = false
   private readonly options: QueueRelayOptions
   /** The linked peers whose release has queues for groups. */
   private readonly peers = new Set<string>()
@@ -60,6 +62,11 @@ export class QueueRelay implements BusPart, OtherMembers {
 
   hasQueues(node: number): boolean {
     return this.peers.has(this.options.nodes.nameOf(node))
+  }
+
+  /** A node of an earlier release would put a message into the session of an absent member, out of the group's reach. */
+  wouldHide(group: RemoteGroup, node: number): boolean {
+    return !this.hasQueues(node) && !group.nodes.some((one) => one.node === node && one.connected > 0)
   }
 
   get haveAllQueues(): boolean {
@@ -91,7 +98,8 @@ export class QueueRelay implements BusPart, OtherMembers {
     const { nodes, send, table } = this.options
     const group = table.group(key)
     const node = group === undefined ? undefined : this.nodeFor(group, message, toAny)
-    if (node === undefined || !this.hasRoom(key, node, toAny)) return false
+    if (group === undefined || node === undefined || (this.wouldHide(group, node) && !this.isLeaving)) return false
+    if (!this.hasRoom(key, node, toAny)) return false
     this.grantOf(key, nodes.nameOf(node)).messages--
     send(node, key, message)
     return true

@@ -36,6 +36,7 @@ export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
     ...ofDrops(node),
     ...ofRemoved(node),
     ...yield* runInSlices(node, () => ofQueues(node.sessions)),
+    ...ofGroups(node),
     ...ofConnections(node)
   ]
   return concernKinds.flatMap((kind) => found.filter((one) => one.kind === kind).slice(0, mostOfKind))
@@ -140,6 +141,15 @@ function* ofRemoved(node: ManagedNode): Iterable<Found> {
         counted(owed, "message")
       } for ${days}, in case it comes back.`
     }
+  }
+}
+
+function* ofGroups(node: ManagedNode): Iterable<Found> {
+  for (const queue of node.services.groups.values()) {
+    const { size } = queue.lines
+    if (size < longQueue) continue
+    const reason = queue.counts.reachable === 0 ? "no member is connected" : "its members read too slowly"
+    yield { kind: "queue", subject: queue.key, message: `${size} messages wait for this group, because ${reason}.` }
   }
 }
 

@@ -36,10 +36,10 @@ export const handlers: Handlers<typeof SubscriptionsApi> = (node) => ({
     answerPage(node, "groups", query, () => ({
       entries: atMost(node.services.groups.size, node.services.groups.values()),
       // Other nodes have the same groups, and their lists are merged with this one.
-      nameOf: ({ clientId: key }) => `${key}\0${nodeName(node)}`,
-      searchedOf: ({ clientId: key }) => key,
+      nameOf: ({ key }) => `${key}\0${nodeName(node)}`,
+      searchedOf: ({ key }) => key,
       matches: ({ lines }) => lines.size > 0,
-      rowOf: ({ clientId: key, counts, lines }) => ({
+      rowOf: ({ key, counts, lines }) => ({
         topic_filter: key,
         messages: lines.size,
         bytes: lines.bytes,

@@ -48,10 +48,8 @@ const messagesPerTurn = 256
 /** The cost of one message for `Scheduler.spend`. */
 const stepsPerMessage = 64
 
-export class GroupQueue implements Queue, Subscriber, Task, Timed {
-  /** The key of the group. */
-  readonly clientId: string
-  readonly connected = false
+export class GroupQueue implements Queue, Task, Timed {
+  readonly key: string
   readonly route: Route
   readonly members: Members
   readonly lines: Lines
@@ -73,11 +71,11 @@ export class GroupQueue implements Queue, Subscriber, Task, Timed {
 
   /** `services` are those of the node. `stored` has the lines from before a restart. */
   constructor(key: string, services: SessionServices, owner: QueueOwner, stored: ReadonlyArray<StoredSession>) {
-    this.clientId = key
+    this.key = key
     this.services = services
     this.owner = owner
     this.others = isLocalGroup(key) ? noOtherMembers : services.router.remote.otherMembers
-    this.route = routeTo(this, key)
+    this.route = routeTo({ clientId: key, connected: false, deliver: (message) => this.add(message) }, key)
     this.members = new Members(services)
     const routes = services.router.share(key)?.routes ?? []
     for (const route of routes) this.members.add(route)
@@ -89,7 +87,7 @@ export class GroupQueue implements Queue, Subscriber, Task, Timed {
   }
 
   get hasMembers(): boolean {
-    return !this.members.isEmpty || this.others.count(this.clientId).all > 0
+    return !this.members.isEmpty || this.others.count(this.key).all > 0
   }
 
   /** The members on all nodes. */
@@ -109,8 +107,8 @@ export class GroupQueue implements Queue, Subscriber, Task, Timed {
 
   /** The queue holds as much as the queues of all members together. Without a member here it serves as an outbox. */
   private raiseLimits(): void {
-    const { clientId, lines, members, others, services: { settings: { cluster, queue } } } = this
-    const { all } = others.count(clientId)
+    const { key, lines, members, others, services: { settings: { cluster, queue } } } = this
+    const { all } = others.count(key)
     lines.main.allow(members.capacity + all * queue.capacity, members.maxBytes + all * queue.maxBytes)
     if (all > 0 && members.isEmpty) lines.main.allow(cluster.outboxMessages, 0)
   }
@@ -123,7 +121,7 @@ export class GroupQueue implements Queue, Subscriber, Task, Timed {
     return (message.qos === 0 ? lines.hasQos0 : !lines.isEmpty) && lines.main.filling < 1
   }
 
-  deliver(message: Message): void {
+  private add(message: Message): void {
     this.lines.main.add(message, this.isStored)
   }
 
@@ -177,8 +175,8 @@ export class GroupQueue implements Queue, Subscriber, Task, Timed {
   }
 
   private present(): Present {
-    const group = this.services.router.share(this.clientId)
-    const others = this.others.count(this.clientId)
+    const group = this.services.router.share(this.key)
+    const others = this.others.count(this.key)
     return { group, connected: group?.connectedCount() ?? 0, others, isOrphan: this.members.isEmpty }
   }
 
@@ -191,7 +189,7 @@ export class GroupQueue implements Queue, Subscriber, Task, Timed {
   private announce(isBacklog: boolean): void {
     if (this.isBacklog === isBacklog) return
     this.isBacklog = isBacklog
-    this.others.queueChanged(this.clientId)
+    this.others.queueChanged(this.key)
   }
 
   // --- messages out ------------------------------------------------------------------------------------------------
@@ -212,7 +210,7 @@ export class GroupQueue implements Queue, Subscriber, Task, Timed {
 
   /** Returns false if the message has to wait. */
   private give(line: Line, delivery: Delivery, { connected, group, isOrphan }: Present): boolean {
-    const { clientId: key, heir, others } = this
+    const { key, heir, others } = this
     const { message } = delivery
     if (heir !== null) return this.giveTo(heir.route, line, delivery)
     if (group !== undefined && connected > 0 && !others.claims(key, message, connected)) {
@@ -252,7 +250,7 @@ export class GroupQueue implements Queue, Subscriber, Task, Timed {
 
   /** The session moves to another node. Returns true if it gets all messages first, and `done` is called then. */
   bequeath(session: MemberSession, done: () => void): boolean {
-    const { clientId: key, members } = this
+    const { key, members } = this
     const subscription = session.subscriptions?.get(members.filterOf(session) ?? "")
     if (!isLocalGroup(key) || this.heir !== null || subscription?.group === undefined) return false
     for (const member of members.all) if (!isSession(member) || !(member.isLeaving || member.isFinished)) return false
@@ -287,7 +285,7 @@ export class GroupQueue implements Queue, Subscriber, Task, Timed {
     const messages = this.lines.size
     counters.deliveries_dropped_session_ended_total += messages
     if (messages > 0) {
-      const fields = { topic_filter: this.clientId, messages }
+      const fields = { topic_filter: this.key, messages }
       log.warning("shared group has lost its last member: its messages are dropped", fields)
     }
     this.end()
@@ -300,7 +298,7 @@ export class GroupQueue implements Queue, Subscriber, Task, Timed {
     this.lines.end()
     this.releaseHeir()
     this.owner.ended(this)
-    this.others.queueChanged(this.clientId)
+    this.others.queueChanged(this.key)
   }
 }
 

@@ -7,6 +7,7 @@ import type { Queues } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import type { SessionServices } from "../SessionServices.ts"
+import { isShared } from "../subscriptions/isShared.ts"
 import { GiveBack } from "./GiveBack.ts"
 import { GroupQueue, type QueueOwner } from "./GroupQueue.ts"
 import { isMember, isSession, type MemberSession } from "./Member.ts"
@@ -64,7 +65,7 @@ export class GroupQueues implements QueueOwner, Queues {
   }
 
   ended(queue: GroupQueue): void {
-    this.byKey.delete(queue.clientId)
+    this.byKey.delete(queue.key)
     for (const member of queue.members.all) this.unlist(member, queue)
   }
 
@@ -141,7 +142,10 @@ export class GroupQueues implements QueueOwner, Queues {
   takeBack(session: MemberSession, done?: () => void): void {
     this.wakeQueuesOf(session)
     this.searches.get(session)?.stop()
-    if (session.owed === 0) return done?.()
+    // Most restored sessions have no `Outgoing`, and must not get one here.
+    const isAtRest = () =>
+      session.lazyOutgoing === null && session.subscriptions?.topicFilters().some(isShared) !== true
+    if (session.owed === 0 || isAtRest()) return done?.()
     const giveBack = new GiveBack(session, (key) => this.open(key), () => {
       this.searches.delete(session)
       done?.()

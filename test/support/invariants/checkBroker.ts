@@ -4,7 +4,7 @@ import { Connection } from "../../../src/connection/Connection.ts"
 import { Phase } from "../../../src/connection/Phase.ts"
 import { Session } from "../../../src/session/Session.ts"
 import { checkHistory } from "./history.ts"
-import { checkOutgoing, checkQueuedMemory } from "./outgoing.ts"
+import { checkOutgoing, checkQueuedMemory, linesOf } from "./outgoing.ts"
 import { checkRetainer } from "./retained.ts"
 import { checkRouteTable } from "./routes.ts"
 import { checkAt, rule, same, sum } from "./rule.ts"
@@ -13,14 +13,18 @@ import { checkAt, rule, same, sum } from "./rule.ts"
 export const checkBroker = async (broker, location: string): Promise<void> => {
   while (broker.services.scheduler.scheduled !== undefined) await new Promise((resolve) => setImmediate(resolve))
   checkAt(location, () => {
-    const { journal, log, memory, retainer, router, wheel } = broker.services
+    const { groups, journal, log, memory, retainer, router, wheel } = broker.services
     const sessions = [...broker.sessions.byClientId.values()]
     const connections = checkListeners(broker)
     for (const session of sessions) checkSession(session, connections)
     for (const connection of connections) checkConnection(connection, journal)
     checkRouter(router, sessions)
     checkRetainer(retainer)
-    checkMemory(memory, sessions, connections)
+    checkGroups(groups)
+    // An ended session keeps its messages until it has given back those of shared groups.
+    const holders = new Set([...sessions, ...groups.searches.keys()])
+    const outgoings = [...holders].flatMap(({ lazyOutgoing }) => lazyOutgoing ?? [])
+    checkMemory(memory, [...outgoings, ...linesOf(groups).map(({ outgoing }) => outgoing)], connections)
     checkWheel(wheel, [...sessions, ...connections])
     checkJournal(journal)
     checkHistory(log.history)
@@ -91,8 +95,17 @@ const checkRouter = (router, sessions): void => {
   }
 }
 
-const checkMemory = (memory, sessions, connections): void => {
-  const outgoings = sessions.flatMap(({ lazyOutgoing }) => lazyOutgoing ?? [])
+const checkGroups = (groups): void => {
+  const queues = [...groups.values()]
+  for (const queue of queues) {
+    rule(queue.hasMembers, "the queue of a group ends with the last member")
+    for (const member of queue.members.all) rule(groups.ofMember.get(member)?.has(queue), "a member knows its queues")
+  }
+  const listed = sum([...groups.ofMember.values()], ({ size }) => size)
+  same(listed, sum(queues, ({ members }) => [...members.all].length), "the number of members of all queues")
+}
+
+const checkMemory = (memory, outgoings, connections): void => {
   checkQueuedMemory(memory, outgoings.flatMap(checkOutgoing))
   rule([...memory.holders].every((one) => outgoings.includes(one)), "the queued memory forgets an ended session")
   same(memory.begun, sum(connections, ({ chunks }) => chunks.begunBytes), "the size of unfinished packets")

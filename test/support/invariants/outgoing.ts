@@ -59,3 +59,6 @@ export const checkQueuedMemory = (memory, held): void => {
   const bytes = sum([...holders.keys()], sizeOf) + holders.size * messageOverhead + held.length * deliveryOverhead
   same(memory.used, bytes, "the memory of queued messages")
 }
+
+/** The lines in the queues of all shared groups. */
+export const linesOf = (groups) => [...groups.values()].flatMap(({ lines }) => [lines.main, ...lines.returned])

@@ -6,6 +6,7 @@ import { awaitBatch } from "../../../src/store/awaitBatch.ts"
 import { merged, partsOf } from "../../../src/store/batchParts.ts"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
 import { eventually } from "../eventually.ts"
+import { linesOf } from "./outgoing.ts"
 import { rule } from "./rule.ts"
 
 const all = 1_000
@@ -36,11 +37,13 @@ export const mirrorOf = (engine) => {
   return mirror
 }
 
-export const checkStore = async ({ engine, services: { journal, retainer }, sessions }, mirror = engine) => {
-  // An ended session stays in the store until it has handed over its messages of shared subscriptions.
+export const checkStore = async ({ engine, services: { groups, journal, retainer }, sessions }, mirror = engine) => {
+  // An ended session stays in the store until it has given back its messages of shared subscriptions.
   await eventually(
     "the store has no ended session",
-    async () => (await Effect.runPromise(engine.stats)).sessions === sessions.size
+    async () =>
+      (await Effect.runPromise(engine.stats)).sessions ===
+        sessions.size + linesOf(groups).filter(({ isSaved }) => isSaved).length
   )
   let batch, rows, mirrored
   // A commit between the reads would show two different states, so the reads are then repeated.
