@@ -182,7 +182,8 @@ describe("the building", () => {
         isPage(to) !== isPage(file)
       )
     )
-    const shared = /^(?:mqtt\/(?:ReasonCode\.ts|Topic\.ts|sparkplug\/)|manage\/topicTree\/chartedNumber\.ts)/
+    const shared =
+      /^(?:mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|manage\/topicTree\/chartedNumber\.ts)/
     assert.isNotEmpty(crossing)
     assert.deepStrictEqual(crossing.flatMap((file) => [...loadedWith(file)]).filter((file) => !shared.test(file)), [])
   })

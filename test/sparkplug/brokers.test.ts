@@ -6,6 +6,8 @@ import { startBroker, type StartedBroker } from "../../scripts/dashboard/startBr
 import { emqttd, run, start } from "../cli/client/clientProgram.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
+import { fromToml } from "../support/fromToml.ts"
+import { startInnerBroker } from "../support/innerBroker.ts"
 import { boilerBirth, boilerData, boilerMetrics, boilerTopic } from "./eclipse.ts"
 
 /** The manual's settings, and a message rule as for EMQX. */
@@ -101,4 +103,34 @@ describe("emqttd sub", () => {
     assert.include(decoded.stderr, "metrics have no names until a birth comes on spBv1.0/old/DBIRTH/n/d")
     assert.include(decoded.stderr, "spBv1.0/old/DDATA/n/text cannot be read as Sparkplug B")
   }, 90_000)
+})
+
+it("a broker retains no birth unasked, and reports a birth that it cannot keep and a payload that is none", async () => {
+  const inner = await startInnerBroker(fromToml(`
+sparkplug.births_memory = "64KiB"
+message_rules.names = { sql = 'SELECT spb_decode(payload) AS d FROM "spBv1.0/+/DDATA/#"', publish_topic = "out" }`))
+  try {
+    const { counters, publish, retainer } = inner.broker.services
+    const client = await inner.connect(4)
+    const payloads = [["DBIRTH", boilerBirth()], ["DBIRTH", Buffer.alloc(70_000)], ["DDATA", Buffer.from("{}")]]
+    for (const [type, payload] of payloads) {
+      client.send({
+        cmd: "publish",
+        topic: boilerTopic(type),
+        payload,
+        qos: 1,
+        messageId: 1,
+        dup: false,
+        retain: false
+      })
+      await client.next("puback")
+    }
+    assert.deepEqual([counters.sparkplug_births_forgotten_total, retainer.count], [1, 0])
+    assert.isUndefined(publish.hooks.births.of(boilerTopic("DDATA")))
+    for (const line of [/birth forgotten.*sparkplug\.births_memory/, /is not Sparkplug B.*unknown type/]) {
+      await eventually(`the log has ${line}`, () => inner.lines.some((one) => line.test(one)))
+    }
+  } finally {
+    await inner.stop()
+  }
 })

@@ -155,7 +155,7 @@ describe("bad payloads", () => {
       encodedFields({ metrics: [{ datatype, bytesValue: hex(digits) }] })
     assert.match(faultOf(array(24, "010203")), /Int32Array has a wrong length/)
     assert.match(faultOf(array(32, "ffffffff 01")), /BooleanArray has a wrong length/)
-    assert.match(faultOf(Buffer.alloc(600_000, hex("1200"))), /more than 250000 values/)
+    assert.match(faultOf(Buffer.alloc(600_000, hex("1200"))), /more than 100000 values/)
     let metric = {}
     for (let depth = 0; depth < 40; depth++) metric = { templateValue: { metrics: [metric] } }
     assert.match(faultOf(encodedFields({ metrics: [metric] })), /more than 64 levels/)

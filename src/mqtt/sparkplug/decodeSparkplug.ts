@@ -40,10 +40,12 @@ export type SparkplugPayload = {
   readonly body?: string
 }
 
-/** Decoding this many values takes some 50 ms. */
-export const mostValues = 250_000
+/** Other clients wait while the broker decodes a payload, so its values have a limit. */
+export const mostValues = 100_000
 
-const base64Of = (bytes: Uint8Array): string => {
+/** Only older browsers lack `toBase64`. */
+const base64Of = (bytes: Uint8Array & { toBase64?(): string }): string => {
+  if (bytes.toBase64 !== undefined) return bytes.toBase64()
   let text = ""
   for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192))
   return btoa(text)
@@ -118,7 +120,8 @@ class Typing {
     return Object.fromEntries(values.map((one, at) => [keys[at] ?? String(at), this.value(one, nameOfType(one.type))]))
   }
 
-  private template({ metrics: _, parameters, ...facts }: WireTemplate): NonNullable<Metric["template"]> {
+  private template(wire: WireTemplate): NonNullable<Metric["template"]> {
+    const { metrics: _, parameters, ...facts } = wire
     const pairs = parameters.map((one) => [one.name ?? "", this.value(one, nameOfType(one.type))] as const)
     return { ...facts, parameters: Object.fromEntries(pairs) }
   }

@@ -1,5 +1,6 @@
 // Reads a message of Protocol Buffers by a table of its fields, as far as Sparkplug needs it. It runs in browsers too.
 // Invariant: no integer is rounded, and any bytes give either a result or a ProtobufFault.
+import { isValidUtf8 } from "../scanUtf8.ts"
 
 /** An integer is a `number` up to 2^53 and a `bigint` above. */
 export type Integer = number | bigint
@@ -47,28 +48,26 @@ export const floatOf = (value: number): Float =>
   Number.isFinite(value) ? value : value > 0 ? "infinity" : value < 0 ? "-infinity" : "nan"
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true })
-const strictUtf8 = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true })
 
 /** Returns the bytes if they are not UTF-8. */
-export const textOf = (bytes: Uint8Array): string | Uint8Array => {
-  const text = utf8.decode(bytes)
-  return text.includes("\ufffd") && !isUtf8(bytes) ? bytes : text
-}
-
-const isUtf8 = (bytes: Uint8Array): boolean => {
-  try {
-    strictUtf8.decode(bytes)
-    return true
-  } catch {
-    return false
-  }
-}
+export const textOf = (bytes: Uint8Array): string | Uint8Array =>
+  isValidUtf8(bytes, 0, bytes.length) ? utf8.decode(bytes) : bytes
 
 const Wire = { Varint: 0, Fixed64: 1, Sized: 2, Fixed32: 5 } as const
 
 const wireOf = (kind: Kind): number => {
   if (kind === "uint32" || kind === "uint64" || kind === "bool") return Wire.Varint
   return kind === "float" ? Wire.Fixed32 : kind === "double" ? Wire.Fixed64 : Wire.Sized
+}
+
+const repeatedByFields = new Map<Fields, ReadonlyArray<string>>()
+
+const repeatedNames = (fields: Fields): ReadonlyArray<string> => {
+  const known = repeatedByFields.get(fields)
+  if (known !== undefined) return known
+  const names = Object.values(fields).flatMap(([name, , repeated]) => repeated === undefined ? [] : [name])
+  repeatedByFields.set(fields, names)
+  return names
 }
 
 const deepest = 64
@@ -100,7 +99,7 @@ class Reader {
       if (field === undefined) this.skip(tag & 7)
       else this.field(message, field, tag & 7)
     }
-    for (const [name, , repeated] of Object.values(fields)) if (repeated !== undefined) message[name] ??= []
+    for (const name of repeatedNames(fields)) message[name] ??= []
     return message
   }
 
@@ -182,10 +181,10 @@ class Reader {
   private varint(): Integer {
     let low = 0
     let high = 0
-    for (let index = 0; index < 10; index++) {
+    for (let index = 0, factor = 1; index < 10; index++, factor *= 128) {
       const byte = this.view.getUint8(this.take(1))
-      if (index < 7) low += (byte & 0x7f) * 128 ** index
-      else high += (byte & 0x7f) * 128 ** (index - 7)
+      if (index < 7) low += (byte & 0x7f) * factor
+      else high |= (byte & 0x7f) << 7 * (index - 7)
       if (byte < 0x80) return high === 0 ? low : integerOf(BigInt.asUintN(64, BigInt(high) << 49n | BigInt(low)))
     }
     throw this.fault("a number has more than 64 bits")

@@ -30,11 +30,12 @@ export const offeredRanges = (streams: ReadonlyArray<ListedStream>): ReadonlyArr
   return [...[...ages].filter(([, millis]) => millis <= Math.max(longest, 5 * minute)).map(([name]) => name), "all"]
 }
 
-/** The shortest age that shows all that the streams have, but at most a day. */
+/** The shortest age that shows all that the streams have, but at most a day, unless they have nothing so new. */
 export const defaultRange = (streams: ReadonlyArray<ListedStream>): string => {
-  if (streams.length === 0) return "all"
-  const kept = Math.max(...streams.map(({ newest_at, oldest_at }) => (newest_at ?? 0) - (oldest_at ?? 0)))
-  return [...ages].find(([, millis]) => millis >= Math.min(kept, day))?.[0] ?? "all"
+  const ageOf = (time: number | null) => time === null ? 0 : Date.now() - time
+  if (streams.every(({ newest_at }) => ageOf(newest_at) > day)) return "all"
+  const kept = Math.min(day, Math.max(...streams.map(({ oldest_at }) => ageOf(oldest_at))))
+  return [...ages].find(([, millis]) => millis >= kept)?.[0] ?? "all"
 }
 
 /** The range as the broker takes it. */
