@@ -9,7 +9,7 @@ const groups = {
     "cli/{init,passwd,releasedAnswers,reload,ruleTest,start*,store,systemd}",
     "cli/{bridge/bridgeTest,import/importSettings,import/likeEmqx,import/likeMosquitto}",
     "e2e/{passwords,secrets,systemAuthorities}",
-    "cli/client/{clients,measuring,sameAsMosquitto}",
+    "cli/client/{clients,history,measuring,sameAsMosquitto}",
     "docs/{examples,firstSteps}",
     "plugin/pluginCommand"
   ],

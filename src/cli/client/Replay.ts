@@ -17,6 +17,12 @@ const silenceMillis = 1_000
 /** A broker with streams refuses this name. Any other broker takes it for an ordinary topic. */
 const probe = "$stream/(test for streams)"
 
+export const hasStreams = async (client: BrokerClient): Promise<boolean> => {
+  const [code = 0] = await client.subscribe({ topicFilters: [probe], qos: 0, options: 0, properties: [] })
+  if (code < 0x80) await client.unsubscribe([probe], [])
+  return code >= 0x80
+}
+
 const advice = "A table [streams.NAME] in the settings of the broker keeps the history of topics"
 
 /** A topic filter cannot have the + of a time zone. An age stays as it is, so the clock of the broker counts. */
@@ -77,10 +83,8 @@ export class Replay {
     }
     if (codes.some((code) => code >= 0x80)) return false
     await new Promise((resolve) => setTimeout(resolve, silenceMillis).unref())
-    if (this.hasHeard) return true
-    const [code = 0] = await client.subscribe({ topicFilters: [probe], qos: 0, options: 0, properties: [] })
-    if (code >= 0x80) return true
-    await client.unsubscribe([probe, ...this.topicFilters], [])
+    if (this.hasHeard || await hasStreams(client)) return true
+    await client.unsubscribe(this.topicFilters, [])
     this.warn(`no stream keeps ${this.topics.join(" or ")}: the broker has no streams. ${advice}`)
     return false
   }

@@ -18,7 +18,7 @@ const timedOut = 27
 
 /** Returns the exit code. Rejects with a BrokerFailed. `warn` gets lines for people. */
 export const sub = async (request: SubRequest, warn: (line: string) => void): Promise<number> => {
-  const { count = Infinity, debug, broker, properties, replay, session, share, sparkplug } = request
+  const { count = Infinity, debug, broker, keptBirths, properties, replay, session, share, sparkplug } = request
   /** Undefined while there is no connection. */
   let client: BrokerClient | undefined
   let connecting: Promise<BrokerClient> | undefined
@@ -79,6 +79,8 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
     if (isOver) return
     const { packetIdentifier, properties, qos, retain } = delivery
     const topic = topicOf(delivery)
+    const time = (replay && keptAt(properties)) ?? performance.timeOrigin + performance.now()
+    if (keptBirths?.take(topic, delivery.payload, time)) return
     if (replay?.takeNotice(topic, delivery.payload)) {
       if (replay.exitCode !== undefined) finish(replay.exitCode)
       return
@@ -89,7 +91,7 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
     if (request.filterOut.some((filter) => matches(filter, topic))) return
     if (request.removeRetained && retain) remove(topic)
     if (share === 1 || Math.random() < share) {
-      const time = (replay && keptAt(properties)) ?? performance.timeOrigin + performance.now()
+      for (const birth of keptBirths?.upTo(time) ?? []) sparkplug?.note(birth.topic, birth.payload)
       const payload = sparkplug?.payloadOf(topic, delivery.payload) ?? delivery.payload
       const text = request.format({ topic, payload, qos, retain, packetIdentifier, properties }, time, warn)
       if (text !== undefined) output.write(text)
@@ -99,6 +101,7 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
   }
 
   const subscribe = async (connected: BrokerClient): Promise<void> => {
+    await keptBirths?.read(connected)
     // Births come first. If the broker refuses them, `sparkplug` says later that names are missing.
     const births = sparkplug?.birthFilters ?? []
     if (births.length > 0) await connected.subscribe({ topicFilters: births, qos: 0, options: 0, properties: [] })

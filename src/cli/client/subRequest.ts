@@ -8,6 +8,7 @@ import { propertiesOf } from "./propertiesOf.ts"
 import { formatOption, type MessageFormat, payloadFormat, verboseFormat } from "./messageFormat.ts"
 import type { subOptions } from "./options.ts"
 import type { Warn } from "./printError.ts"
+import { KeptBirths } from "./KeptBirths.ts"
 import { Replay } from "./Replay.ts"
 import { SparkplugPrinting } from "./SparkplugPrinting.ts"
 
@@ -57,17 +58,22 @@ export const subRequest = (args: SubArguments, warn: Warn) => {
   const count = args.integer("count", 1, Number.MAX_SAFE_INTEGER)
   const properties = propertiesOf(args.groups("property"))
   const replay = replayOf(args, topics, warn)
+  const broker = brokerOf(args, warn, url)
+  const session = sessionOf(args, properties, {
+    // The broker should not send more messages than the user has asked for.
+    receiveMaximum: count !== undefined && count < 20 ? count : undefined,
+    // Only MQTT 5 gives the time of a kept message.
+    defaultVersion: replay === undefined ? undefined : "5"
+  })
+  // Births need the times of MQTT 5, and a session that has no messages of its own yet.
+  const readsBirths = replay !== undefined && args.has("sparkplug") && session.version === 5 && session.cleanStart
   return {
-    broker: brokerOf(args, warn, url),
-    session: sessionOf(args, properties, {
-      // The broker should not send more messages than the user has asked for.
-      receiveMaximum: count !== undefined && count < 20 ? count : undefined,
-      // Only MQTT 5 gives the time of a kept message.
-      defaultVersion: replay === undefined ? undefined : "5"
-    }),
+    broker,
+    session,
     properties,
     topics: replay?.topicFilters ?? topics,
     replay,
+    keptBirths: readsBirths ? new KeptBirths(topics) : undefined,
     unsubscribe,
     qos: args.qos("qos"),
     subscriptionOptions: (args.has("noRetained") ? SubscriptionOption.NoRetained : 0) |

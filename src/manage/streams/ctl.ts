@@ -6,6 +6,7 @@ import { choiceFlag, namedArgument, numberFlag, optionalArgument, textFlag } fro
 import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../cli/Exit.ts"
+import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
 import type { Missing } from "../combining.ts"
 import type { Chart, KeptMessage, ListedStream, MessagesPage, StreamPart, StreamsList } from "./api.ts"
 
@@ -58,7 +59,7 @@ const show = Command.make("show", { name }, ({ name }) =>
     const { missing, streams } = yield* ask((api) => api.streams.list({ query: {} }))
     const stream = streams.find((one) => one.name === name)
     if (stream !== undefined) return yield* print({ ...stream, missing }, streamLines)
-    yield* exitWith(ExitCode.Refused, [`emqttd: there is no stream ${plain(name)}`], "NotFound")
+    return yield* exitWith(ExitCode.Refused, [`emqttd: there is no stream ${plain(name)}`], "NotFound")
   })).pipe(Command.withDescription("Show the limits of a stream, and the part that each node keeps"))
 
 const missingLines = (missing: ReadonlyArray<Missing>): ReadonlyArray<string> =>
@@ -118,9 +119,10 @@ const exportRange = Command.make("export", {
       error === "output"
         ? exitWith(ExitCode.InputOutput, ["emqttd: the export is incomplete, because its output cannot be written"])
         : exitWith(ExitCode.Unavailable, ["emqttd: the export has broken off. The log of the node says why."]))
-    const missing: ReadonlyArray<Missing> = JSON.parse(headers["emqttd-missing"] ?? "[]")
+    const named = readRoundedJson(headers["emqttd-missing"] ?? "[]")
+    const missing: ReadonlyArray<Missing> = Array.isArray(named) ? named : []
     if (missing.length > 0) {
-      yield* exitWith(ExitCode.Unavailable, missingLines(missing))
+      return yield* exitWith(ExitCode.Unavailable, missingLines(missing))
     }
   }).pipe(failIfInterrupted)).pipe(
     Command.withDescription("Write the messages of a range to standard output, as JSON lines or CSV"),

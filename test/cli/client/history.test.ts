@@ -1,6 +1,7 @@
 // `emqttd sub --since` and `emqttd ctl streams` as processes.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { streamDefaults } from "../../../src/config/sections/streams.ts"
+import { boilerBirth, boilerData, boilerMetrics, boilerTopic } from "../../sparkplug/eclipse.ts"
 import { type InnerBroker, startInnerBroker, startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
 import type { TestClient } from "../../support/TestClient.ts"
 import { run as runEmqttd } from "../EmqttdProcess.ts"
@@ -9,14 +10,18 @@ import { emqttd, run, start } from "./clientProgram.ts"
 let inner: InnerBroker
 let client: TestClient
 
-const publish = async (topic: string, payload: string): Promise<void> => {
+const publish = async (topic: string, payload: string | Buffer): Promise<void> => {
   const properties = { userProperties: { ts: "1" } }
   client.send({ cmd: "publish", topic, payload, qos: 1, messageId: 1, dup: false, retain: false, properties })
   await client.receive("puback")
 }
 
 beforeAll(async () => {
-  const streams = [{ ...streamDefaults, name: "home", filters: ["home/#"] }]
+  const streams = [{ ...streamDefaults, name: "home", filters: ["home/#"] }, {
+    ...streamDefaults,
+    name: "plant",
+    filters: ["spBv1.0/#"]
+  }]
   inner = await startInnerBroker((settings) => ({
     ...settings,
     streams,
@@ -62,6 +67,13 @@ describe("emqttd sub --since", () => {
     const all = await Promise.all([sub("-t other --since 1h"), sub("-V 311 -t other --since 1h", without)])
     await without.stop()
     for (const { code, stderr } of all) assert.match(`${code} ${stderr}`, /^1 emqttd sub: no stream keeps other/)
+  })
+
+  it("names the metrics of Sparkplug B by a birth before the range", async () => {
+    await publish(boilerTopic("DBIRTH"), boilerBirth())
+    await publish(boilerTopic("DDATA"), boilerData())
+    const { code, stderr, stdout } = await sub("-t spBv1.0/# --sparkplug --since last1 --until now")
+    assert.deepStrictEqual([code, stderr, JSON.parse(stdout).metrics], [0, "", boilerMetrics])
   })
 
   it("refuses a wrong start", async () => {
