@@ -20,6 +20,7 @@ describe("the plan for users", () => {
       set: { "authentication.links": ["users", "anonymous"] },
       consequences: [
         `The user "ann" can log in with a password from every machine that reaches the listeners tcp and ws.`,
+        "The same password lets a user publish and receive over the HTTP API.",
         "Clients without a user name get in only from the broker's own machine.",
         "Clients with another user name or a wrong password are refused.",
         "Passwords cross the network unencrypted on the listeners tcp and ws."

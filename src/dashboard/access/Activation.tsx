@@ -3,12 +3,12 @@
 import type { Activation, Subject } from "../../manage/activation/api.ts"
 import type { ConfigChange, ConfigChanged } from "../../manage/config/api.ts"
 import type { Reloaded } from "../../manage/node/api.ts"
-import { ask, mayChange } from "../state/api.ts"
+import { ask, mayChange, messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
 import { question } from "../widgets/Dialog.tsx"
-import { tellFault } from "../widgets/notices.tsx"
+import { tell, tellFault } from "../widgets/notices.tsx"
 import { Text } from "../widgets/Text.tsx"
 
 const t = texts.activation
@@ -17,8 +17,8 @@ const send = async (wanted: ConfigChange): Promise<ConfigChanged["nodes"]> =>
   (await (await change("PATCH", "config", wanted)).json()).nodes
 
 const store = async (activation: Activation): Promise<void> => {
-  const failed = (await send(activation.change)).filter(({ state }) => state === "failed")
-  if (failed.length > 0) throw new Error(failed.map(({ faults, node }) => `${node}: ${faults.join(" ")}`).join(" "))
+  const faults = (await send(activation.change)).flatMap(({ faults, node }) => faults.map((one) => `${node}: ${one}`))
+  tell(faults.length === 0 ? texts.page.done : t.notEverywhere(faults.join("; ")))
 }
 
 /** The administrator has changed the place that sets the key. */
@@ -35,10 +35,11 @@ const confirm = async (subject: Subject, activation: Activation): Promise<void> 
   const consequences = [...activation.consequences, ...clients === 0 ? [] : [t.disconnects(clients)]]
   question.set({
     words: { title: t[subject].question, verb: obstacle === undefined ? t.turnOn : t.reload },
+    isQuiet: obstacle === undefined,
     run: () => obstacle === undefined ? store(activation) : reload(subject),
     children: (
-      <div class="wide">
-        <ul class="consequences">
+      <div class="wide activation">
+        <ul>
           {consequences.map((line) => (
             <li key={line}>
               <Text of={line} most={1_000} />
@@ -58,8 +59,12 @@ const confirm = async (subject: Subject, activation: Activation): Promise<void> 
 
 /** Runs after a user or an access rule was added. It asks nothing if the broker uses them already. */
 export const offerActivation = async (subject: Subject): Promise<void> => {
-  const activation = await ask<Activation>(`activation/${subject}`)
-  if (!activation.active) await confirm(subject, activation)
+  try {
+    const activation = await ask<Activation>(`activation/${subject}`)
+    if (!activation.active) await confirm(subject, activation)
+  } catch (fault) {
+    throw new Error(t.addedOnly(messageOf(fault)), { cause: fault })
+  }
 }
 
 export const InactiveNote = ({ subject }: { readonly subject: Subject }) => {

@@ -26,7 +26,8 @@ export const accessTexts = {
     add: {
       verb: "Add rule",
       title: "Add an access rule",
-      effect: "The first rule that matches decides. %u stands for the user name, %c for the client id."
+      effect:
+        "The first rule that matches decides. By default, all else is allowed. %u stands for the user name, %c for the client id."
     },
     remove: { verb: "Delete", title: "Delete this rule?" }
   },
@@ -34,6 +35,8 @@ export const accessTexts = {
     turnOn: "Turn on",
     reload: "Reload settings",
     disconnects: (clients: number) => `This disconnects ${counted(clients, "client")} now.`,
+    notEverywhere: (faults: string) => `The change is stored, but not in force on every node. ${faults}`,
+    addedOnly: (fault: string) => `It was added, but it may have no effect yet. ${fault}`,
     users: {
       inactive: "These users cannot log in yet.",
       button: "Let them log in",

@@ -71,6 +71,8 @@ export const planForUsers = (settings: Settings, users: StoredUsers): Plan => {
   const from = remote.length === 0 ? "the broker's own machine" : `every machine that reaches ${listenersNamed(remote)}`
   const consequences = [
     `${usersNamed(users)} can log in with a password from ${from}.`,
+    settings.http.enabled && changed.some(({ name }) => name === settings.http.usersOf) &&
+    "The same password lets a user publish and receive over the HTTP API.",
     hadAnonymous && withoutName[settings.access.anonymous],
     former.size === 0
       ? "Clients with another user name or a wrong password are refused."

@@ -9,6 +9,7 @@ import { defaultListener } from "../../../src/config/Settings.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/config/sections/bridges.ts"
 import { messageRuleDefaults } from "../../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
+import { streamDefaults } from "../../../src/config/sections/streams.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { eventually } from "../../support/eventually.ts"
@@ -86,6 +87,7 @@ describe.skipIf(opensslMissing !== undefined)("the board and the alert rules", (
       // A result waits for its batch during the whole test.
       sinks: [{ ...sinkDefaults, name: "slow", type: "file", path: resolve(plugins, "results"), batchMillis: 60_000 }],
       message_rules: [{ ...messageRuleDefaults, name: "r", sql: `SELECT * FROM "later"`, sink: "slow" }],
+      streams: [{ ...streamDefaults, name: "s", filters: ["later"] }],
       bridges: [{
         ...bridgeDefaults,
         name: "cloud",
