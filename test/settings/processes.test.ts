@@ -105,6 +105,8 @@ describe("stored settings", { timeout: 120_000 }, () => {
     assert.strictEqual(code, 0)
     assert.match(stderr, /warning: stored settings: listeners\.own\.port: .* in use by listeners\.b/)
     assert.match(stderr, /warning: .* default WebSocket listener on port 8083 is closed/)
+    const incomplete = await emqttd("check", "--set", "listeners.b.type=tls")
+    assert.match(incomplete.stderr, /must be valid without the stored settings[^]*listeners\.b\.certificate: missing/)
   })
 
   it("reach all workers, and a new worker starts with them", async () => {
