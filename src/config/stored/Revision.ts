@@ -62,8 +62,8 @@ const decodeRecord = Schema.decodeUnknownOption(Schema.Struct({
   values: ValuePairs
 }))
 
-export const recordOf = ({ id: _, values, ...facts }: Revision): Uint8Array =>
-  new TextEncoder().encode(JSON.stringify({ ...facts, values: [...values] }))
+export const recordOf = ({ author, node, number, parent, settles, time, values }: Revision): Uint8Array =>
+  new TextEncoder().encode(JSON.stringify({ number, parent, author, node, time, settles, values: [...values] }))
 
 /** Returns undefined if the record is damaged. */
 export const revisionOf = (id: string, record: Uint8Array): Revision | undefined => {
