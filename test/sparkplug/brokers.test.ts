@@ -67,6 +67,10 @@ describe("with a birth on another node", () => {
   it("the API knows the names, also where no message rule needs them", async () => {
     await edge.publishAsync("site/spBv1.0/plant/NBIRTH/edge-1", boilerBirth(), { qos: 1 })
     const query = "topic=site/spBv1.0/plant/NDATA/edge-1"
+    await eventually(
+      "both nodes answer",
+      async () => !(await second.api("GET", `topics/birth?${query}`)).missing?.length
+    )
     const { at, metrics } = await second.api("GET", `topics/birth?${query}`)
     assert.deepEqual(metrics[1], { name: "Offset", alias: "1", datatype: 2 })
     assert.strictEqual((await second.api("GET", `topics/values?${query}`)).birth_at, at)

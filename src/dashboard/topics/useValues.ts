@@ -30,10 +30,11 @@ const birthLeewayMillis = 1_000
 export const loadPayload = async (topic: string, id: string): Promise<Uint8Array<ArrayBuffer>> =>
   new Uint8Array(await (await request("GET", withQuery("api/v1/topics/payload", { topic, id }))).arrayBuffer())
 
-const loadBirth = async (topic: string, at: number): Promise<FollowedValues["birth"]> => ({
-  at,
-  names: new MetricNames((await ask<KnownBirth>(withQuery("topics/birth", { topic }))).metrics)
-})
+/** Undefined if the node with the birth has not answered. The next value then asks again. */
+const loadBirth = async (topic: string): Promise<FollowedValues["birth"]> => {
+  const { at, metrics } = await ask<KnownBirth>(withQuery("topics/birth", { topic }))
+  return at === null ? undefined : { at, names: new MetricNames(metrics) }
+}
 
 const withAnswer = async (
   known: FollowedValues,
@@ -41,7 +42,7 @@ const withAnswer = async (
   { topic, wantsWhole }: { readonly topic: string; readonly wantsWhole: boolean }
 ): Promise<FollowedValues> => {
   const { birth_at: birthAt, values: arrived = [] } = answer.value ?? {}
-  const birth = birthAt === undefined || birthAt === known.birth?.at ? known.birth : await loadBirth(topic, birthAt)
+  const birth = birthAt === undefined || birthAt === known.birth?.at ? known.birth : await loadBirth(topic)
   const valueOf = async (value: TopicValue): Promise<Value> => {
     const { at, id, payload, payload_bytes: size } = value
     const given = fromBase64(payload)
