@@ -138,6 +138,24 @@ describe("a subscription that is wider than Mosquitto's acl_file lets the client
     }
   )
 
+  it("shared: waiting messages go to the returning member that may read them", async () => {
+    await start()
+    const connect = (username: string) =>
+      broker.connect(5, { clientId: username, username, clean: false, properties: { sessionExpiryInterval: 60 } })
+    for (const username of ["bob", "ann", "eve"]) {
+      const member = await connect(username)
+      await member.subscribe("$share/g/owntracks/#", 1)
+      await member.disconnect()
+    }
+    await publishAll()
+    for (const own of [["eve/phone"], ["bob/phone", "bob/watch"], ["ann/phone"]]) {
+      const member = await connect(own[0].slice(0, 3))
+      const got: Array<string> = []
+      while (got.length < own.length) got.push(...await received(member))
+      assert.deepStrictEqual(got, own.map((topic) => `owntracks/${topic}`))
+    }
+  })
+
   it("follows a reload, in both directions", async () => {
     await start()
     const ann = await broker.connect(5, { username: "ann" })
