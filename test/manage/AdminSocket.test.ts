@@ -73,11 +73,12 @@ describe("the management API", () => {
         ["clock", 0, undefined],
         ["router", 0, undefined],
         ["retainer", 0, undefined],
+        ["streams", 0, undefined],
         ["registry", 0, undefined],
         ["sessions", 2, 1],
         ["sys", 0, undefined],
-        ["listener tcp", 2, 1],
         ["rejudging", 0, undefined],
+        ["listener tcp", 2, 1],
         ["delayed messages", 0, undefined],
         ["admin", 0, undefined]
       ]
