@@ -2,6 +2,7 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { streamDefaults } from "../../../src/config/sections/streams.ts"
 import { boilerBirth, boilerData, boilerMetrics, boilerTopic } from "../../sparkplug/eclipse.ts"
+import { adminCall } from "../../support/adminCall.ts"
 import { type InnerBroker, startInnerBroker, startInnerBrokerWithoutStore } from "../../support/innerBroker.ts"
 import type { TestClient } from "../../support/TestClient.ts"
 import { run as runEmqttd } from "../EmqttdProcess.ts"
@@ -27,6 +28,8 @@ beforeAll(async () => {
     streams,
     listeners: settings.listeners.map((one) => ({ ...one, type: "tcp" }))
   }))
+  // The first request loads the API, which on a busy machine takes longer than ctl waits.
+  await adminCall(inner, "GET", "/api/v1/streams")
   client = await inner.connect(5, { clientId: "sensor" })
   for (const [topic, payload] of [["hall", "20"], ["yard", "3"], ["hall", "22"]]) {
     await publish(`home/${topic}`, `${payload}`)
