@@ -27,7 +27,7 @@ afterEach(async () => {
 const call = async (role: keyof HttpBroker["as"] | "nobody", method: string, path: string, body?: unknown) => {
   const response = await fetch(`${node.url}/api/v1/${path}`, {
     method,
-    headers: role === "nobody" ? {} : node.as[role],
+    headers: { "content-type": "application/json", ...(role === "nobody" ? {} : node.as[role]) },
     ...(body === undefined ? {} : { body: typeof body === "string" ? body : JSON.stringify(body) })
   })
   return { status: response.status, body: JSON.parse(await response.text()) }
