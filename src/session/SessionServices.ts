@@ -16,7 +16,7 @@ import type { Router } from "../router/Router.ts"
 import type { Journal } from "../store/Journal.ts"
 import type { StoreReads } from "../store/StoreReads.ts"
 import type { Streams } from "../stream/Streams.ts"
-import type { GroupQueues } from "./groups/GroupQueues.ts"
+import type { Groups } from "./groups/Groups.ts"
 import type { QueuedMemory } from "./outgoing/QueuedMemory.ts"
 import type { DropCounts, ZoneDrops } from "./outgoing/ZoneDrops.ts"
 import type { SubscribingHook } from "./access/SubscribingHook.ts"
@@ -44,7 +44,7 @@ export interface SessionServices {
   readonly publish: Publish
   readonly router: Router
   /** The messages that wait for shared groups. */
-  readonly groups: GroupQueues
+  readonly groups: Groups
   readonly retainer: Retainer
   readonly streams: Streams
   /** Takes the changes of durable state. */

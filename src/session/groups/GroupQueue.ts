@@ -14,6 +14,7 @@ import type { SharedGroup } from "../../router/SharedGroup.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
 import type { SessionServices } from "../SessionServices.ts"
+import type { QueueStatus } from "./Groups.ts"
 import { type Line, routeTo } from "./Line.ts"
 import { Lines, type Return } from "./Lines.ts"
 import { hasRoom, isSession, mayRead, type MemberSession, qosFor } from "./Member.ts"
@@ -48,7 +49,7 @@ const messagesPerTurn = 256
 /** The cost of one message for `Scheduler.spend`. */
 const stepsPerMessage = 64
 
-export class GroupQueue implements Queue, Task, Timed {
+export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   readonly key: string
   readonly route: Route
   readonly members: Members
@@ -90,7 +91,6 @@ export class GroupQueue implements Queue, Task, Timed {
     return !this.members.isEmpty || this.others.count(this.key).all > 0
   }
 
-  /** The members on all nodes. */
   get counts(): MemberCounts {
     const { connected, group, others } = this.present()
     return {
@@ -249,7 +249,8 @@ export class GroupQueue implements Queue, Task, Timed {
   // --- the end -----------------------------------------------------------------------------------------------------
 
   /** The session moves to another node. Returns true if it gets all messages first, and `done` is called then. */
-  bequeath(session: MemberSession, done: () => void): boolean {
+  bequeath(session: Subscriber, done: () => void): boolean {
+    if (!isSession(session)) return false
     const { key, members } = this
     const subscription = session.subscriptions?.get(members.filterOf(session) ?? "")
     if (!isLocalGroup(key) || this.heir !== null || subscription?.group === undefined) return false

@@ -2,6 +2,7 @@
 // what concerns them. Plain code, called in the turns of all these parts.
 // Invariant: `ofMember` lists a queue for a subscriber exactly while the queue has it among its members.
 import type { Message } from "../../mqtt/Message.ts"
+import { invariant } from "../../otp/invariant.ts"
 import { groupKeyOf, isLocalGroup } from "../../router/groupKey.ts"
 import type { Queues } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
@@ -10,9 +11,10 @@ import type { SessionServices } from "../SessionServices.ts"
 import { isShared } from "../subscriptions/isShared.ts"
 import { GiveBack } from "./GiveBack.ts"
 import { GroupQueue, type QueueOwner } from "./GroupQueue.ts"
+import type { Groups } from "./Groups.ts"
 import { isMember, isSession, type MemberSession } from "./Member.ts"
 
-export class GroupQueues implements QueueOwner, Queues {
+export class GroupQueues implements Groups, QueueOwner, Queues {
   isStarted = true
   private readonly byKey = new Map<string, GroupQueue>()
   private readonly ofMember = new Map<Subscriber, Set<GroupQueue>>()
@@ -29,7 +31,6 @@ export class GroupQueues implements QueueOwner, Queues {
     return this.byKey.size
   }
 
-  /** How many messages wait in all queues. */
   get waiting(): number {
     let messages = 0
     for (const { lines } of this.byKey.values()) messages += lines.size
@@ -71,13 +72,11 @@ export class GroupQueues implements QueueOwner, Queues {
 
   // --- the start of the broker -------------------------------------------------------------------------------------
 
-  /** Takes the stored lines by the keys of their groups, once the router has all restored subscriptions. */
   restore(lines: ReadonlyMap<string, ReadonlyArray<StoredSession>>): void {
     this.isStarted = false
     for (const [key, stored] of lines) this.create(key, stored)
   }
 
-  /** The node has joined its cluster. From now on a queue without members ends. */
   begin(): void {
     this.isStarted = true
     for (const queue of this.byKey.values()) queue.wake()
@@ -101,15 +100,13 @@ export class GroupQueues implements QueueOwner, Queues {
     queue.leave(member)
   }
 
-  /** This comes before the router knows of the end, so that the client's next session finds no old queue. */
-  sessionEnded(session: MemberSession): void {
+  sessionEnded(session: Subscriber): void {
     const queues = this.ofMember.get(session) ?? []
     this.ofMember.delete(session)
     for (const queue of queues) queue.leave(session)
   }
 
-  /** The session moves to another node. Calls `done` when it has the messages of groups that end here without it. */
-  bequeath(session: MemberSession, done: () => void): void {
+  bequeath(session: Subscriber, done: () => void): void {
     let open = 1
     const partDone = () => {
       if (--open === 0) done()
@@ -129,7 +126,7 @@ export class GroupQueues implements QueueOwner, Queues {
 
   // --- what sessions report ----------------------------------------------------------------------------------------
 
-  /** The session may have room for messages now, or its client has gone. Its queues take turns in being first. */
+  /** The queues take turns in being first, so that a long one does not keep the others from the session. */
   wakeQueuesOf(session: Subscriber): void {
     const queues = this.ofMember.size === 0 ? undefined : this.ofMember.get(session)
     if (queues === undefined) return
@@ -138,8 +135,8 @@ export class GroupQueues implements QueueOwner, Queues {
     if (first !== undefined && queues.size > 1 && queues.delete(first)) queues.add(first)
   }
 
-  /** See GiveBack.ts. `done` is called when the session has given back everything, which may be at once. */
-  takeBack(session: MemberSession, done?: () => void): void {
+  takeBack(session: Subscriber, done?: () => void): void {
+    invariant(isSession(session), "only a session keeps messages of a group")
     this.wakeQueuesOf(session)
     this.searches.get(session)?.stop()
     // Most restored sessions have no `Outgoing`, and must not get one here.
@@ -154,10 +151,6 @@ export class GroupQueues implements QueueOwner, Queues {
     giveBack.begin()
   }
 
-  /**
-   * The member of this route may not read the message, so another member of this node gets it. `refused` has all that
-   * may not read it. Returns false if no other member is left.
-   */
   passOn(message: Message, { subscriber, topicFilter }: Route, refused: ReadonlySet<Subscriber>): boolean {
     const key = groupKeyOf(topicFilter)
     const isWilling = (one: Route) => !refused.has(one.subscriber) && isMember(one.subscriber, one.topicFilter)

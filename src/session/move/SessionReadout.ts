@@ -15,7 +15,7 @@ import type { Readout, SessionHead } from "./RemoteSessions.ts"
 import type { SessionMove } from "./SessionMove.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { subscriptionRow, type Subscriptions } from "../subscriptions/Subscriptions.ts"
-import type { MemberSession } from "../groups/Member.ts"
+import type { Subscriber } from "../../router/Subscriber.ts"
 import { isShared } from "../subscriptions/isShared.ts"
 
 const smallPage = 128
@@ -24,7 +24,7 @@ const largePage = 1_024
 const longQueue = 10_000
 
 /** The session, as its readout sees it. */
-export interface DepartingSession extends MemberSession {
+export interface DepartingSession extends Subscriber {
   readonly clientId: string
   readonly userName: string | null | undefined
   readonly expiresAt: number
@@ -34,6 +34,7 @@ export interface DepartingSession extends MemberSession {
   readonly durable: DurableState | null
   readonly move: SessionMove
   readonly outgoing: Outgoing
+  readonly services: Pick<SessionServices, "groups" | "zone">
   command(command: SessionCommand): void
   /** The token and the flag `outdated` for the session's row. */
   readonly clusterColumns: Pick<SessionHead["row"], "outdated" | "token">

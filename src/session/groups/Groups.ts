@@ -1,0 +1,41 @@
+// The queues of all shared groups, as sessions and the management API see them. GroupQueues.ts implements this
+// interface. It stands apart because the queues use the services of sessions, which include them.
+import type { Message } from "../../mqtt/Message.ts"
+import type { MemberCounts } from "../../router/GroupElsewhere.ts"
+import type { Route, Subscriber } from "../../router/Route.ts"
+import type { StoredSession } from "../../store/Engine.ts"
+
+export interface QueueStatus {
+  readonly key: string
+  /** The messages that wait, in memory and on disk. */
+  readonly lines: { readonly size: number; readonly bytes: number }
+  /** The members on all nodes. */
+  readonly counts: MemberCounts
+}
+
+export interface Groups {
+  /** The number of queues. */
+  readonly size: number
+  /** How many messages wait in all queues. */
+  readonly waiting: number
+  values(): Iterable<QueueStatus>
+
+  /** Takes the stored lines by the keys of their groups, once the router has all restored subscriptions. */
+  restore(lines: ReadonlyMap<string, ReadonlyArray<StoredSession>>): void
+  /** The node has joined its cluster. From now on a queue without members ends. */
+  begin(): void
+
+  /** The session may have room for messages now, or its client has gone. */
+  wakeQueuesOf(session: Subscriber): void
+  /** See GiveBack.ts. `done` is called when the session has given back everything, which may be at once. */
+  takeBack(session: Subscriber, done?: () => void): void
+  /**
+   * The member of this route may not read the message, so another member of this node gets it. `refused` has all that
+   * may not read it. Returns false if no other member is left.
+   */
+  passOn(message: Message, route: Route, refused: ReadonlySet<Subscriber>): boolean
+  /** The session moves to another node. Calls `done` when it has the messages of groups that end here without it. */
+  bequeath(session: Subscriber, done: () => void): void
+  /** This comes before the router knows of the end, so that the client's next session finds no old queue. */
+  sessionEnded(session: Subscriber): void
+}
