@@ -41,6 +41,9 @@ export const nodeFaults = Effect.fnUntraced(function* (
 /** Splits "message_rules.a.sql:1:8: expected FROM" into its key and "line 1, column 8: expected FROM". */
 const faultOfLine = (whole: string): KeyFault => {
   const [, key = "", line, column, message = whole] = /^([^:]*)(?::(\d+):(\d+))?: (.*)$/s.exec(whole) ?? []
+  // The fault of a rule may begin with the key of its sink that causes it.
+  const [, ofSink, rest = ""] = /^(sinks\.[\w-]+\.\w+):? (.*)$/s.exec(message) ?? []
+  if (ofSink !== undefined) return { key: ofSink, message: rest }
   return { key, message: line === undefined ? message : `line ${line}, column ${column}: ${message}` }
 }
 
