@@ -23,19 +23,20 @@ const add = (field: Fields) =>
   change("POST", "users", { name: field("name"), password: field("password"), superuser: field("superuser") !== "" })
     .then(() => offerActivation("users"))
 
+export const AddUser = () => (
+  <Action words={t.add} run={add}>
+    <Field label={c.name} name="name" required wide />
+    <Password />
+    <Check label={t.allowAll} name="superuser" />
+  </Action>
+)
+
 export const Users = () => {
   const pages = usePages()
   const answer = useLive<UsersPage>(withQuery("users", { limit: perPage + 1, after: pages.after }))
   const users = answer.value?.users
-  const adding = (
-    <Action words={t.add} run={add}>
-      <Field label={c.name} name="name" required wide />
-      <Password />
-      <Check label={t.allowAll} name="superuser" />
-    </Action>
-  )
   return (
-    <Card title={t.title} count={answer.value?.total} command={ctl("users", "list")} tools={adding}>
+    <Card title={t.title} count={answer.value?.total} command={ctl("users", "list")} tools={<AddUser />}>
       {Boolean(answer.value?.total) && <InactiveNote subject="users" />}
       <Table
         answer={answer}

@@ -123,7 +123,7 @@ const Rows = (
                   declaration={field}
                   entry={row[field.key] ?? ""}
                   fallback={field.default}
-                  ties={{ id, "aria-invalid": column === 0 && ties["aria-invalid"] === true }}
+                  ties={{ id, "aria-invalid": rows.length === 1 && column === 0 && ties["aria-invalid"] === true }}
                   enter={update}
                 />
               </div>

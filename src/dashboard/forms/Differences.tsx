@@ -19,21 +19,19 @@ export const SettingValue = ({ name, of }: { readonly name: string; readonly of:
 
 export const Differences = ({ of }: { readonly of: ReadonlyArray<Difference> }) => (
   <ul class="differences">
-    {of.map(({ after, before, key }) => (
+    {of.map(({ after = null, before = null, key }) => (
       <li key={key}>
         <code class="quiet">
           <Text of={key} />
         </code>
         <p>
-          {before !== undefined && (
+          {before !== null && (
             <del>
               <SettingValue name={key} of={before} />
             </del>
           )}
-          {before !== undefined && (
-            <span class="quiet">{after === undefined ? ` ${texts.outcome.removed}` : " → "}</span>
-          )}
-          {after !== undefined && <SettingValue name={key} of={after} />}
+          {before !== null && <span class="quiet">{after === null ? ` ${texts.outcome.removed}` : " → "}</span>}
+          {after !== null && <SettingValue name={key} of={after} />}
         </p>
       </li>
     ))}

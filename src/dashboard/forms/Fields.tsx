@@ -168,6 +168,7 @@ const Explanation = ({ children, isOpen, of }: ExplanationProps) => {
     if (brief.length + sentence.length > briefLength && sentence !== "Required.") break
     brief += ` ${sentence}`
   }
+  if (of.length === 0) return null
   const isWhole = isExpanded || brief === of.join("")
   return (
     <p class="explanation">

@@ -67,7 +67,7 @@ export const Steps = ({ of }: { readonly of: ReadonlyArray<TrialStep> }) => (
             {!ok && `${t.failed}: `}
             <Text of={text} most={1_000} />
           </p>
-          {advice !== undefined && (
+          {advice && (
             <p class="quiet">
               <Text of={advice} most={1_000} />
             </p>

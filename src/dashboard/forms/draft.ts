@@ -165,6 +165,7 @@ export const changeOf = (basis: Basis, drafts: ReadonlyArray<Draft>): Change => 
       const [entry, stored] = [draft.entries[declaration.key], storedEntry(basis, draft, declaration)]
       if (entry === undefined || JSON.stringify(entry) === JSON.stringify(stored)) continue
       const key = `${pathOf(draft)}.${declaration.key}`
+      if (!draft.isNew && basis.config.fixed.some((one) => one.key === key)) continue
       if (entry.length === 0) unset.push(key)
       else set[key] = valueOf(declaration, entry)
     }

@@ -100,7 +100,7 @@ export const Saved = () => {
   const outcome = useShared(saved)
   const close = <button class="plain" onClick={() => saved.set(undefined)}>{texts.page.close}</button>
   return (
-    <div class="saved" role="status">
+    <div class={`saved ${outcome?.nodes.some(({ state }) => state === "failed") ? "bad" : "good"}`} role="status">
       {outcome && (
         <Card title={outcome.difference.length === 0 ? t.same : t.saved(outcome.revision)} tools={close}>
           <Effects of={outcome} />

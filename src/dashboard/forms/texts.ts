@@ -1,6 +1,8 @@
 // The texts of the forms for settings, and of the parts that have such forms. Explanations come from the broker.
 import { counted } from "../format/numbers.ts"
 
+const keepsQueue = "The broker keeps its waiting messages for some days, in case it comes back."
+
 export const formTexts = {
   editor: {
     save: "Save",
@@ -106,7 +108,7 @@ export const formTexts = {
     },
     start: { verb: "Start", title: "Start this bridge?" },
     stop: { verb: "Stop", title: "Stop this bridge?", effect: "Its messages wait until you start it again." },
-    remove: { verb: "Remove", title: "Remove this bridge?" }
+    remove: { verb: "Remove", title: "Remove this bridge?", effect: keepsQueue }
   },
   messageRules: {
     title: "Message rules",
@@ -120,10 +122,11 @@ export const formTexts = {
     written: "Written",
     refused: "Refused",
     retry: (count: number) => ({ verb: "Retry", title: `Try ${counted(count, "refused result")} again?` }),
-    remove: { verb: "Remove", title: "Remove this message rule?" },
+    remove: { verb: "Remove", title: "Remove this message rule?", effect: keepsQueue },
     target: "Write results to",
     targets: { sink: (name: string) => `the sink ${name}`, newSink: "a new sink", topic: "another topic" },
     table: "Table",
+    propose: "Propose a table",
     tableHint: "Create this table in your database, unless it exists. The types follow from recent messages.",
     guessed: (columns: ReadonlyArray<string>) => `No message has a value for ${columns.join(", ")}, so check the type.`,
     useTemplate: "Use the template for this table",
@@ -162,9 +165,13 @@ export const formTexts = {
     keeps: "Keeps",
     limits: (age: string | undefined, size: string) => age === undefined ? size : `${age}, ${size}`,
     readers: "Readers",
-    export: (format: string) => format.toUpperCase(),
+    export: (format: string) => `Export ${format.toUpperCase()}`,
     read: "Read it with any MQTT client",
-    remove: { verb: "Remove", title: "Remove this stream?" }
+    remove: {
+      verb: "Remove",
+      title: "Remove this stream?",
+      effect: "It takes no more messages. Those that it has stay until they are too old."
+    }
   },
   settings: {
     changed: "Changed",
@@ -177,7 +184,7 @@ export const formTexts = {
     noMatch: "No setting matches."
   },
   changes: {
-    title: "Changes of the settings",
+    title: "Revisions",
     none: "Nobody has changed a setting here yet.",
     revision: (number: number) => `Revision ${number}`,
     number: "Revision",

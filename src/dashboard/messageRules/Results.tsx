@@ -1,5 +1,5 @@
 // Shows what the message rule in the form makes of recent messages, and of a message that the user types.
-import { useState } from "preact/hooks"
+import { useEffect, useState } from "preact/hooks"
 import type { RuleDraft, RuleRemark, RuleTrial, TriedMessage } from "../../manage/trials/api.ts"
 import { plainText } from "../forms/Control.tsx"
 import type { Trial } from "../forms/useTrial.ts"
@@ -14,8 +14,8 @@ const t = texts.results
 
 export type Example = NonNullable<RuleDraft["messages"]>[number]
 
-export const remarkText = ({ column = 1, line, message }: RuleRemark): string =>
-  line === undefined ? message : texts.messageRules.place(line, column, message)
+export const remarkText = ({ column, line, message }: RuleRemark): string =>
+  line ? texts.messageRules.place(line, column ?? 1, message) : message
 
 interface Props {
   readonly trial: Trial<RuleTrial>
@@ -26,12 +26,10 @@ export const Results = ({ onExample, trial: { fault, value } }: Props) => {
   // This request makes the broker remember the latest message of each topic.
   useLive("topics/tree")
   const [typed, setTyped] = useState<Partial<Example>>({})
-  const fitting = value?.topic_filters[0]?.replace(/[+#]/g, "example") ?? ""
-  const enter = (part: Partial<Example>) => {
-    const next = { topic: fitting, payload: "", ...typed, ...part }
-    setTyped(next)
-    onExample(next.topic === "" || next.payload === "" ? undefined : next)
-  }
+  // The topic fits the SQL until the user types another one.
+  const { payload = "", topic = value?.topic_filters[0]?.replace(/[+#]/g, "example") ?? "" } = typed
+  useEffect(() => onExample(topic === "" || payload === "" ? undefined : { topic, payload }), [topic, payload])
+  const enter = (part: Partial<Example>) => setTyped({ ...typed, ...part })
   const empty = () =>
     value === undefined ? texts.page.loading : value.faults.length > 0 ? t.faulty : t.none(value.topic_filters)
   return (
@@ -61,7 +59,7 @@ export const Results = ({ onExample, trial: { fault, value } }: Props) => {
             {texts.columns.topic}
             <input
               {...plainText}
-              value={typed.topic ?? fitting}
+              value={topic}
               onInput={(event) => enter({ topic: event.currentTarget.value })}
             />
           </label>
@@ -97,12 +95,12 @@ const Tried = (
         <Text of={json} />
       </code>
     ))}
-    {problem !== undefined && (
+    {problem && (
       <p class="effect warn">
-        <Text of={problem} />
+        <Text of={problem.split("\n")[0] ?? ""} />
       </p>
     )}
-    {problem === undefined && total_results === 0 && <p class="effect idle">{t.noResult}</p>}
+    {!problem && total_results === 0 && <p class="effect idle">{t.noResult}</p>}
     {shortened && <p class="quiet small">{t.shortened(total_results)}</p>}
   </li>
 )

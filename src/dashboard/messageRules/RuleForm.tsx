@@ -28,8 +28,13 @@ const [newSink, anotherTopic] = ["(new)", "(topic)"]
 const forTopic = ["publish_topic", "publish_qos", "publish_retain"]
 const repeatMillis = 2_000
 
-const sqlFor = (filter: string): string =>
-  `SELECT topic, payload, clientid, timestamp\nFROM "${filter.replaceAll(`"`, `""`)}"`
+/** The payloads of Sparkplug B are binary, so the first SQL for them has one result for each metric. */
+const sqlFor = (filter: string): string => {
+  const selection = filter.startsWith("spBv1.0/")
+    ? "FOREACH spb_metrics(payload) AS metric\nDO topic, metric.name AS name, metric.value AS value, timestamp"
+    : "SELECT topic, payload, clientid, timestamp"
+  return `${selection}\nFROM "${filter.replaceAll(`"`, `""`)}"`
+}
 
 const sqlControl = ({ enter, entry, ties }: ControlProps) => (
   <SqlInput value={String(entry)} ties={ties} enter={enter} />
@@ -56,13 +61,15 @@ export const RuleForm = ({ name }: FormProps) => {
   const isDatabase = type === "postgres" || type === "mysql"
 
   const [example, setExample] = useState<Example>()
+  const [wantsTable, setWantsTable] = useState(typed.isNew)
+  const proposesTable = isDatabase && wantsTable && mayChange()
   const [typedTable, setTable] = useState<string>()
   const table = typedTable ?? typed.name.toLowerCase().replaceAll("-", "_")
   const tried = { sql: typed.text("sql"), messages: example ? [example] : [] }
   const proposal = useTrial<ProposedTable>(
     "POST",
     "trials/table",
-    isDatabase && mayChange() ? { ...tried, type, table } : undefined,
+    proposesTable ? { ...tried, type, table } : undefined,
     repeatMillis
   )
 
@@ -117,7 +124,21 @@ export const RuleForm = ({ name }: FormProps) => {
           <SinkFields of={fresh} />
         </div>
       )}
-      {isDatabase && mayChange() && (
+      {isDatabase && !wantsTable && mayChange() && (
+        <FieldRow label={t.table}>
+          {({ id }) => (
+            <button
+              id={id}
+              type="button"
+              aria-label={t.propose}
+              onClick={() => setWantsTable(true)}
+            >
+              {t.propose}
+            </button>
+          )}
+        </FieldRow>
+      )}
+      {proposesTable && (
         <TableField
           name={table}
           rename={setTable}

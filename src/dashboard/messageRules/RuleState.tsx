@@ -3,5 +3,5 @@ import type { ListedMessageRule } from "../../manage/messageRules/api.ts"
 import { State } from "../system/State.tsx"
 
 export const RuleState = ({ of: { reason, sink_answer, state } }: { readonly of: ListedMessageRule }) => (
-  <State state={state} reason={sink_answer === undefined ? reason : `${reason}: ${sink_answer}`} />
+  <State state={state} reason={sink_answer ? `${reason}: ${sink_answer}` : reason} />
 )

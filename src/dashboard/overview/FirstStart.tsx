@@ -1,10 +1,11 @@
 // Explains how to connect. Its badge turns green when the broker gets its first client.
-import { useState } from "preact/hooks"
+import { useEffect, useState } from "preact/hooks"
+import type { Config } from "../../manage/config/api.ts"
 import type { JointStatus } from "../../manage/node/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
 import type { CurrentLoad } from "../../manage/overview/api.ts"
 import { commandText } from "../format/names.ts"
-import { login } from "../state/api.ts"
+import { loadLogin, login } from "../state/api.ts"
 import { useAnswers, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
@@ -41,6 +42,9 @@ const commandsFor = ({ address, name, port, type }: ListenerStatus) => {
 
 export const FirstStart = () => {
   const [phase, setPhase] = useState<"unknown" | "waiting" | "connected" | "closed">("unknown")
+  // A change of the settings may have changed who needs a password.
+  const revision = useLive<Config>("config").value?.revision
+  useEffect(() => void (revision && loadLogin()), [revision])
   useAnswers<CurrentLoad>("load", ({ value }) =>
     setPhase((before) => {
       if (value === undefined) return before

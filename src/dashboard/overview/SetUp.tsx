@@ -5,6 +5,7 @@ import type { ListenerStatus } from "../../manage/listeners/api.ts"
 import type { MessageRulesList } from "../../manage/messageRules/api.ts"
 import type { StreamsList } from "../../manage/streams/api.ts"
 import type { UsersPage } from "../../manage/users/api.ts"
+import { AddUser } from "../access/Users.tsx"
 import { mayChange } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { go, type PartName } from "../state/route.ts"
@@ -70,5 +71,3 @@ const Line = (
 
 const Add = ({ part, verb }: { readonly part: PartName; readonly verb: string }) =>
   mayChange() ? <button onClick={() => go(part, undefined, { form: "new" })}>{verb}</button> : null
-
-const AddUser = () => mayChange() ? <button onClick={() => go("access")}>{texts.users.add.verb}</button> : null

@@ -27,7 +27,7 @@ export const Changes = () => {
   return (
     <>
       <Card title={t.nodes}>
-        {config?.read_only_because !== undefined && (
+        {config?.read_only_because && (
           <p class="note">
             <Text of={config.read_only_because} />
           </p>

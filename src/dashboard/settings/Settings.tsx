@@ -39,7 +39,7 @@ const listOf = (
   for (const { key, origin, value } of inForce) rows.set(key, { value, origin })
   for (const { key, overridden_by, value } of stored) {
     const isWaiting = nodes.some(({ need_restart }) => need_restart.includes(key))
-    if (overridden_by === undefined) rows.set(key, { value, origin: isWaiting ? t.waiting : t.stored })
+    if (!overridden_by) rows.set(key, { value, origin: isWaiting ? t.waiting : t.stored })
   }
   return [...rows].map(([key, row]) => ({
     key,

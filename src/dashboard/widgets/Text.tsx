@@ -17,9 +17,12 @@ const mostPieces = 400
 const shortLength = 21
 
 /** A line may break after a separator within a name, such as a topic or an address, but not in a number or before ".pem". */
-const afterSeparator = /(?<=[/_:,@=&])(?=\p{L})|(?<=\.)(?=\p{L}{4})/u
+const afterSeparator = /(?<=[/_:,@=&])(?="?\p{L})|(?<=\.)(?=\p{L}{4})/u
 /** So many characters in a row are no word, and may break anywhere. */
-const noWord = /(?:(?![/_:,@=&-]\p{L}|\.\p{L}{4})\S){25}/u
+const noWord = /(?:(?![/_:,@=&-]"?\p{L}|\.\p{L}{4})\S){25}/u
+
+/** A text with lines, such as a payload, gets no breaks at its separators. */
+const longRun = /\S{25}/
 
 const withBreaks = (text: string) =>
   text.split(afterSeparator).flatMap((part, at) => at === 0 ? part : [<wbr key={at} />, part])
@@ -29,7 +32,7 @@ export const Text = ({ lines = false, most = 400, of }: Props) => {
   const pieces = text.split(invisible)
   const isPlain = (piece: string, at: number) => at % 2 === 0 || (lines && "\n\t".includes(piece))
   const isShort = text.length <= shortLength && pieces.length === 1
-  const breaksAnywhere = text.length > mostPieces || noWord.test(text)
+  const breaksAnywhere = text.length > mostPieces || pieces.length > 1 || (lines ? longRun : noWord).test(text)
   const plain = (piece: string) => isShort || lines || text.length > mostPieces ? piece : withBreaks(piece)
   return (
     <bdi
