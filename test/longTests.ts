@@ -3,7 +3,12 @@
 // of risk: e2e/process, e2e/mqttjs, bridge/outages and the cluster simulator.
 
 const groups = {
-  "browsers and packages": ["dashboard/{topicView,operator,page}", "e2e/websocket", "release/*", "web/dashboard"],
+  "browsers and packages": [
+    "dashboard/{fiveJobs,forms,topicView,operator,page}",
+    "e2e/websocket",
+    "release/*",
+    "web/dashboard"
+  ],
   "commands, with a process for each": [
     "cli/{aclTest,commands,copy*,ctl*,dashboard,dataDirectory,keys,lateAtBoot,listeners,openFiles,overview}",
     "cli/{init,passwd,releasedAnswers,reload,ruleTest,start*,store,systemd}",

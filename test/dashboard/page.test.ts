@@ -125,6 +125,38 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
     assert.notMatch(await ui.page.locator("body").textContent(), /[\u202e\u200b]/)
   })
 
+  it("loads at most 100 KB for its first view, and keeps its navigation in view", async () => {
+    await ui.region("Set up").waitFor()
+    const bytes = await ui.page.evaluate(
+      "performance.getEntries().reduce((sum, { transferSize = 0 }) => sum + transferSize, 0)"
+    )
+    assert.isAbove(bytes, 20_000)
+    assert.isAtMost(bytes, 100_000)
+    await ui.open("Settings")
+    assert.isBelow((await ui.region("Settings").boundingBox()).y, 100)
+    await ui.press("All")
+    await ui.page.getByRole("button", { name: "sys.heartbeat" }).scrollIntoViewIfNeeded()
+    assert.isAbove(await ui.page.evaluate("scrollY"), 900)
+    assert.isAbove((await ui.page.getByRole("button", { name: "Overview" }).boundingBox()).y, 0)
+  })
+
+  it("counts the messages of a client, and holds the list of the test client during a pause", async () => {
+    await ui.open("Try it")
+    await ui.press("Connect")
+    await ui.fill(ui.region("Subscribe"), { "Topic filter": "paused" }, "Subscribe")
+    await ui.sees("Subscribed to paused")
+    await ui.press("Pause")
+    const client = await broker.connect("counted")
+    await client.subscribeAsync("paused")
+    for (const topic of ["paused", "paused", "other"]) await client.publishAsync(topic, "meanwhile", { qos: 1 })
+    await ui.sees("Go on (2 new)")
+    assert.strictEqual(await ui.page.getByText("meanwhile").count(), 0)
+    await ui.press("Go on (2 new)")
+    await ui.sees("meanwhile", ui.region("Messages"))
+    await ui.show("clients?open=counted")
+    await ui.sees(/Messages in3Messages out2/, ui.details)
+  })
+
   it("works with the keyboard", async () => {
     for (const name of ["a", "b"]) await retain(`keys/${name}`, `value ${name}`)
     await ui.open("Topics")
