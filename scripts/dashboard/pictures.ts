@@ -1,5 +1,5 @@
-// Makes the two pictures of the README from running brokers. With pngquant they are a third of the size.
-//   node_modules/.bin/bun scripts/dashboard/pictures.ts [topics] [clients]
+// Makes the pictures of the README and of docs/dashboard.md from running brokers. With pngquant they are a third of the size.
+//   node_modules/.bin/bun scripts/dashboard/pictures.ts [topics] [clients] [rule]
 import { spawnSync } from "node:child_process"
 import * as path from "node:path"
 import type { Page } from "playwright-core"
@@ -58,10 +58,31 @@ const clients = async (page: Page): Promise<void> => {
   }
 }
 
+const rule = async (page: Page): Promise<void> => {
+  const broker = await startExamplePlant()
+  try {
+    // No message rule uses the sink, so the broker does not connect to it.
+    await broker.api("PATCH", "config", {
+      set: { "sinks.history": { type: "postgres", url: "postgres://writer@127.0.0.1/plant" } }
+    })
+    await page.goto(await broker.loginLink())
+    await page.getByRole("button", { name: "Add message rule" }).click()
+    await page.getByLabel("Name", { exact: true }).fill("boiler")
+    const sql =
+      `SELECT payload.temperature AS celsius, payload.pressure AS bar, timestamp\nFROM "plant/+/state"\nWHERE payload.burner = 'on'`
+    await page.getByLabel("SQL", { exact: true }).fill(sql)
+    await page.getByText(`"bar" double precision`).waitFor()
+    await page.getByRole("heading", { name: "New message rule" }).click()
+    await shoot(page, "rule")
+  } finally {
+    await broker.stop()
+  }
+}
+
 const wanted = process.argv.slice(2)
 const browser = await startChromium()
 try {
-  for (const [name, make] of Object.entries({ topics, clients })) {
+  for (const [name, make] of Object.entries({ topics, clients, rule })) {
     if (wanted.length > 0 && !wanted.includes(name)) continue
     await make(await browser.newPage({ viewport: { width: 1280, height: 860 }, locale: "en-GB" }))
   }
