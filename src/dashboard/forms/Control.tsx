@@ -1,27 +1,11 @@
 // The input for one setting. Its form follows from the kind of the setting.
 import { useState } from "preact/hooks"
-import type { SettingDeclaration } from "../../manage/config/api.ts"
 import { texts } from "../texts.ts"
-import { type Entry, hidden, isEmpty, isPassword, linesOf, type Row, textOf, type Value } from "./draft.ts"
+import type { ControlProps } from "./ControlProps.ts"
+import { type Entry, hidden, isEmpty, isPassword, linesOf, type Row, textOf } from "./draft.ts"
 import { PemFile } from "./PemFile.tsx"
 
 const t = texts.editor
-
-export interface ControlProps {
-  readonly declaration: SettingDeclaration
-  readonly entry: Entry
-  readonly fallback: Value
-  /** An empty field without a default shows it. */
-  readonly example?: string | undefined
-  /** These attributes tie the control to its label, its explanation and its faults. */
-  readonly ties: {
-    readonly id?: string
-    readonly "aria-labelledby"?: string
-    readonly "aria-describedby"?: string
-    readonly "aria-invalid"?: boolean
-  }
-  readonly enter: (entry: Entry) => void
-}
 
 const abbreviations = /\b(?:alpn|ca|crl|dn|http|jwks|jwt|ldap|sni|sql|tcp|tls|url|ws)\b/g
 

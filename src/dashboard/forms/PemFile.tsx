@@ -8,7 +8,7 @@ import { messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Text, Time } from "../widgets/Text.tsx"
-import type { ControlProps } from "./Control.tsx"
+import type { ControlProps } from "./ControlProps.ts"
 
 const t = texts.files
 

@@ -1,0 +1,19 @@
+// The input of every control for a setting.
+import type { SettingDeclaration } from "../../manage/config/api.ts"
+import type { Entry, Value } from "./draft.ts"
+
+export interface ControlProps {
+  readonly declaration: SettingDeclaration
+  readonly entry: Entry
+  readonly fallback: Value
+  /** An empty field without a default shows it. */
+  readonly example?: string | undefined
+  /** These attributes tie the control to its label, its explanation and its faults. */
+  readonly ties: {
+    readonly id?: string
+    readonly "aria-labelledby"?: string
+    readonly "aria-describedby"?: string
+    readonly "aria-invalid"?: boolean
+  }
+  readonly enter: (entry: Entry) => void
+}
