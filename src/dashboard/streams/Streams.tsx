@@ -31,10 +31,10 @@ const limitsOf = ({ max_age_seconds: age, max_bytes }: ListedStream): string =>
 /** The browser writes a download to the disk as it comes, so an export may have any size. */
 const exportLinks = ({ name }: ListedStream) =>
   login.value?.payloads && ["csv", "jsonl"].map((format) => (
-    // oxlint-disable-next-line react/forbid-dom-props -- a fixed address with an encoded name
     <a
       key={format}
       class="plain"
+      // oxlint-disable-next-line react/forbid-dom-props -- a fixed address with an encoded name
       href={`api/v1/streams/${inPath(name)}/export?format=${format}`}
       download={`${name}.${format}`}
     >
