@@ -19,15 +19,20 @@ export class Shares {
   }
 
   /** Returns false if the holder may not have this much more. No share is smaller than `least`. */
-  take({ name, role }: Holder, limit: number, amount = 1, least = 1): boolean {
+  fits({ name, role }: Holder, limit: number, amount = 1, least = 1): boolean {
     const before = this.byName.get(name) ?? 0
     const [held, total] = [before + amount, this.sum + amount]
     const share = Math.max(least, Math.ceil((limit - (this.sum - before)) / 2))
     const reserve = role === "administrator" ? Math.min(limit, Math.max(2 * least, Math.ceil(limit / 10))) : 0
-    const fits = (held <= share && total <= limit) || (held <= reserve && total <= limit + reserve)
-    if (!fits) return false
-    if (held > 0) this.byName.set(name, held)
-    this.sum = total
+    return (held <= share && total <= limit) || (held <= reserve && total <= limit + reserve)
+  }
+
+  /** Returns false, and takes nothing, if the amount does not fit. */
+  take(holder: Holder, limit: number, amount = 1, least = 1): boolean {
+    if (!this.fits(holder, limit, amount, least)) return false
+    const held = (this.byName.get(holder.name) ?? 0) + amount
+    if (held > 0) this.byName.set(holder.name, held)
+    this.sum += amount
     return true
   }
 

@@ -4,6 +4,7 @@
 // Invariant: the acknowledgement of a message with QoS 1 or 2 waits for the batch that has it.
 import { randomBytes } from "node:crypto"
 import type { StreamSettings } from "../config/Settings.ts"
+import { Shares } from "../http/Shares.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Subscriber } from "../router/Subscriber.ts"
@@ -19,6 +20,9 @@ const segmentsAtLeast = 16
 /** Limit of segments that one call deletes, so that a lowered limit does not make one long commit. */
 const deletionsAtOnce = 16
 
+/** A log without messages stays, so that a reader that was behind in it is told. */
+const mostSpentLogs = 64
+
 export interface StreamParts {
   readonly journal: Journal
   readonly blocks: BlockStore
@@ -28,7 +32,7 @@ export interface StreamParts {
 }
 
 /** Gets the offset of the first matching message. That message may not be committed yet. */
-type Watcher = (offset: number) => void
+type Watcher = (offset: number, log: StreamLog) => void
 
 /** Totals since the start. */
 export class StreamTotals {
@@ -56,6 +60,8 @@ export class Stream implements Subscriber {
   readonly logs = new Map<string, StreamLog>()
   /** The cursors on this node. */
   readers = 0
+  /** Those of subscriptions, for which `max_readers` applies. */
+  readonly subscriptions = new Shares()
   /** Nothing is deleted while the logs are copied to another store. */
   isMoving = false
   private readonly parts: StreamParts
@@ -124,7 +130,7 @@ export class Stream implements Subscriber {
     const log = this.own ??= this.newLog()
     const offset = log.append(message, now())
     this.totals.kept++
-    if (this.watchers.size > 0) this.tellWatchers(message.topic, offset)
+    if (this.watchers.size > 0) this.tellWatchers(message.topic, offset, log)
     if (log.head.isFull(this.segmentBytes)) {
       log.seal()
       this.deleteExcess()
@@ -153,10 +159,10 @@ export class Stream implements Subscriber {
     }
   }
 
-  private tellWatchers(topic: string, offset: number): void {
+  private tellWatchers(topic: string, offset: number, log: StreamLog): void {
     const found: Array<Set<Watcher>> = []
     this.watchers.match(topic, found)
-    for (const watchers of found) for (const watcher of watchers) watcher(offset)
+    for (const watchers of found) for (const watcher of watchers) watcher(offset, log)
   }
 
   // --- old messages ------------------------------------------------------------------------------------------------
@@ -173,9 +179,14 @@ export class Stream implements Subscriber {
       for (let left = deletionsAtOnce; left > 0 && (log.segments[0]?.lastTime ?? Infinity) < oldestAllowed; left--) {
         this.totals.deletedByAge += log.deleteOldest()
       }
-      if (log.messages === 0 && log !== own) this.remove(log)
     }
     if (this.settings === undefined) this.closeOwnLog()
+    const spent = [...this.logs.values()].filter(({ isSpent }) => isSpent)
+    const isGone = this.settings === undefined && spent.length === this.logs.size
+    for (const log of isGone ? spent : spent.slice(0, -mostSpentLogs)) {
+      log.delete()
+      this.logs.delete(log.id)
+    }
     this.deleteExcess()
   }
 
@@ -198,11 +209,5 @@ export class Stream implements Subscriber {
   /** The bytes that the head may get before the next check. */
   private get headRoom(): number {
     return this.own === undefined ? 0 : Math.max(0, this.segmentBytes - this.own.head.bytes)
-  }
-
-  /** The log has no messages any more. */
-  remove(log: StreamLog): void {
-    log.delete()
-    this.logs.delete(log.id)
   }
 }

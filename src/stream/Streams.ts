@@ -107,7 +107,7 @@ export class Streams {
     })
     for (const found of logs.values()) {
       found.begin(now())
-      if (found.row.state === "arriving") found.delete()
+      if (found.row.state === "partial") found.delete()
       else this.streamOf(found.row.stream).add(found)
     }
   })
@@ -182,18 +182,25 @@ export class Streams {
     return position
   }
 
-  /** Says whether a further reader may open a cursor. `max_readers` does not apply to a session that is resumed. */
-  admits(name: string, opening = 0): boolean {
+  /**
+   * Says whether the caller may have a further subscription, beside `opening` ones without a cursor. `max_readers` does
+   * not apply to a session that is resumed.
+   */
+  admits(name: string, caller: string, opening: number): boolean {
     const stream = this.byName.get(name)
-    if (stream?.settings === undefined || stream.readers + opening < stream.settings.maxReaders) return true
-    stream.totals.readersRefused++
-    return false
+    if (stream?.settings === undefined) return true
+    const fits = stream.subscriptions.fits({ name: caller, role: "client" }, stream.settings.maxReaders, opening + 1)
+    if (!fits) stream.totals.readersRefused++
+    return fits
   }
 
   /** The caller has to close the cursor. The stream need not be declared on this node. */
   open(options: CursorOptions): StreamCursor {
     const stream = this.streamOf(options.subject.stream)
+    const holder = options.wake === undefined ? undefined : { name: options.caller, role: "client" }
+    if (holder !== undefined) stream.subscriptions.take(holder, Infinity)
     const onClose = (closed: StreamCursor) => {
+      if (holder !== undefined) stream.subscriptions.giveBack(holder)
       this.cursors.delete(closed)
       stream.readers--
     }

@@ -25,9 +25,12 @@ const moveStream = Effect.fnUntraced(function* (stream: Stream, from: StreamPart
   const logs = [...stream.logs.values()]
   yield* committed(from)
   for (const log of logs) {
-    if (log.messages > 0 && heir.find(stream.name)?.logs.has(log.id) !== true) yield* copy(log, from, heir)
+    if (heir.find(stream.name)?.logs.has(log.id) !== true) yield* copy(log, from, heir)
+    // A reader that found this log half deleted would skip messages that the heir has.
+    stream.logs.delete(log.id)
+    log.change({ state: "partial" })
     while (log.deleteOldest() > 0) yield* committed(from)
-    stream.remove(log)
+    log.delete()
   }
   yield* committed(from)
 })
@@ -36,7 +39,7 @@ const moveStream = Effect.fnUntraced(function* (stream: Stream, from: StreamPart
 const copy = Effect.fnUntraced(function* (log: StreamLog, from: StreamParts, heir: Streams) {
   const { blocks, journal, now } = heir.parts
   const arriving = new StreamLog(log.id, log.row, journal, blocks)
-  arriving.change({ state: "arriving" })
+  arriving.change({ state: "partial" })
   const copySegments = Effect.gen(function* () {
     for (const segment of log.segments) {
       journal.putRecord(segmentKind, segmentKey(log.id, segment.first), writeSegment(segment))

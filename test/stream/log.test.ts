@@ -6,6 +6,7 @@ import { matches } from "../../src/mqtt/Topic.ts"
 import { awaitBatch } from "../../src/store/awaitBatch.ts"
 import { eachRecord } from "../../src/store/eachRecord.ts"
 import { blockKind, partKey, runKind } from "../../src/stream/log/records.ts"
+import { allTopics } from "../../src/stream/log/TopicChoice.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { publishInside, readAll, withStream } from "./reading.ts"
 
@@ -96,6 +97,39 @@ describe("the log of a stream", () => {
     await committed()
     await node.restart()
     assert.isTrue((await readAll(node.broker, "t/a")).messages[0]?.payload.equals(large))
+  })
+
+  it("merges logs whose pages do not fit into memory together", async () => {
+    await start((settings) => ({ ...withStream()(settings), store: { ...settings.store, durability: "memory" } }))
+    const stream = node.broker.services.streams.find("s")
+    for (let log = 0; log < 3; log++) {
+      publishInside(node.broker, `t/${log}`, new Uint8Array(25 * mebibyte))
+      stream?.closeOwnLog()
+    }
+    const { messages } = await readAll(node.broker, "#")
+    assert.deepStrictEqual(messages.map(({ topic }) => topic), ["t/0", "t/1", "t/2"])
+  })
+
+  it("tells a reader that was behind in a closed log that has no messages any more", async () => {
+    await start(withStream())
+    const { streams } = node.broker.services
+    const { position } = await readAll(node.broker, "#")
+    publishInside(node.broker, "t/a", "lost")
+    streams.find("s")?.closeOwnLog()
+    await Effect.runPromise(streams.clear("s"))
+    streams.onSecond()
+    assert.deepStrictEqual((await readAll(node.broker, "#", position)).losses, ["expired"])
+    assert.deepStrictEqual((await readAll(node.broker, "#")).losses, [])
+  })
+
+  it("has a choice of all topics, with those under $SYS", async () => {
+    await start(withStream({ filters: ["t/#", "$SYS/x"] }))
+    for (const topic of ["t/a", "$SYS/x"]) publishInside(node.broker, topic, topic)
+    for (const sealed of [false, true]) {
+      if (sealed) ownLog()?.seal()
+      assert.deepStrictEqual((await readAll(node.broker, allTopics)).payloads, ["t/a", "$SYS/x"])
+      assert.deepStrictEqual((await readAll(node.broker, "#")).payloads, ["t/a"])
+    }
   })
 
   it("loses only the messages of a damaged block, and says so", async () => {

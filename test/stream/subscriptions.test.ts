@@ -1,5 +1,6 @@
 // MQTT clients read the streams of one node.
 import { afterEach, assert, describe, it } from "@effect/vitest"
+import { onTestFinished } from "vitest"
 import { Effect } from "effect"
 import type { Settings } from "../../src/config/Settings.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
@@ -92,14 +93,20 @@ describe("a reader of a stream", () => {
     assert.deepStrictEqual(await payloads(reader, 2), ["lasts", ""])
   })
 
-  it("is told when its range is over", async () => {
+  it("is told when its range is over, while other topics have traffic", async () => {
     const publisher = await start()
     await publishAll(publisher, "t/a", ["0"])
     const reader = await node.connect(4)
     const filter = `$s/earliest..${Date.now() + 200}/t/a`
+    // So the log always has messages that are not committed.
+    const traffic = setInterval(() => {
+      publisher.send({ cmd: "publish", topic: "t/other", payload: "", qos: 0, dup: false, retain: false })
+    }, 1)
+    onTestFinished(() => clearInterval(traffic))
     await reader.subscribe(filter, 0)
     assert.deepStrictEqual(await payloads(reader, 1), ["0"])
     const { payload } = await reader.receive("publish", { topic: "$SYS/streams/s/end" })
+    clearInterval(traffic)
     assert.deepStrictEqual(JSON.parse(String(payload)), {
       event: "end",
       stream: "s",
@@ -141,12 +148,15 @@ describe("a reader of a stream", () => {
     }
   )
 
-  it("is refused above max_readers", async () => {
-    await start(withStream({ maxReaders: 1 }))
+  it("is refused above its share of max_readers, which leaves room for others", async () => {
+    await start(withStream({ maxReaders: 2 }))
     const reader = await node.connect(5)
     assert.strictEqual(await reader.subscribe("$stream/s/t/a"), 0)
     assert.strictEqual(await reader.subscribe("$stream/s/t/b"), 0x97)
     assert.strictEqual(await reader.subscribe("$stream/s/t/a"), 0)
+    assert.strictEqual(await (await node.connect(5)).subscribe("$stream/s"), 0x97)
+    assert.strictEqual(await (await node.connect(5, { username: "ann" })).subscribe("$stream/s"), 0)
+    assert.strictEqual(await (await node.connect(5, { username: "bob" })).subscribe("$stream/s"), 0x97)
   })
 
   it("is an ordinary subscriber as long as no stream is declared", async () => {

@@ -16,9 +16,9 @@ const fields = {
   maxBytes: setting("max_bytes", size("1MiB", "16TiB"), "1GiB")`
     The size of the stream on each node, {range}. Above it, the oldest messages are deleted. Each worker of a node gets
     an equal part.`,
-  maxReaders: setting("max_readers", integer(1, 10_000_000), 10_000)`
-    Subscriptions and requests that read the stream on one node or worker at the same time, {range}. Further ones are
-    refused with 0x97.`
+  maxReaders: setting("max_readers", integer(1, 10_000_000), 20_000)`
+    Subscriptions that read the stream on one node or worker at the same time, {range}. One user, or one address
+    without a user name, gets half of what the others have left. Further ones are refused with 0x97.`
 }
 
 export const streamDefaults = defaultsOf(fields)

@@ -128,10 +128,10 @@ export class FilterRequest {
 
   /** Returns undefined if the rewrite rules need another turn. */
   private nextPortion(): Subscribe | Unsubscribe | undefined {
-    const { connection, connection: { mountpoint, services } } = this
+    const { connection, connection: { services } } = this
     this.written ??= portionOf(this.decoder.packet, this.done)
     const portion = rewritten(this.written, connection, this.session)
-    return portion?._tag === "Subscribe" ? withStreamRequests(services, mountpoint, portion) : portion
+    return portion?._tag === "Subscribe" ? withStreamRequests(services, connection, portion) : portion
   }
 
   private subscribe(packet: Subscribe): void {

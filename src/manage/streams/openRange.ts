@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import { Shares } from "../../http/Shares.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import { commonFilter } from "../../mqtt/topicRelations.ts"
+import { allTopics } from "../../stream/log/TopicChoice.ts"
 import { Position } from "../../stream/reading/Position.ts"
 import type { CursorOptions } from "../../stream/reading/StreamCursor.ts"
 import { parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
@@ -47,17 +47,13 @@ const rangeOf = Effect.fnUntraced(
 
 const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, caller: CallerFacts) {
   const { totals } = yield* findStream(node, name)
-  const refuse = (limit: string, reason: string) => {
-    const fields = { stream: name, caller: caller.name, limit }
-    node.services.log.about(caller.name, "warning", "stream: request refused, too many readers", fields)
-    return new Refused({ message: `${reason} (${limit}). Try again later.` })
-  }
-  if (!node.services.streams.admits(name)) {
-    return yield* refuse(`streams.${name}.max_readers`, `stream ${name} has too many readers`)
-  }
   if (sharesOf(node).take(caller, node.currentSettings.http.maxStreams)) return
   totals.readersRefused++
-  return yield* refuse("http.max_streams", `${caller.name} has no share for a further range`)
+  const fields = { stream: name, caller: caller.name, limit: "http.max_streams" }
+  node.services.log.about(caller.name, "warning", "stream: request refused, too many readers", fields)
+  return yield* new Refused({
+    message: `${caller.name} has no share for a further range (http.max_streams). Try again later.`
+  })
 })
 
 /** Opens a further cursor within a request that has its share. */
@@ -65,10 +61,11 @@ export const openCursor = ({ services: { streams } }: ManagedNode, options: Curs
   Effect.acquireRelease(Effect.sync(() => streams.open(options)), (cursor) => Effect.sync(() => cursor.close()))
 
 export const openRange = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: MessagesQuery) {
-  const { settings } = yield* findStream(node, name)
-  // "#" would leave out topics such as $SYS/#.
-  const { filter = settings?.filters.reduce(commonFilter) ?? "#" } = query
-  if (!validateTopicFilter(filter)) return yield* invalid("filter", filter, "a topic filter")
+  yield* findStream(node, name)
+  const { filter = allTopics } = query
+  if (query.filter !== undefined && !validateTopicFilter(filter)) {
+    return yield* invalid("filter", filter, "a topic filter")
+  }
   const range = yield* rangeOf(node, name, query)
   const caller = yield* Caller
   yield* Effect.acquireRelease(takeShare(node, name, caller), () => Effect.sync(() => sharesOf(node).giveBack(caller)))

@@ -61,7 +61,7 @@ function* retainedMessages({ services }: ManagedNode, filter: string): Work<Read
 const streamMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, filter: string) {
   const { scheduler, streams, topics } = services
   const stream = (streams.covering(filter)[0] ?? streams.overlapping(filter)[0])?.name
-  if (stream === undefined || !streams.admits(stream)) return []
+  if (stream === undefined) return []
   const position = streams.positionAt(stream, { _tag: "Last", count: mostTriedMessages })
   const options = { subject: { stream, filter }, position, until: Date.now(), caller: yield* Author }
   const messages = yield* Effect.acquireUseRelease(

@@ -223,6 +223,10 @@ export class Outgoing implements MemoryHolder {
   /** The subscription has ended or was replaced, so the client gets no more of its retained or kept messages. */
   stopReplay(topicFilter: string): void {
     this.retained?.stop(topicFilter)
+    this.stopStream(topicFilter)
+  }
+
+  stopStream(topicFilter: string): void {
     this.streams?.stop(topicFilter)
   }
 

@@ -12,6 +12,7 @@ import type { DurableState } from "../DurableState.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { noticeTopic } from "./notices.ts"
+import { callerOf } from "./streamRequests.ts"
 
 /** Limit of messages that one session sends in one turn, so that a long replay does not delay other clients. */
 const messagesPerTurn = 512
@@ -55,8 +56,7 @@ export class StreamReaders {
       subject: { stream: place.name, filter },
       position,
       until: place.until,
-      // A client chooses its id freely, and could get a share for each.
-      caller: subject.userName === undefined ? `address ${subject.address}` : `user ${subject.userName}`,
+      caller: callerOf(subject),
       wake: () => session.wake()
     })
     const route = Route.of(session, subscription, undefined)

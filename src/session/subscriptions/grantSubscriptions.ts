@@ -75,7 +75,7 @@ const limitReached = (
   if (stream === undefined) return undefined
   if (subscriptions.ofStreams.size >= mostStreamSubscriptions) return `${mostStreamSubscriptions} streams of a session`
   const opening = granted.filter((one) => one.stream?.name === stream.name).length
-  return streams.admits(stream.name, opening) ? undefined : `streams.${stream.name}.max_readers`
+  return streams.admits(stream.name, stream.caller, opening) ? undefined : `streams.${stream.name}.max_readers`
 }
 
 /** The decisions on the filters of one SUBSCRIBE. */

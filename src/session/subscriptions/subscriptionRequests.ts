@@ -53,7 +53,7 @@ export const subscribe = (session: SubscribingSession, connection: Requester, pa
   if (isByClient && packet.filtered) {
     session.outgoing.judge = new ReadJudge(connection, awaitedPermissions(connection), () => subscriptions, true)
   }
-  const wanted = isByClient ? packet : withStreamRequests(services, "", packet)
+  const wanted = isByClient ? packet : withStreamRequests(services, undefined, packet)
   const { granted, reasonCodes, replays, takeBack } = grantSubscriptions(services, clientId, subscriptions, wanted)
   const { packetIdentifier } = packet
   const done = { _tag: "Subscribed", connection, packetIdentifier, reasonCodes, granted, replays } as const
@@ -74,7 +74,10 @@ export const subscribed = (
   const { granted, connection, packetIdentifier, reasonCodes, replays } = command
   session.subscribedAt = session.services.router.remote.placesInTrouble() ?? session.subscribedAt
   for (const subscription of granted) {
-    if (session.subscriptions?.get(subscription.topicFilter) === subscription) session.durable?.subscribed(subscription)
+    if (session.subscriptions?.get(subscription.topicFilter) !== subscription) continue
+    // The reader of a replaced subscription would store its own row again.
+    session.lazyOutgoing?.stopStream(subscription.topicFilter)
+    session.durable?.subscribed(subscription)
   }
   record(session, "subscribed", connection, granted.map(({ topicFilter }) => topicFilter))
   // [MQTT-3.8.4-1] [MQTT5-3.8.4-1] [MQTT5-3.8.4-2]

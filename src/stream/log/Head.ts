@@ -71,6 +71,12 @@ export class Head {
     else ofTopic.push(start)
   }
 
+  /** Infinity at the end. */
+  timeAt(offset: number): number {
+    const start = this.starts[offset - this.first]
+    return start === undefined ? Infinity : new Items(this.to.written()).time(start)
+  }
+
   /** The items from this offset on. */
   bytesFrom(offset: number): Uint8Array {
     return this.to.written().subarray(this.starts[offset - this.first])

@@ -80,6 +80,17 @@ export class StreamLog {
     return this.committedEnd
   }
 
+  /** The time of the oldest message that readers do not get yet. Infinity if there is none. */
+  get uncommittedSince(): number {
+    const { head, readableEnd } = this
+    return readableEnd < head.first ? 0 : head.timeAt(readableEnd)
+  }
+
+  /** True if the log has no messages, and gets none any more. */
+  get isSpent(): boolean {
+    return this.row.state !== "open" && this.messages === 0
+  }
+
   change(changed: Partial<LogRow>): void {
     this.row = { ...this.row, ...changed }
     this.journal.putRecord(logKind, this.id, writeLog(this.row))

@@ -6,6 +6,9 @@ import { matchesName } from "../../mqtt/topicRelations.ts"
 const slash = 0x2f
 const dollar = 0x24
 
+/** No filter of MQTT matches all topics, because "#" leaves out those with `$`. */
+export const allTopics = ""
+
 export class TopicChoice {
   readonly filter: string
   /** Each matching topic begins with this. It lacks the last separator, because "a/#" matches "a". */
@@ -17,18 +20,20 @@ export class TopicChoice {
 
   constructor(filter: string) {
     this.filter = filter
-    this.isExact = !hasWildcard(filter)
+    this.isExact = filter !== allTopics && !hasWildcard(filter)
     this.prefix = this.isExact ? filter : filter.slice(0, Math.max(0, filter.search(/[+#]/) - 1))
     this.prefixBytes = Buffer.from(this.prefix)
     this.isBranch = filter === `${this.prefix}/#`
   }
 
   matches(topic: string): boolean {
+    if (this.filter === allTopics) return true
     return this.isExact ? topic === this.filter : topic.startsWith(this.prefix) && matchesName(this.filter, topic)
   }
 
   /** The same for the topic in buffer[start..end). The usual filters need no text for it. */
   matchesAt(buffer: Buffer, start: number, end: number): boolean {
+    if (this.filter === allTopics) return true
     const { prefixBytes } = this
     const behind = start + prefixBytes.length
     if (behind > end) return false

@@ -14,8 +14,8 @@ export const runKind = "stream_run"
 export const segmentKind = "stream_segment"
 export const blockKind = "stream_block"
 
-/** Only an open log gets messages. An arriving one is being copied from another store, and nobody reads it yet. */
-const states = ["open", "closed", "arriving"] as const
+/** Only an open log gets messages. A partial one is on its way to another store or from one, and a start deletes it. */
+const states = ["open", "closed", "partial"] as const
 
 export interface LogRow {
   readonly stream: string

@@ -2,12 +2,11 @@
 // Invariant: one answer reads about one segment's worth of blocks, and lets other work run between its steps.
 import { Effect } from "effect"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { awaitBatch } from "../../store/awaitBatch.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { firstWhere } from "../../store/log/SortedMap.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
-import { whenCommittedOrStalled } from "../../store/whenCommitted.ts"
+import { whenCommitted, whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import type { Head } from "../log/Head.ts"
 import type { Selection } from "../log/items.ts"
 import type { Segment } from "../log/records.ts"
@@ -16,6 +15,7 @@ import type { StreamLog } from "../log/StreamLog.ts"
 import { TopicChoice } from "../log/TopicChoice.ts"
 import type { Stream } from "../Stream.ts"
 import type { Absence, Answers, LogSource, LossReason, Question, Questions, Subject } from "./LogSource.ts"
+import { Pacer } from "./Pacer.ts"
 
 export interface LocalSourceParts {
   readonly streamOf: (name: string) => Stream | undefined
@@ -45,6 +45,7 @@ type Failure = Absence | StoreFailure
 
 export class LocalSource implements LogSource {
   private readonly parts: LocalSourceParts
+  private readonly pacer = new Pacer()
   private readonly answering: Answering = {
     seek: (asked) => Effect.gen(() => this.seek(asked)),
     read: (asked) => Effect.gen(() => this.read(asked)),
@@ -57,7 +58,7 @@ export class LocalSource implements LogSource {
   }
 
   ask<Kind extends Question>(kind: Kind, question: Questions[Kind]): Effect.Effect<Answers[Kind], Absence> {
-    return Effect.andThen(Effect.yieldNow, this.answering[kind](question)).pipe(
+    return Effect.andThen(this.pacer.turn, this.answering[kind](question)).pipe(
       Effect.catchDefect((defect) => Effect.fail(storeFailure("other", String(defect)))),
       Effect.mapError((failure) => {
         if ("reason" in failure) return failure
@@ -69,7 +70,8 @@ export class LocalSource implements LogSource {
 
   private *seek({ filter, known, since, stream: name }: Questions["seek"]) {
     const stream = this.parts.streamOf(name)
-    const all = [...stream?.logs.values() ?? []]
+    // An empty closed log concerns only its former readers. They learn from it whether they have missed messages.
+    const all = [...stream?.logs.values() ?? []].filter((log) => !log.isSpent || known.includes(log.id))
     // A new reader gets everything that was published before it, also with QoS 0.
     for (const log of all) if (log.readableEnd < log.head.end) yield* this.committed(log)
     const from = Math.max(since, stream?.oldestAllowed ?? 0)
@@ -98,7 +100,7 @@ export class LocalSource implements LogSource {
     const { log } = yield* this.find(asked)
     const { bytes, until } = asked
     const { head, readableEnd } = log
-    const isOver = this.parts.now() > until && readableEnd === head.end
+    const isOver = log.row.state !== "open" || (this.parts.now() > until && log.uncommittedSince > until)
     const choice = new TopicChoice(asked.filter)
     let loss: LossReason | undefined = asked.from < log.row.expiredBefore ? "expired" : undefined
     let next = Math.max(asked.from, log.row.expiredBefore)
@@ -153,24 +155,26 @@ export class LocalSource implements LogSource {
   private *watch(asked: Questions["watch"]) {
     const { log, stream } = yield* this.find(asked)
     const { filter, from, millis } = asked
-    const { journal } = this.parts
-    if (from < log.head.first) return { next: from }
     const there = log.head.select(new TopicChoice(filter), from, Infinity, 1)
-    const offset = there.count > 0 ? there.offset(0) : yield* Effect.callback<number | undefined>((resume) => {
-      const end = (found?: number) => {
+    const offset = yield* Effect.callback<number>((resume) => {
+      /** Runs in the turn of a publisher, so the rest has to wait. */
+      const end = (found = Infinity) => {
         stop()
-        resume(Effect.succeed(found))
+        const batch = found === Infinity || found < log.readableEnd ? 0 : log.hurry()
+        whenCommitted(this.parts.journal, batch, () => this.pacer.soon(() => resume(Effect.succeed(found))))
       }
       const timer = setTimeout(end, millis)
-      const unwatch = log.row.state === "open" ? stream.watch(filter, end) : undefined
+      const unwatch = stream.watch(filter, (found, ofLog) => ofLog === log && end(found))
       const stop = () => {
         clearTimeout(timer)
-        unwatch?.()
+        unwatch()
       }
+      // The reader has to search a segment itself.
+      if (from < log.head.first) end(from)
+      else if (there.count > 0) end(there.offset(0))
       return Effect.sync(stop)
     })
-    if (offset !== undefined && offset >= log.readableEnd) yield* awaitBatch(journal, log.hurry())
-    return { next: Math.min(offset ?? Infinity, log.readableEnd) }
+    return { next: Math.min(offset, log.readableEnd) }
   }
 
   /** Reads the first of these segments, as many as the bound of one answer allows. */

@@ -42,6 +42,8 @@ export class LogCursor implements HeldPage {
   private page: Items | undefined = undefined
   /** The position of the next message in the page. */
   private at = 0
+  /** The time of the next message if its page was dropped. So the merge needs only the page that it takes from. */
+  private droppedTime = Infinity
   /** The offset behind the page. */
   private next: number
   private cancelRead: (() => void) | undefined = undefined
@@ -55,17 +57,18 @@ export class LogCursor implements HeldPage {
   }
 
   get isEmpty(): boolean {
-    return this.page === undefined
+    return this.time === Infinity
   }
 
   /** The time of the next message. */
   get time(): number {
-    return this.page?.time(this.at + offsetBytes) ?? Infinity
+    return this.page?.time(this.at + offsetBytes) ?? this.droppedTime
   }
 
+  /** If the page was dropped, this reads it again and returns undefined. */
   take(): StreamMessage | undefined {
     const { page } = this
-    if (page === undefined) return undefined
+    if (page === undefined) return void this.read()
     const message = new StreamMessage(page, this.at + offsetBytes)
     this.at = page.end(this.at + offsetBytes)
     if (this.at === page.length) this.release()
@@ -82,6 +85,7 @@ export class LogCursor implements HeldPage {
     const question = { ...subject, log, from: this.next, until, bytes: sources.pageBytes }
     this.cancelRead = owner.ask(node, "read", question, ({ isAtEnd, isFinal, items, loss, next }) => {
       this.cancelRead = undefined
+      this.droppedTime = Infinity
       this.cameAt = owner.tick()
       this.endedAt = isAtEnd ? askedAt : 0
       this.isFinal = isFinal
@@ -114,6 +118,7 @@ export class LogCursor implements HeldPage {
   }
 
   drop(): void {
+    this.droppedTime = this.time
     this.next = this.offset
     this.endedAt = 0
     this.isFinal = false

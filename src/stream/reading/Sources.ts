@@ -1,12 +1,16 @@
 // The nodes that readers ask, and the turns in which they ask them. All cursors of a node share this.
 // Invariants: each caller has a bounded share of the questions under way. So a long replay delays others by a few pages
 // at most. The pages that wait for slow readers take a bounded amount of memory.
-import { Effect, Semaphore } from "effect"
+import type { Effect } from "effect"
 import type { Absence, Answers, LogSource, Question, Questions, RemoteSources } from "./LogSource.ts"
+import { Turns } from "./Turns.ts"
 
 /** Questions to one node that are under way: of all callers, and of one. A `watch` only waits, so it does not count. */
 const turnsPerNode = 8
 const turnsPerCaller = 2
+
+/** A search for the last messages holds up to `mostLast` entries of each log. Each caller has one at a time. */
+const mostSearches = 4
 
 const largePage = 256 * 1024
 const smallPage = 16 * 1024
@@ -15,28 +19,6 @@ const mostHeldBytes = 64 * 1024 * 1024
 /** A page that waits for its reader. If it is dropped, it is read again later. */
 export interface HeldPage {
   drop(): void
-}
-
-/** Limits the work for each key. A key takes no memory while it has no work. */
-class Turns {
-  private readonly most: number
-  private readonly byKey = new Map<string, { readonly semaphore: Semaphore.Semaphore; users: number }>()
-
-  constructor(most: number) {
-    this.most = most
-  }
-
-  take<A, E>(key: string, work: Effect.Effect<A, E>): Effect.Effect<A, E> {
-    return Effect.suspend(() => {
-      const turn = this.byKey.get(key) ?? { semaphore: Semaphore.makeUnsafe(this.most), users: 0 }
-      this.byKey.set(key, turn)
-      turn.users++
-      return Effect.ensuring(
-        turn.semaphore.withPermit(work),
-        Effect.sync(() => --turn.users > 0 || this.byKey.delete(key))
-      )
-    })
-  }
 }
 
 export class Sources {
@@ -48,6 +30,8 @@ export class Sources {
   private readonly local: LogSource
   private readonly ofNodes = new Turns(turnsPerNode)
   private readonly ofCallers = new Turns(turnsPerCaller)
+  private readonly searches = new Turns(mostSearches)
+  private readonly searchesOfCallers = new Turns(1)
   /** With their sizes, the oldest first. */
   private readonly held = new Map<HeldPage, number>()
   private heldBytes = 0
@@ -69,6 +53,10 @@ export class Sources {
   ): Effect.Effect<Answers[Kind], Absence> {
     const asking = (node === this.self || this.remote === null ? this.local : this.remote.of(node)).ask(kind, question)
     return kind === "watch" ? asking : this.ofCallers.take(`${node}\0${caller}`, this.ofNodes.take(node, asking))
+  }
+
+  search(caller: string, work: Effect.Effect<void>): Effect.Effect<void> {
+    return this.searchesOfCallers.take(caller, this.searches.take("", work))
   }
 
   get pageBytes(): number {

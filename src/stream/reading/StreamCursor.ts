@@ -89,7 +89,8 @@ export class StreamCursor implements LogOwner {
     this.wake = options.wake
     if (this.position.last === 0) this.meetNodes()
     else {
-      this.cancelSearch = this.sources.fork(Effect.map(findLast({ ...options, ...parts }, parts.now()), () => {
+      const search = this.sources.search(options.caller, findLast({ ...options, ...parts }, parts.now()))
+      this.cancelSearch = this.sources.fork(Effect.map(search, () => {
         this.cancelSearch = undefined
         this.meetNodes()
       }))
@@ -110,9 +111,9 @@ export class StreamCursor implements LogOwner {
       log.read()
       isSure = false
     }
-    if (!isSure) return undefined
-    this.parts.stream.totals.read++
-    return earliest.take()
+    const message = isSure ? earliest.take() : undefined
+    if (message !== undefined) this.parts.stream.totals.read++
+    return message
   }
 
   /** Returns the oldest loss that the reader has not been told of. Ask for it before `take`. */
@@ -196,8 +197,6 @@ export class StreamCursor implements LogOwner {
       if (nodes.includes(node)) continue
       this.leave(node)
       this.nodes.delete(node)
-      // Another node may have its logs now.
-      for (const state of this.nodes.values()) state.asksIn = Math.min(state.asksIn, soonSeconds)
       this.options.wake?.()
     }
     for (const node of nodes) {
@@ -240,6 +239,10 @@ export class StreamCursor implements LogOwner {
     for (const log of leaving) log.close()
     state?.cancelSeek?.()
     if (state !== undefined) this.settle(state, soonSeconds, absence)
+    // Another node may have these logs now.
+    if (leaving.length > 0 || absence === undefined) {
+      for (const other of this.nodes.values()) other.asksIn = Math.min(other.asksIn, soonSeconds)
+    }
   }
 
   // --- for its logs ------------------------------------------------------------------------------------------------
