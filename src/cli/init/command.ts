@@ -3,15 +3,9 @@
 // cannot be written, 78 if the settings have faults.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import type { Assignment } from "../../config/SettingsSource.ts"
 import { type ExitWith, failIfInterrupted } from "../Exit.ts"
 import { switchFlag, textFlag } from "../flags.ts"
-
-/** The flags that all commands share. */
-export interface SharedFlags {
-  readonly config: string | undefined
-  readonly assignments: ReadonlyArray<Assignment>
-}
+import type { SharedFlags } from "./prepareSettingsFile.ts"
 
 export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) =>
   Command.make("init", {

@@ -16,10 +16,9 @@ import { planForAccessRules, planForUsers } from "../../manage/activation/plans.
 import { plain } from "../ctl/render.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { checkFlags, getAnswers, type InitFlags } from "./answers.ts"
-import type { SharedFlags } from "./command.ts"
 import { createFile, createUploadFile } from "./newFiles.ts"
 import { openIdleStore } from "./openIdleStore.ts"
-import { prepareSettingsFile } from "./prepareSettingsFile.ts"
+import { prepareSettingsFile, type SharedFlags } from "./prepareSettingsFile.ts"
 import { reportOf } from "./report.ts"
 
 type Values = Readonly<Record<string, Schema.Json>>

@@ -12,8 +12,13 @@ import { sectionOf, settingAt } from "../../config/stored/keys.ts"
 import { writtenValue } from "../../config/stored/shownValues.ts"
 import { isFileOnly } from "../../config/table.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
-import type { SharedFlags } from "./command.ts"
 import { createFile } from "./newFiles.ts"
+
+/** The flags that all commands have. */
+export interface SharedFlags {
+  readonly config: string | undefined
+  readonly assignments: ReadonlyArray<Assignment>
+}
 
 const heading =
   `# The settings that the broker needs before it can open its store. The store has the others, so the dashboard and
