@@ -169,7 +169,7 @@ const makeServices = (
   const { node, sys } = settings
   const direct = makePublish({ ...made, journal: store.journal, counters, log })
   const delayed = new DelayedMessages({ journal: store.journal, topics, counters, log }, settings.delayed)
-  const detours = new Detours({ direct, delayed, topics, counters, log }, settings)
+  const detours = new Detours({ direct, delayed, topics, clock: scheduler.clock, counters, log }, settings)
   const { publish } = detours
   return {
     ...made,

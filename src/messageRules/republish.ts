@@ -35,6 +35,13 @@ const topicFault = ({ paths }: Template, fields: ValueMap): string | undefined =
   return values.some(hasBytes) ? "a part of its topic is not UTF-8" : undefined
 }
 
+const withoutDelay = (topic: string): string => topic.replace(/^(?:\$delayed\/\d+\/)+/, "")
+
+/** True if a value has put `$` at the start of the topic, or right after `$delayed/SECONDS/`. */
+const isBegunByValue = (topic: string, { texts }: Template): boolean =>
+  (topic.startsWith("$") && texts[0] === "") ||
+  (withoutDelay(topic).startsWith("$") && !withoutDelay(texts.join("0")).startsWith("$"))
+
 /** A missing value gives QoS 0 and no RETAIN, as in EMQX. */
 const inFlag = (value: Value): string => value === null ? "0" : textOf(value)
 const qosOfText = new Map<string, 0 | 1 | 2>([["0", 0], ["1", 1], ["2", 2]])
@@ -89,7 +96,7 @@ export const republishing = (
         now: parts.now()
       })
       // No access rule applies here, so a client must not be able to choose a topic of the broker.
-      if (made.topic.startsWith("$") && topic.texts[0] === "") return "a value must not begin the topic with $"
+      if (isBegunByValue(made.topic, topic)) return "a value must not begin the topic with $"
       const excess = excessOf(made, parts.limits())
       if (excess !== undefined) return `it cannot be published: ${excess}`
       parts.hops.set(made, hops + 1)

@@ -8,6 +8,7 @@ const sameMillis = 1_000
 
 export class SteadyClock {
   private base = Date.now() - performance.now()
+  private lastBehind = 0
 
   readonly now = (): number => Math.floor(this.base + performance.now())
 
@@ -16,10 +17,12 @@ export class SteadyClock {
     this.base = at - performance.now()
   }
 
-  /** How far the system clock is ahead of this clock, in ms. */
+  /** How far the system clock is ahead of this clock, in ms. It does not jitter, so converted times keep their order. */
   get behind(): number {
     const behind = Date.now() - this.now()
-    return Math.abs(behind) < sameMillis ? 0 : behind
+    if (Math.abs(behind) < sameMillis) this.lastBehind = 0
+    else if (Math.abs(behind - this.lastBehind) >= sameMillis) this.lastBehind = behind
+    return this.lastBehind
   }
 
   /** Converts a time of this clock to the system clock, for people. */

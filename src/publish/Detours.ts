@@ -3,6 +3,7 @@
 // Invariants: all steps of `publish` see the real topic. The access rules also judge the topic before a rewrite, so a
 // rewrite gives no client a right. Without rewrite rules, other messages cost two comparisons.
 import { awaited } from "../access/rules/AskedRules.ts"
+import { brokersOwn } from "../access/rules/Authorization.ts"
 import { afterRewrite, unmountedTopic } from "../access/rules/Rule.ts"
 import { shownId } from "../config/sessionIds.ts"
 import type { Settings } from "../config/Settings.ts"
@@ -13,6 +14,7 @@ import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { levelsOf, validateTopicName } from "../mqtt/Topic.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
+import type { SteadyClock } from "../otp/SteadyClock.ts"
 import type { DelayedMessages } from "./delayed/DelayedMessages.ts"
 import { delayedPrefix, type DelayedTopic, splitDelay } from "./delayed/splitDelay.ts"
 import type { Judgement } from "./MessageHooks.ts"
@@ -27,6 +29,7 @@ export interface DetoursParts {
   readonly direct: Publish
   readonly delayed: DelayedMessages
   readonly topics: TopicTable
+  readonly clock: Pick<SteadyClock, "toSystemTime">
   readonly counters: Counters
   readonly log: EventLog
 }
@@ -99,20 +102,24 @@ export class Detours {
     return (this.parts.delayed.settings.enabled && topic.startsWith(delayedPrefix)) || ofMessages.cover(topic)
   }
 
-  /** Takes a topic without its mount point. A rewrite rule sees it without `$delayed/SECONDS/`, and may add that. */
-  destinationOf(topic: string, client: ClientNames): Destination | TopicFault {
-    const written = this.split({ topic, delayMillis: undefined })
+  /**
+   * Takes a topic without its mount point. A rewrite rule sees it without `$delayed/SECONDS/`, and may add that. The
+   * delay counts from `receivedAt`, so all messages for one Unix time are due at the same moment.
+   */
+  destinationOf(topic: string, client: ClientNames, receivedAt: number): Destination | TopicFault {
+    const written = this.split({ topic, delayMillis: undefined }, receivedAt)
     if ("fault" in written) return written
     const rewritten = this.rules.ofMessages.apply(written.topic, client)
     if (rewritten === written.topic) return { ...written, replaced: undefined }
-    const real = typeof rewritten === "string" ? this.split({ ...written, topic: rewritten }) : rewritten
+    const real = typeof rewritten === "string" ? this.split({ ...written, topic: rewritten }, receivedAt) : rewritten
     if ("fault" in real) return notRewritten(real.fault)
     const fault = this.faultOf(real.topic)
     return fault === undefined ? { ...real, replaced: written.topic } : notRewritten(fault)
   }
 
-  private split(given: DelayedTopic): DelayedTopic | TopicFault {
-    return this.parts.delayed.settings.enabled ? splitDelay(given, Date.now()) : given
+  private split(given: DelayedTopic, receivedAt: number): DelayedTopic | TopicFault {
+    const { clock, delayed } = this.parts
+    return delayed.settings.enabled ? splitDelay(given, clock.toSystemTime(receivedAt)) : given
   }
 
   private faultOf(topic: string): string | undefined {
@@ -125,6 +132,10 @@ export class Detours {
   private lead(written: Message, source: Source): PublishResult {
     const detour = this.waiting.get(written) ?? this.detourOf(written, source)
     if ("fault" in detour) return this.refuse(written, detour)
+    // Message rules and plugins pass no access rules, and their own checks have seen only the written topic.
+    if (detour.message !== written && detour.message.topicName.isSystem) {
+      return refusedWith(ReasonCode.NotAuthorized, brokersOwn)
+    }
     const result = this.follow(detour, source)
     if (result === later) this.waiting.set(written, detour)
     else if (detour.replaced !== undefined && result.reasonCode < 0x80) this.parts.counters.messages_rewritten_total++
@@ -132,9 +143,9 @@ export class Detours {
   }
 
   private detourOf(written: Message, { mountpoint }: Source): Detour | TopicFault {
-    const { address, publisher, userName } = written
+    const { address, publisher, receivedAt, userName } = written
     const client = { clientId: shownId(publisher), userName, address }
-    const destination = this.destinationOf(unmountedTopic(mountpoint, written.topic), client)
+    const destination = this.destinationOf(unmountedTopic(mountpoint, written.topic), client, receivedAt)
     if ("fault" in destination) return destination
     const topic = mountpoint + destination.topic
     if (topic === written.topic && destination.delayMillis === undefined) return { ...destination, message: written }

@@ -107,7 +107,10 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
   const router = new Router({ scheduler, marks, subscriptionsOfSessions: () => [] })
   const parts = { journal, counters, log, topics: new TopicTable({ slots: 2 }) }
   const delayed = new DelayedMessages(parts, settings.delayed)
-  const detours = new Detours({ ...parts, delayed, direct: fakePublish().publish }, settings)
+  const detours = new Detours(
+    { ...parts, clock: { toSystemTime: (at) => at }, delayed, direct: fakePublish().publish },
+    settings
+  )
   const services = {
     authentication: { chain },
     bans,

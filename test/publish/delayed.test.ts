@@ -13,6 +13,7 @@ import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
 import { eventually } from "../support/eventually.ts"
+import { publishJobs, range } from "../support/groupMembers.ts"
 import { answerTo, logged, passTime, topicsOf, usingBroker, withRules, withTopics } from "./detourBroker.ts"
 
 const withDelayed = (own: Partial<Settings["delayed"]>) => (settings: Settings): Settings => ({
@@ -89,6 +90,34 @@ describe.concurrent("a delayed message", () => {
       assert.deepInclude(at.broker.counters, { messages_delayed_total: 4, delayed_published_total: 4 })
       assert.deepInclude(at.broker.services.delayed, { size: 0, bytes: 0 })
     }))
+
+  it("is due at the same moment as all others for its Unix time, and they go out in portions", () =>
+    usingBroker({}, async (at) => {
+      const { counters, services: { delayed } } = at.broker
+      const source = await at.connect(5)
+      const seconds = Math.floor(Date.now() / 1_000) + 1_000
+      await publishJobs(source, range(1, 2_000), () => `$delayed/${seconds}/jobs`)
+      assert.strictEqual(new Set(Array.from(delayed.values(), ({ dueAt }) => dueAt)).size, 1)
+      // The tick that counts the last arrivals passes.
+      await source.publish("$delayed/0/first")
+      await eventually("the first one is published", () => counters.delayed_published_total === 1)
+      const passedAt = performance.now()
+      passTime(at.broker, 1_000)
+      await eventually("all are published", () => delayed.size === 0)
+      assert.isAtLeast(performance.now() - passedAt, 190)
+    }))
+
+  it("cannot reach $SYS or another topic with $ through a value in a message rule", () => {
+    const sql = `SELECT * FROM "in"`
+    const rule = { ...messageRuleDefaults, name: "later", sql, publishTopic: "$delayed/0/${payload}" }
+    const rewrite = withTopics(`[[rewrite.rules]]\nfilter = "old/#"\npattern = '^old/(.+)$'\nto = "$1"`)
+    return usingBroker({ change: (all) => ({ ...rewrite(all), message_rules: [rule] }) }, async (at) => {
+      const [reader, source] = [await at.connect(5), await at.connect(5)]
+      for (const filter of ["$SYS/forged", "$own", "out"]) await reader.subscribe(filter)
+      for (const topic of ["$SYS/forged", "$own", "old/$SYS/forged", "out"]) await source.publish("in", topic)
+      await reader.receive("publish", { topic: "out" })
+    })
+  })
 
   it("is an ordinary one after a reload with delayed.enabled = false", () =>
     usingBroker({}, async (at) => {

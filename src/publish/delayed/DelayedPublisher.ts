@@ -58,8 +58,11 @@ interface Line {
 
 /** If messages became due while the broker was down, its subscribers have this long to connect again, in ms. */
 const returnMillis = 3_000
-/** These messages were spread over time. All at once, they would overflow the queues of their subscribers. */
-const overduePerTick = 500
+/**
+ * Messages that came one by one may be due together, for one Unix time or after an outage. All at once, they would
+ * overflow the queues of their subscribers. So a tick publishes this many, and as many as have just arrived.
+ */
+const messagesPerTick = 500
 /** The pause after a source of access rules has not answered, or the store of another node has failed, in ms. */
 const retryMillis = 2_000
 /** Limits of the publishers that wait for an answer, and of the messages that other nodes have not confirmed. */
@@ -73,7 +76,9 @@ export class DelayedPublisher extends Actor implements Timed {
   private readonly lines = new Map<string, Line>()
   private readonly timer: Timer<Timed>
   private readonly beginsAt: number
-  private overdueLeft = overduePerTick
+  private allowance = messagesPerTick
+  /** The number of all delayed messages at the last tick. */
+  private arrivals = 0
   private forwards = 0
   /** Set while a message is being published. */
   private current: DelayedMessage | undefined
@@ -88,7 +93,9 @@ export class DelayedPublisher extends Actor implements Timed {
   }
 
   onTimer(): void {
-    this.overdueLeft = overduePerTick
+    const arrivals = this.parts.counters.messages_delayed_total
+    this.allowance = messagesPerTick + arrivals - this.arrivals
+    this.arrivals = arrivals
     this.wake()
   }
 
@@ -99,7 +106,7 @@ export class DelayedPublisher extends Actor implements Timed {
     for (const [publisher, line] of this.lines) this.goOn(publisher, line)
     for (let next = delayed.first; next !== undefined && this.lines.size < mostLines; next = delayed.first) {
       if (next.dueAt > this.scheduler.now || next.batch > journal.committed || !this.mayGoOn()) return
-      if (next.dueAt < this.beginsAt && this.overdueLeft-- <= 0) return
+      if (this.allowance-- <= 0) return
       delayed.take(next)
       const { publisher } = next.message
       const line = this.lines.get(publisher) ?? { due: new Set(), attempt: undefined, notBefore: 0 }
