@@ -28,6 +28,8 @@ export interface OtherMembers {
    * such node has room. The queue is woken when one has.
    */
   give(key: string, message: Message, toAny: boolean): boolean
+  /** Gives a message that the members here may not read to a node whose members are all away. False: there is none. */
+  passOn(key: string, message: Message): boolean
   /** `Queue.isBacklog` has changed, or the queue has ended. */
   queueChanged(key: string): void
 }
@@ -37,5 +39,6 @@ export const noOtherMembers: OtherMembers = {
   areKnown: true,
   claims: () => false,
   give: () => false,
+  passOn: () => false,
   queueChanged: () => {}
 }

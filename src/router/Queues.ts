@@ -14,6 +14,8 @@ export interface Queue {
   holdsBack(message: Message): boolean
   /** Takes a message from the queue of another node. */
   takeOver(message: Message): void
+  /** Takes a message that the members on another node may not read. An absent member keeps it, until one connects. */
+  keepForAbsent(message: Message): void
   /** Another node has messages for the group. `grant` gets their allowed number as soon as a member here is idle. */
   whenIdle(node: string, grant: (messages: number) => void): void
   /** The members of the group have changed. */

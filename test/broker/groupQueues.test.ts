@@ -181,6 +181,19 @@ describe("a member that goes away", () => {
     await two.expectNothing()
   })
 
+  it("cannot make the queue grow without end by taking messages and leaving", async () => {
+    await start({ queue: { capacity: 10 } })
+    await away("one")
+    for (let round = 0; round < 8; round++) {
+      const stuck = await member("one", 1)
+      await publish(range(round * 10 + 1, round * 10 + 10))
+      stuck.drop()
+      await isAway("one")
+    }
+    expect(waiting()).toBeLessThanOrEqual(30)
+    expect(waiting() + 1 + services().counters.deliveries_dropped_queue_full_total).toBe(80)
+  })
+
   it("gives back a long queue from disk, and keeps its own messages", async () => {
     await start({ queue: { capacity: 10_000 } })
     const one = await join("one", 1, 1)

@@ -1,6 +1,6 @@
 // The waiting messages of a shared subscription belong to the group: whole brokers with SQLite in a cluster.
 import { Effect } from "effect"
-import { afterEach, describe, expect, it } from "vitest"
+import { afterEach, describe, expect, it, vi } from "vitest"
 import type { SharedStrategy } from "../../src/config/Settings.ts"
 import { jobs, peek, publishJobs, range, take } from "../support/groupMembers.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
@@ -128,6 +128,16 @@ describe("the queue of a shared group in a cluster", { timeout: 60_000 }, () => 
     expect(await take(one, 18)).toEqual(range(3, 20))
     expect(await take(await member(newB, "two"), 2)).toEqual(["1", "2"])
     await one.expectNothing()
+  })
+
+  it("stays with a node that leaves while no member can be reached, and the log says so", async () => {
+    const [a, b] = await start()
+    await away(b, "one")
+    await killAndWait(cluster, "b")
+    await publish(a, range(1, 5))
+    const warning = vi.spyOn(a.broker.services.log, "warning")
+    await Effect.runPromise(a.broker.clusteredNode.leave([]))
+    expect(warning).toHaveBeenCalledWith(expect.stringContaining("shared groups were not handed over"), { stayed: 5 })
   })
 
   it("ends with the last session on any node", async () => {

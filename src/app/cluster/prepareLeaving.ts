@@ -96,8 +96,16 @@ export const prepareLeaving = (
     })
   // Delayed messages go before the outboxes are drained. The will of a session that ends meanwhile can add another one.
   const handDelayedOver = (notTo: ReadonlyArray<string>) => later.handOverDelayed?.(notTo) ?? Effect.void
+  const reportQueues = () =>
+    Effect.sync(() => {
+      const stayed = sessions.services.groups.waiting
+      if (stayed === 0) return
+      log.warning("cluster: some messages of shared groups were not handed over and stay in the store of this node", {
+        stayed
+      })
+    })
   handOver.push(consulted, handBridgesOver, () => Effect.asVoid(disconnectClients))
-  handOver.push(handDelayedOver, handOverAll, handDelayedOver)
+  handOver.push(handDelayedOver, handOverAll, handDelayedOver, reportQueues)
 }
 
 const lookMillis = 20

@@ -15,7 +15,15 @@ import type { Subscriber } from "../../router/Route.ts"
 import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
 import type { BusPart, Members } from "../Bus.ts"
 import { StoreStates } from "../StoreStates.ts"
-import { isGapKey, mostHops, originalPosition, type PeerMessage, type Target, toRoutes } from "../forward/Entry.ts"
+import {
+  isGapKey,
+  mostHops,
+  originalPosition,
+  type PeerMessage,
+  refusedHops,
+  type Target,
+  toRoutes
+} from "../forward/Entry.ts"
 import { Backlogs } from "../forward/Backlogs.ts"
 import { GapFiller } from "../forward/GapFiller.ts"
 import type { PeerStream } from "../forward/PeerStream.ts"
@@ -242,7 +250,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       nodes: this,
       shared: this.shared,
       queues: () => this.router.queues,
-      send: (node, key, message) => this.hand(node, message, key, mostHops),
+      send: (node, key, message, hops) => this.hand(node, message, key, hops),
       knowsAllRoutes: () => [...this.others()].every((name) => routes.isCurrent(name)),
       touch: (key) => this.touch(key)
     })
@@ -701,7 +709,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     if (hops >= mostHops) {
       const queue = queues.open(key)
       if (queue === undefined) this.options.counts.forward_nobody_total++
-      queue?.takeOver(message)
+      else if (hops === refusedHops) queue.keepForAbsent(message)
+      else queue.takeOver(message)
       return null
     }
     if (queues.get(key)?.holdsBack(message) !== true) {

@@ -1,7 +1,7 @@
 // Carries messages from the queue of a shared group to its members on other nodes. A node asks before it sends, and the
 // other node grants a number of messages when one of its members is idle. These messages join the group's queue there.
 // A part of the cluster; the queues call it in their own turns.
-// Invariant: a node sends no more than it was granted. A node of an earlier release grants nothing, so it gets a few
+// Invariant: a queue sends no more than it was granted. A node of an earlier release grants nothing, so it gets a few
 // messages each second.
 import type { Message } from "../../mqtt/Message.ts"
 import { type MemberCounts, noMembers, type OtherMembers } from "../../router/GroupElsewhere.ts"
@@ -9,6 +9,7 @@ import type { Queues } from "../../router/Queues.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
+import { mostHops, refusedHops } from "../forward/Entry.ts"
 import type { Forwarder } from "../forward/Forwarder.ts"
 import type { RemoteGroup } from "./RemoteGroup.ts"
 import type { RemoteTable } from "./RemoteTable.ts"
@@ -26,7 +27,7 @@ export interface QueueRelayOptions {
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
   /** Stores the message for the queue of the group on that node, and sends it. */
-  readonly send: (node: number, key: string, message: Message) => void
+  readonly send: (node: number, key: string, message: Message, hops: number) => void
   /** True if this node has the current routes of all members. */
   readonly knowsAllRoutes: () => boolean
   /** The route of the group may have changed. */
@@ -55,6 +56,8 @@ export class QueueRelay implements BusPart, OtherMembers {
   private readonly peers = new Set<string>()
   /** By the key of the group and the name of the peer. */
   private readonly grants = new Map<string, Map<string, Grant>>()
+  /** The nodes take turns in keeping refused messages. */
+  private passedOn = 0
 
   constructor(options: QueueRelayOptions) {
     this.options = options
@@ -101,8 +104,16 @@ export class QueueRelay implements BusPart, OtherMembers {
     if (group === undefined || node === undefined || (this.wouldHide(group, node) && !this.isLeaving)) return false
     if (!this.hasRoom(key, node, toAny)) return false
     this.grantOf(key, nodes.nameOf(node)).messages--
-    send(node, key, message)
+    send(node, key, message, mostHops)
     return true
+  }
+
+  passOn(key: string, message: Message): boolean {
+    const { nodes, send, table } = this.options
+    const resting = table.group(key)?.nodes.filter((one) => one.all > 0 && one.connected === 0 && nodes.isUp(one.node))
+    const next = resting?.[this.passedOn++ % resting.length]
+    if (next !== undefined) send(next.node, key, message, refusedHops)
+    return next !== undefined
   }
 
   /** A node without room loses its turn, unless the strategy ties the message to it. */

@@ -95,8 +95,8 @@ export class ReadJudge {
   }
 
   /**
-   * Offers the message to each other member on this node once. If it were offered to other nodes too, a message that no
-   * member may read would never stop moving between them.
+   * Offers the message to each other member on this node once. If it were offered to connected members on other nodes
+   * too, a message that no member may read would never stop moving between them.
    */
   private offer(message: Message, route: Route): boolean {
     const refused = refusedBy.get(message) ?? new Set()

@@ -17,7 +17,7 @@ import type { SessionServices } from "../SessionServices.ts"
 import type { QueueStatus } from "./Groups.ts"
 import { type Line, routeTo } from "./Line.ts"
 import { Lines, type Return } from "./Lines.ts"
-import { hasRoom, isSession, mayRead, type MemberSession, qosFor } from "./Member.ts"
+import { canKeep, hasRoom, isAbsent, isSession, mayRead, type MemberSession, qosFor } from "./Member.ts"
 import { Members } from "./Members.ts"
 
 /** The list of all queues, as one of them sees it. */
@@ -115,10 +115,13 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   // --- messages in -------------------------------------------------------------------------------------------------
 
-  /** If the queue is full, a new message had better overtake the others than push one of them out. */
+  /**
+   * If the queue is full, a new message had better overtake the others than push one of them out. That has a limit,
+   * because a member may give it back.
+   */
   holdsBack(message: Message): boolean {
     const { lines } = this
-    return (message.qos === 0 ? lines.hasQos0 : !lines.isEmpty) && lines.main.filling < 1
+    return (message.qos === 0 ? lines.hasQos0 : !lines.isEmpty) && !lines.mayBeOvertaken
   }
 
   private add(message: Message): void {
@@ -129,6 +132,14 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const { main } = this.lines
     main.allow(Math.min(main.size + 1, this.services.settings.cluster.outboxMessages), 0)
     main.add(message, true)
+  }
+
+  keepForAbsent(message: Message): void {
+    const absent = this.services.router.share(this.key)?.routes.filter(isAbsent) ?? []
+    const keeper = absent.find(canKeep) ?? absent[0]
+    if (keeper === undefined) return this.takeOver(message)
+    keeper.subscriber.deliver(message, keeper)
+    if (isSession(keeper.subscriber)) this.keptBy(keeper.subscriber)
   }
 
   beginReturn(): Return {

@@ -12,7 +12,7 @@ import { isShared } from "../subscriptions/isShared.ts"
 import { GiveBack } from "./GiveBack.ts"
 import { GroupQueue, type QueueOwner } from "./GroupQueue.ts"
 import type { Groups } from "./Groups.ts"
-import { isMember, isSession, type MemberSession } from "./Member.ts"
+import { canKeep, isMember, isSession, type MemberSession } from "./Member.ts"
 
 export class GroupQueues implements Groups, QueueOwner, Queues {
   isStarted = true
@@ -153,9 +153,15 @@ export class GroupQueues implements Groups, QueueOwner, Queues {
 
   passOn(message: Message, { subscriber, topicFilter }: Route, refused: ReadonlySet<Subscriber>): boolean {
     const key = groupKeyOf(topicFilter)
+    if (key === undefined) return false
+    const { router } = this.services()
+    const group = router.share(key)
     const isWilling = (one: Route) => !refused.has(one.subscriber) && isMember(one.subscriber, one.topicFilter)
-    const next = key === undefined ? undefined : this.services().router.share(key)?.memberAfter(subscriber, isWilling)
-    if (key === undefined || next === undefined) return false
+    // A whole backlog may come this way, and one member alone could not keep it.
+    const withRoom = group?.memberAfter(subscriber, (one) => isWilling(one) && canKeep(one))
+    if (withRoom === undefined && !isLocalGroup(key) && router.remote.otherMembers.passOn(key, message)) return true
+    const next = withRoom ?? group?.memberAfter(subscriber, isWilling)
+    if (next === undefined) return false
     next.subscriber.deliver(message, next)
     if (!next.subscriber.connected && isSession(next.subscriber)) this.open(key)?.keptBy(next.subscriber)
     return true

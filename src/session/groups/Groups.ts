@@ -30,8 +30,8 @@ export interface Groups {
   /** See GiveBack.ts. `done` is called when the session has given back everything, which may be at once. */
   takeBack(session: Subscriber, done?: () => void): void
   /**
-   * The member of this route may not read the message, so another member of this node gets it. `refused` has all that
-   * may not read it. Returns false if no other member is left.
+   * The member of this route may not read the message, so another member of this node gets it, or an absent one on
+   * another node. `refused` has all that may not read it. Returns false if no other member is left.
    */
   passOn(message: Message, route: Route, refused: ReadonlySet<Subscriber>): boolean
   /** The session moves to another node. Calls `done` when it has the messages of groups that end here without it. */

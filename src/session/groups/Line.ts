@@ -66,8 +66,13 @@ export class Line implements Subscriber, Waiter {
 
   /** How much of its limits the line uses, from 0 to 1. */
   get filling(): number {
+    return this.fillingBy(this)
+  }
+
+  /** How much of the limits of this line other messages would use. */
+  fillingBy({ bytes, size }: Pick<Line, "bytes" | "size">): number {
     const { capacity, maxBytes } = this.outgoing.queue
-    return Math.max(this.size / capacity, this.bytes / maxBytes)
+    return Math.max(size / capacity, bytes / maxBytes)
   }
 
   get hasQos0(): boolean {

@@ -55,6 +55,11 @@ export class Lines {
     return this.main.hasQos0 || this.returned.some(({ hasQos0 }) => hasQos0)
   }
 
+  /** True if the main line is full, and members have given back fewer messages than it holds. */
+  get mayBeOvertaken(): boolean {
+    return this.main.filling >= 1 && this.main.fillingBy(this) < 2
+  }
+
   /** True if `tidy` has work, now or when some messages are acknowledged. */
   get isUntidy(): boolean {
     return this.main.hasLoans || this.returned.some(({ hasLoans, size }) => size === 0 || hasLoans)

@@ -34,6 +34,14 @@ export const isMember = (subscriber: Subscriber, topicFilter: string): boolean =
   return !isFinished && (connected || expiryMillis > 0) && subscriptions?.get(topicFilter) !== undefined
 }
 
+export const isAbsent = ({ subscriber, topicFilter }: Route): boolean =>
+  !subscriber.connected && isMember(subscriber, topicFilter)
+
+/** True if one more message does not overflow the member's own queue. */
+export const canKeep = ({ subscriber }: Route): boolean =>
+  !isSession(subscriber) ||
+  subscriber.owed + subscriber.inbox.messageCount < subscriber.services.settings.queue.capacity
+
 /** [MQTT5-4.8.2-3] */
 export const qosFor = ({ qos }: Route, message: Message): number => Math.min(qos, message.qos)
 

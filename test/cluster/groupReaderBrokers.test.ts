@@ -1,0 +1,52 @@
+// A member of a shared group that may not read its messages does not use up the group's queue.
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { afterEach, expect, it } from "vitest"
+import { jobs, publishJobs, range, take } from "../support/groupMembers.ts"
+import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
+
+let directory: string
+let cluster: BrokerCluster
+afterEach(async () => {
+  await cluster.stop()
+  rmSync(directory, { recursive: true, force: true })
+})
+
+const start = () => {
+  directory = mkdtempSync(join(tmpdir(), "emqttd-readers-"))
+  const path = join(directory, "acl")
+  // Mosquitto's access rules grant every subscription with a wildcard, and judge each message.
+  writeFileSync(path, "user worker\ntopic readwrite jobs/#\n")
+  cluster = new BrokerCluster((all) => ({
+    ...all,
+    queue: { ...all.queue, capacity: 20 },
+    authorization: { ...all.authorization, sources: [{ type: "mosquitto", path }] }
+  }))
+  return cluster.start("a", "b")
+}
+
+const worker = (node: ClusteredBroker, clientId: string) =>
+  node.connect(5, { clientId, username: "worker", clean: false, properties: { sessionExpiryInterval: 1_000 } })
+
+it.each(["the same", "another"])("the backlog outlives a stranger on %s node", { timeout: 60_000 }, async (where) => {
+  const [a, b] = await start()
+  for (const clientId of ["one", "two", "three"]) {
+    const member = await worker(a, clientId)
+    await member.subscribe(jobs, 1)
+    await member.disconnect()
+    await until("it is away", () => a.broker.sessions.get(clientId)?.connected === false)
+  }
+  await publishJobs(await a.connect(5, { username: "worker" }), range(1, 60))
+  await until("b knows that all are away", () => b.remote.otherMembers.count(jobs).connected === 0)
+  const there = where === "another" ? b : a
+  const stranger = await there.connect(5, { username: "stranger" })
+  await stranger.subscribe(jobs, 1)
+  await until("it has refused all", () => there.broker.counters.deliveries_filtered_total >= 60)
+  await stranger.expectNothing()
+  await stranger.disconnect()
+  await until("it has gone", () => there.broker.sessions.clientCount === (there === a ? 4 : 0))
+  await cluster.settled()
+  const got = await take(await worker(a, "three"), 60)
+  expect(got.toSorted()).toEqual(range(1, 60).toSorted())
+})
