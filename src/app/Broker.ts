@@ -37,6 +37,7 @@ import { loadKeysFile } from "./http/loadKeysFile.ts"
 import { NodeHealth } from "./http/NodeHealth.ts"
 import { makeFoundation, withSettings } from "./makeFoundation.ts"
 import { makeListeners } from "./makeListeners.ts"
+import { hasHadStored } from "./settings/appliedFile.ts"
 import { loadStoredSettings, type StoredAtStart } from "./settings/loadStoredSettings.ts"
 import { NodeSettings } from "./settings/NodeSettings.ts"
 import { SettingsPeers } from "./settings/SettingsPeers.ts"
@@ -187,8 +188,9 @@ export class Broker {
       const adminSocket = adminSocketPath(ofFile)
       if (adminSocket !== undefined) yield* claimAdminSocket(adminSocket, ofFile.node.dataDir)
       const early = yield* makeFoundation(ofFile)
-      // Faults in the files of access rules end the start before it touches the store.
-      const rules = yield* readAccessRules(early)
+      // Faults in the files of access rules end the start before it touches the store. But a source of the file
+      // may have its address among the stored settings.
+      const earlyRules = (yield* hasHadStored(ofFile.node)) ? undefined : yield* readAccessRules(early)
       // Workers of one node share the ports of MQTT. The first one answers over HTTP for all.
       const hasHttp = ofFile.node.worker <= 1
       const keysInFile = hasHttp ? yield* loadKeysFile(ofFile) : []
@@ -202,10 +204,9 @@ export class Broker {
       const hasStored = stored.usable.loaded !== base
       const foundation = hasStored ? withSettings(early, withNodeName(stored.usable.loaded.settings)) : early
       const { settings } = foundation
-      if (hasStored) {
-        rules.inForce.authorization = yield* rules.read(settings)
-        if (http !== undefined) yield* http.apply(settings)
-      }
+      const rules = earlyRules ?? (yield* readAccessRules(foundation))
+      if (hasStored && rules === earlyRules) rules.inForce.authorization = yield* rules.read(settings)
+      if (hasStored && http !== undefined) yield* http.apply(settings)
       health.finished("store")
 
       // 2. Core

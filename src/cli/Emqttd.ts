@@ -126,28 +126,15 @@ const tellFaults = ({ exitCode, faults }: SettingsInvalid) =>
   faults.every((fault) => fault.startsWith("--")) ? badUsage(faults) : exitWith(exitCode, faults)
 
 const settingsOf = Effect.fnUntraced(function* (flags: Flags) {
-  return yield* loadSettings({
-    file: flags.config,
-    flags: yield* assignmentsOf(flags)
-  })
+  const options = { file: flags.config, flags: yield* assignmentsOf(flags) }
+  return yield* Effect.catchTag(loadSettings(options), "SettingsInvalid", (invalid) =>
+    Effect.gen(function* () {
+      const { loadOverStored } = yield* Effect.promise(() => import("../app/settings/loadOverStored.ts"))
+      return (yield* loadOverStored(options)) ?? (yield* invalid)
+    }))
 })
 
-const validAlone = "emqttd: the file, the environment and flags must be valid without the stored settings. " +
-  "To change a stored table on this node only, also set the keys that it needs here."
-
-/** If the node has stored settings, the operator may think that they complete a table. */
-const withAdvice = Effect.fnUntraced(function* (flags: Flags, invalid: SettingsInvalid) {
-  const { locateNode } = yield* Effect.promise(() => import("./ctl/locateNode.ts"))
-  const { readApplied } = yield* Effect.promise(() => import("../app/settings/appliedFile.ts"))
-  const located = yield* locateNode(flags.config, yield* assignmentsOf(flags))
-  if (located !== undefined && (yield* readApplied(located.node.dataDir)) !== undefined) {
-    yield* Console.error(validAlone)
-  }
-  return yield* tellFaults(invalid)
-})
-
-const settings = (flags: Flags) =>
-  Effect.catchTag(settingsOf(flags), "SettingsInvalid", (invalid) => withAdvice(flags, invalid))
+const settings = (flags: Flags) => Effect.catchTag(settingsOf(flags), "SettingsInvalid", tellFaults)
 
 const allSettings = Effect.gen(function* () {
   const loaded = yield* settings(yield* base)

@@ -126,9 +126,11 @@ const faultsAcross = (settings: Settings): ReadonlyArray<FaultAcross> => {
 
 /**
  * Values of later sources take precedence. Fails with all faults, first those of the file in the order of their lines.
+ * If the sources are only a part of the settings, it checks each value by itself.
  */
 export const decodeSettings = (
-  sources: ReadonlyArray<SettingsSource>
+  sources: ReadonlyArray<SettingsSource>,
+  { isPart = false } = {}
 ): Result.Result<Settings, ReadonlyArray<SettingFault>> => {
   const lastFirst = sources.toReversed()
   const originOf = (path: Path): string | undefined => {
@@ -166,7 +168,7 @@ export const decodeSettings = (
       tree = completed(withoutPaths(tree, found.map(({ path }) => path)))
       continue
     }
-    for (const { message, paths } of [...missingKeys(tree), ...faultsAcross(decoded.success)]) {
+    for (const { message, paths } of isPart ? [] : [...missingKeys(tree), ...faultsAcross(decoded.success)]) {
       if (paths.some((path) => faulty.has(path.join("."))) || isMisspelt(paths[0] ?? [], faulty)) continue
       const blamed = paths.find((path) => originOf(path) !== undefined) ?? paths[0] ?? []
       faults.push({ origin: originOf(blamed), path: (paths[0] ?? []).join("."), message })

@@ -20,6 +20,8 @@ export interface LoadedSettings {
   readonly file: string | undefined
   /** False if the file is empty or has only comments. */
   readonly hasContent: boolean
+  /** True if the sources are valid only together with the stored settings. `settings` lacks these tables then. */
+  readonly needsStored?: true
   /** Where a setting is set: "emqttd.toml:12", "EMQTTD_NODE__NAME" or "--port". Undefined: it has its default. */
   readonly originOf: (path: Path) => string | undefined
   /** One line for each warning. */
@@ -54,40 +56,48 @@ export const settingsFile = Effect.fnUntraced(function* (given: string | undefin
   return named === undefined ? yield* firstUsualFile : yield* readFile(named)
 })
 
-export const loadSettings = Effect.fn("loadSettings")(function* (options: {
+export interface LoadOptions {
   /** From --config. The file must exist. */
   readonly file?: string | undefined
   readonly flags?: ReadonlyArray<Assignment>
   readonly environment?: Environment
-}) {
-  const environment = options.environment ?? processEnvironment()
-  const file = yield* settingsFile(options.file, environment)
-  const parsed = file === undefined ? undefined : parseSettings(file.name, file.text)
-  // Without the keys of the file, environment and flags cannot be checked. So only this fault is reported.
-  if (parsed !== undefined && Result.isFailure(parsed)) {
-    return yield* new SettingsInvalid({ faults: [foreignFault(file) ?? formatFault(parsed.failure)] })
+}
+
+type Decode = (sources: ReadonlyArray<SettingsSource>) => ReturnType<typeof decodeSettings>
+
+export const loadSettings = Effect.fn("loadSettings")(
+  function* (options: LoadOptions, decode: Decode = decodeSettings) {
+    const environment = options.environment ?? processEnvironment()
+    const file = yield* settingsFile(options.file, environment)
+    const parsed = file === undefined ? undefined : parseSettings(file.name, file.text)
+    // Without the keys of the file, environment and flags cannot be checked. So only this fault is reported.
+    if (parsed !== undefined && Result.isFailure(parsed)) {
+      return yield* new SettingsInvalid({ faults: [foreignFault(file) ?? formatFault(parsed.failure)] })
+    }
+    // Later ones take precedence.
+    const sources = [
+      ...(parsed === undefined ? [] : [parsed.success]),
+      environmentSource(environment),
+      assignmentSource(options.flags ?? [])
+    ]
+    const decoded = decode(sources)
+    if (Result.isFailure(decoded)) {
+      const foreign = foreignFault(file)
+      return yield* new SettingsInvalid({
+        faults: foreign === undefined ? decoded.failure.map(formatFault) : [foreign]
+      })
+    }
+    const loaded: LoadedSettings = {
+      settings: decoded.success,
+      sources,
+      file: file?.name,
+      hasContent: parsed !== undefined && Object.keys(parsed.success.tree).length > 0,
+      originOf: (path) => sources.findLast(({ originOf }) => originOf(path) !== undefined)?.originOf(path),
+      warnings: [...doubtfulVariables(environment), ...bridgeWarnings(decoded.success)]
+    }
+    return loaded
   }
-  // Later ones take precedence.
-  const sources = [
-    ...(parsed === undefined ? [] : [parsed.success]),
-    environmentSource(environment),
-    assignmentSource(options.flags ?? [])
-  ]
-  const decoded = decodeSettings(sources)
-  if (Result.isFailure(decoded)) {
-    const foreign = foreignFault(file)
-    return yield* new SettingsInvalid({ faults: foreign === undefined ? decoded.failure.map(formatFault) : [foreign] })
-  }
-  const loaded: LoadedSettings = {
-    settings: decoded.success,
-    sources,
-    file: file?.name,
-    hasContent: parsed !== undefined && Object.keys(parsed.success.tree).length > 0,
-    originOf: (path) => sources.findLast(({ originOf }) => originOf(path) !== undefined)?.originOf(path),
-    warnings: [...doubtfulVariables(environment), ...bridgeWarnings(decoded.success)]
-  }
-  return loaded
-})
+)
 
 /** If a faulty file belongs to another broker, returns the command that converts it. */
 const foreignFault = (file: { readonly name: string; readonly text: string } | undefined): string | undefined => {

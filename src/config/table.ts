@@ -10,8 +10,9 @@ import { describeValue, type SettingCodec, type ValueCodec } from "./settingCode
  * - "uniform": all nodes of a cluster must agree. They send each other the value, so it must not be a secret.
  * - "required": the operator has to write the setting. Its default is only an example.
  * - "fileOnly": only the file, the environment or a flag can set it. It cannot be stored.
+ * - "trust": like the address, it decides which server gets the secrets of its table. A switch is safe if it is true.
  */
-export type Mark = "live" | "restart" | "uniform" | "required" | "fileOnly"
+export type Mark = "live" | "restart" | "uniform" | "required" | "fileOnly" | "trust"
 
 export interface Setting<A = unknown> {
   /** The key in the file. */

@@ -21,3 +21,5 @@ export const privateKeyIn = (text: string): string | undefined => {
 
 /** The binary content of a block. */
 export const derOf = (block: string): Buffer => Buffer.from(block.replace(/-----[^-\n]+-----/g, ""), "base64")
+
+export const hasPrivateKey = (text: string): boolean => text.includes("PRIVATE KEY-----")

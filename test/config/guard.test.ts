@@ -220,6 +220,30 @@ describe("a changed address", () => {
     assert.sameMembers(keysRefused(stored, { "auth_http.super_req": "https://two.example/" }), Object.keys(stored))
   })
 
+  it.each(Object.entries({
+    "bridges.b.server_name": "two.example",
+    "bridges.b.verify_name": false,
+    "bridges.b.ca": "other.pem",
+    "sinks.s.tls_verify": false,
+    "sinks.s.type": "redis"
+  }))("is like another %s", (key, value) => {
+    const secrets = { "bridges.b.password": "secret", "sinks.s.url": "https://one.example/?token=secret" }
+    const secret = key.startsWith("sinks") ? "sinks.s.url" : "bridges.b.password"
+    assert.deepStrictEqual(keysRefused({ ...bridge, ...sink, ...secrets }, { [key]: value }), [secret])
+    assert.deepStrictEqual(keysRefused({ ...bridge, ...sink }, { [key]: value }), [])
+    const { [key]: _, ...fixed }: Values = { ...bridge, ...sink, ...secrets }
+    assert.include(faultsOf({ [key]: value }, fixed)[key], secret)
+  })
+
+  it("cannot come as the header Host", () => {
+    assert.hasAllKeys(faultsOf({ ...sink, "sinks.s.headers": ["host: two.example"] }), ["sinks.s.headers"])
+  })
+
+  it("keeps the secret if TLS gets stricter", () => {
+    const stored = { ...bridge, "bridges.b.password": "secret", "bridges.b.verify_name": false }
+    assert.deepStrictEqual(keysRefused(stored, { "bridges.b.verify_name": true }), [])
+  })
+
   it("keeps the secret if no address is new", () => {
     const stored = { ...bridge, ...moved, "bridges.b.password": "secret", "bridges.b.username": "plant" }
     assert.deepStrictEqual(keysRefused(stored, { "bridges.b.addresses": ["mqtts://two.example"] }), [])

@@ -47,6 +47,18 @@ describe.skipIf(opensslMissing)("an upload", () => {
   const nameOf = (content: string | Uint8Array, name = "ca.crt") =>
     Result.merge(Result.map(readUpload(name, Buffer.from(content)), (read) => read.name))
 
+  it("may be full of blanks", () => {
+    const padded = pem("ca.crt").replace("\n", `\n${" ".repeat(60_000)}A${" ".repeat(60_000)}A`)
+    assert.match(nameOf(padded), /not a valid certificate/)
+  })
+
+  it("cannot be deleted while a stored key names it, even if this node ignores that key", async () => {
+    const inner = await start({ "admin.stored_settings": "ignore" })
+    const name = await upload(inner, "ca.crt")
+    await adminCall(inner, "PATCH", "/api/v1/config", { set: { "auth_http.ca": name } })
+    assert.match((await adminCall(inner, "DELETE", `/api/v1/files/${name}`)).body?.message, /in use: auth_http\.ca/)
+  })
+
   it("has the same name in each encoding", () => {
     const text = pem("ca.crt")
     const forms = [

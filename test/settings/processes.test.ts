@@ -106,7 +106,20 @@ describe("stored settings", { timeout: 120_000 }, () => {
     assert.match(stderr, /warning: stored settings: listeners\.own\.port: .* in use by listeners\.b/)
     assert.match(stderr, /warning: .* default WebSocket listener on port 8083 is closed/)
     const incomplete = await emqttd("check", "--set", "listeners.b.type=tls")
-    assert.match(incomplete.stderr, /must be valid without the stored settings[^]*listeners\.b\.certificate: missing/)
+    assert.match(incomplete.stderr, /listeners\.b\.certificate: missing/)
+  })
+
+  it("complete a table of which a flag sets only one key", async () => {
+    const [first, other] = [await start(), await freePort()]
+    const { certificate, key } = await ask("POST", "certificates", { hosts: ["localhost"] })
+    const tls = { address: "127.0.0.1", port: await freePort(), certificate, key }
+    await ask("PATCH", "config", { set: { "listeners.tls": tls } })
+    await stop(first)
+    const second = await start("--set", `listeners.tls.port=${other}`)
+    assert.include(second.stderr, `tls://127.0.0.1:${other}`)
+    assert.match((await ask("PATCH", "config", { unset: ["listeners.tls"] })).message, /certificate: missing/)
+    assert.strictEqual((await emqttd("ctl", "reload")).code, 0)
+    await stop(second)
   })
 
   it("reach all workers, and a new worker starts with them", async () => {

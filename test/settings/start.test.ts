@@ -105,6 +105,27 @@ describe("a start", () => {
     assert.deepStrictEqual(openListeners(node), ["own", "tcp"])
   })
 
+  it("leaves out a listener on the port of the cluster", async () => {
+    const port = await freePort()
+    await store(listener("b", port))
+    await restart("", { "cluster.listen": `127.0.0.1:${port}` })
+    assert.deepStrictEqual(openListeners(node), ["tcp"])
+    assert.match((await concerns(node)).join(), /listeners\.b\.port: cannot listen/)
+  })
+
+  it("leaves out a listener whose address is that of another one in other words", async () => {
+    const port = await freePort()
+    await store(listener("b", port))
+    await restart(`[listeners.own]\naddress = "127.1"\nport = ${port}`)
+    assert.deepStrictEqual(openListeners(node), ["own", "tcp"])
+  })
+
+  it("gives access rules of the file their stored table", async () => {
+    await store({ "auth_http.acl_req": `http://127.0.0.1:${await freePort()}/acl` })
+    await restart(`[authorization]\nsources = [{ type = "http" }]`)
+    assert.deepStrictEqual([openListeners(node), await concerns(node)], [["tcp"], []])
+  })
+
   it("returns to the revision that the node had, if a later one has a key that it does not know", async () => {
     await store(listener("b"))
     await receive({ "limits.of_a_later_release": "hunter", "limits.message_rate": 1 })

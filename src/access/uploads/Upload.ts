@@ -3,7 +3,7 @@
 import { Result } from "effect"
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto"
 import { decodePem } from "../../config/decodeText.ts"
-import { isUploadName } from "../../config/guard/filesFolder.ts"
+import { isUploadName, uploadKind } from "../../config/guard/filesFolder.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 
 export interface Upload {
@@ -12,9 +12,6 @@ export interface Upload {
   /** PEM blocks, and nothing else. */
   readonly text: string
 }
-
-/** The kind of the records in the store. */
-export const uploadKind = "upload"
 
 /** One upload has to fit into the smallest frame between nodes. */
 export const largestUploadBytes = 128 * 1024
@@ -45,11 +42,13 @@ interface Block {
   readonly text: string
 }
 
+const asLineEnd = (blanks: string): string => blanks.includes("\n") ? "\n" : blanks
+
 /** Leaves out comments and other blocks, such as EC PARAMETERS. */
 export const blocksOf = (text: string): ReadonlyArray<Block> =>
   [...text.matchAll(/-----BEGIN ([A-Z0-9 ]{1,30})-----[\s\w+/=]+-----END \1-----/g)].flatMap(([block, label = ""]) => {
     const part = partsByLabel.get(label)
-    return part === undefined ? [] : [{ part, text: `${block.replace(/[ \t]*\n\s*/g, "\n")}\n` }]
+    return part === undefined ? [] : [{ part, text: `${block.replace(/\s+/g, asLineEnd)}\n` }]
   })
 
 const digestOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 12)

@@ -5,7 +5,7 @@ import { Effect } from "effect"
 import { randomUUID } from "node:crypto"
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import * as path from "node:path"
-import { filesFolder, isUploadName } from "../../config/guard/filesFolder.ts"
+import { filesFolder, isUploadName, uploadKind } from "../../config/guard/filesFolder.ts"
 import { type KeyFault, pathsOf, tablesOf } from "../../config/guard/tablesOf.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -13,7 +13,7 @@ import { errorCode } from "../../platform/errors.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { type Upload, uploadKind, uploadOf, uploadRecord } from "./Upload.ts"
+import { type Upload, uploadOf, uploadRecord } from "./Upload.ts"
 
 export const mostUploads = 500
 

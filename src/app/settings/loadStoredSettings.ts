@@ -1,6 +1,5 @@
 // The phase of a start that follows the store: reads the revisions, and decides with which settings the node starts.
 import { Effect } from "effect"
-import * as path from "node:path"
 import { Uploads } from "../../access/uploads/Uploads.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { noRevision, type Revision } from "../../config/stored/Revision.ts"
@@ -9,7 +8,7 @@ import type { StoreFailure } from "../../store/Engine.ts"
 import type { HttpListeners } from "../http/HttpListeners.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
-import { readApplied } from "./appliedFile.ts"
+import { hasHadStored, readApplied } from "./appliedFile.ts"
 import { readRevisions, Revisions } from "./Revisions.ts"
 import { type Check, type UsableSettings, usableSettings, withoutStored } from "./usableSettings.ts"
 
@@ -45,7 +44,7 @@ export const loadStoredSettings = Effect.fnUntraced(function* (
 
 /** The cluster brings a new worker the revisions too, but too late for settings that apply only at a start. */
 const latestOfFirstWorker = Effect.fnUntraced(function* (base: LoadedSettings): Effect.fn.Return<Revision> {
-  if ((yield* readApplied(path.dirname(base.settings.node.dataDir))) === undefined) return noRevision
+  if (!(yield* hasHadStored(base.settings.node))) return noRevision
   const { latestOnDisk } = yield* Effect.promise(() => import("./storedOnDisk.ts"))
   return yield* Effect.catch(
     latestOnDisk(base),

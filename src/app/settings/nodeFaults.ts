@@ -1,7 +1,9 @@
 // Finds out whether this node can apply settings, without changing anything: it reads their files and tries their ports.
-import { Effect } from "effect"
+import { Effect, type Scope } from "effect"
 import type { KeyFault } from "../../config/guard/tablesOf.ts"
 import { enabledHttpListeners, httpTable } from "../../config/httpListeners.ts"
+import { clusterListensOn } from "../../config/nodeAddresses.ts"
+import { isClustered } from "../../config/sections/cluster.ts"
 import { httpDefaults } from "../../config/sections/http.ts"
 import { unixPathOf } from "../../config/sections/listener.ts"
 import { defaultWebSocketListener, type ListenerSettings, type Settings } from "../../config/Settings.ts"
@@ -49,16 +51,24 @@ const faultOfLine = (whole: string): KeyFault => {
 
 const turnAway: TcpHandlers<void> = { open: (socket) => socket.destroy(), data() {}, drain() {}, close() {} }
 
-/** The broker goes on without a default listener whose port is in use. So those are left out. */
+/**
+ * Holds all ports at the same time, so that two parts cannot count on the same one. The port of the cluster is open
+ * already unless the node starts, and the broker goes on without a default listener. So their failures are no faults.
+ */
 const portFaults = (settings: Settings, open: OpenPorts): Effect.Effect<ReadonlyArray<KeyFault>> => {
-  const { http, listeners, node: { worker } } = settings
+  const { cluster, http, listeners, node: { worker } } = settings
+  const ofCluster = isClustered(cluster) ? [clusterListensOn(cluster)] : []
   const ofHttp = worker > 1 ? [] : enabledHttpListeners(settings)
   const tried = [
-    ...listeners.filter(isAsked).map((one) => tryPort(`listeners.${one.name}`, one, open.mqtt, worker > 0)),
+    ...ofCluster.map(({ host, port }) => Effect.ignore(tryPort("cluster", { address: host, port }, [], false))),
+    ...listeners.filter(({ enabled }) => enabled).map((one) => {
+      const held = tryPort(`listeners.${one.name}`, one, open.mqtt, worker > 0)
+      return isAsked(one) ? held : Effect.ignore(held)
+    }),
     ...ofHttp.filter(({ name }) => name !== "http" || http !== httpDefaults)
       .map((one) => tryPort(httpTable(one), one, open.http, false))
   ]
-  return Effect.map(Effect.partition(tried, (one) => one), ([, faults]) => faults)
+  return Effect.scoped(Effect.map(Effect.partition(tried, (one) => one), ([, faults]) => faults))
 }
 
 /** If this process has the port already, only the address is tried. */
@@ -67,13 +77,13 @@ const tryPort = (
   { address, port }: Pick<ListenerSettings, "address" | "port">,
   open: ReadonlyArray<number>,
   reusePort: boolean
-): Effect.Effect<unknown, KeyFault> => {
+): Effect.Effect<unknown, KeyFault, Scope.Scope> => {
   if (unixPathOf(address) !== undefined) return Effect.void
   if (port === 0 && reusePort) {
     return Effect.fail({ key: `${table}.port`, message: "0 does not work with several workers; choose a port" })
   }
   const listening = tcp.listen({ address, port: open.includes(port) ? 0 : port, backlog: 1, reusePort }, turnAway)
-  return Effect.mapError(Effect.scoped(listening), ({ detail, reason }) => ({
+  return Effect.mapError(listening, ({ detail, reason }) => ({
     key: `${table}.${reason === "AddressNotAvailable" ? "address" : "port"}`,
     message: `cannot listen on ${hostPort(address, port)}: ${detail}`
   }))

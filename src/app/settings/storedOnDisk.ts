@@ -23,7 +23,7 @@ import { type UsableSettings, usableSettings } from "./usableSettings.ts"
  */
 export const latestOnDisk = Effect.fnUntraced(function* (base: LoadedSettings) {
   // The settings of a worker name its own store.
-  const settings = Result.getOrElse(decodeSettings(base.sources), () => base.settings)
+  const settings = Result.getOrElse(decodeSettings(base.sources, { isPart: true }), () => base.settings)
   const { admin, node, store } = settings
   if (admin.storedSettings !== "on" || keepsNothing(settings)) return noRevision
   if (store.engine === "postgres" && (yield* readApplied(node.dataDir)) === undefined) return noRevision

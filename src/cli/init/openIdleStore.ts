@@ -2,8 +2,9 @@
 // Invariant: it fails for a node that runs or has stored settings, because `emqttd ctl` changes those.
 import { Effect } from "effect"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
-import { type Upload, uploadKind, uploadOf } from "../../access/uploads/Upload.ts"
+import { type Upload, uploadOf } from "../../access/uploads/Upload.ts"
 import { userKind } from "../../access/users/User.ts"
+import { uploadKind } from "../../config/guard/filesFolder.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { revisionKind } from "../../config/stored/Revision.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"

@@ -1,12 +1,13 @@
 // Carries out `emqttd ctl cluster backup`: begins a backup, and fetches the store of each member through the node that
 // `ctl` talks to. The stores of one node and its workers go into one file, which `emqttd store restore` takes.
 // Invariant: the directory appears only when it is complete.
-import { Array, Effect } from "effect"
+import { Array, Console, Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import type { BackupStore } from "../../manage/backups/api.ts"
 import { syncFolder } from "../../platform/dataFiles.ts"
 import { beginBundle } from "../../store/backup/backupFile.ts"
+import { plain } from "../ctl/render.ts"
 import { ask } from "../ctl/verb.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
@@ -22,7 +23,7 @@ export const fetchBackup = Effect.fnUntraced(
       attempt(() => fs.mkdtempSync(`${directory}.unfinished-`)),
       (made) => Effect.sync(() => fs.rmSync(made, { recursive: true, force: true }))
     )
-    const { id, stores } = yield* Effect.acquireRelease(
+    const { id, left_out, stores } = yield* Effect.acquireRelease(
       ask((api) => api.backups.begin()),
       // If this fails, the members end the backup by themselves.
       ({ id }) => Effect.ignore(ask((api) => api.backups.end({ params: { id } })))
@@ -40,11 +41,16 @@ export const fetchBackup = Effect.fnUntraced(
     )
     yield* attempt(() => fs.renameSync(unfinished, directory))
     yield* attempt(() => syncFolder(path.dirname(directory)))
+    if (left_out !== undefined) yield* Console.error(withoutSecrets(left_out))
     return nodes
   },
   Effect.scoped,
   failIfInterrupted
 )
+
+const withoutSecrets = (names: ReadonlyArray<string>): string =>
+  `warning: a backup over the network lacks these secrets and keys: ${plain(names.join(", "))}. ` +
+  "For a complete one, run the command on the machine of a node, without --url."
 
 /** Returns the size of the file. */
 const fetchNode = Effect.fnUntraced(

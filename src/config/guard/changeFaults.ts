@@ -1,11 +1,13 @@
 // Checks the new addresses of a change that came over the network. The node that takes the change calls it. Pure.
-// Invariant: a secret goes only to an address that was set with it, or before it.
+// Invariant: a secret goes only to an address that was set with it, or before it. The same holds for the settings that
+// decide which server the broker trusts at this address.
+import { Array as Arrays } from "effect"
 import { destinationOf } from "../../platform/destinationOf.ts"
 import { refusalOf } from "../../platform/limitedTo.ts"
 import type { DialLimits } from "../sections/outbound.ts"
 import type { Settings } from "../Settings.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
-import { hasSecret, isAddress, type KeyFault, tablesOf, textsOf } from "./tablesOf.ts"
+import { decidesTrust, type Entry, isAddress, type KeyFault, secretsBehind, tablesOf, textsOf } from "./tablesOf.ts"
 
 /** Returns undefined for a host name. Each connection checks it, when it is resolved. */
 export const addressRefusal = (limits: DialLimits, address: string): string | undefined => {
@@ -16,21 +18,28 @@ export const addressRefusal = (limits: DialLimits, address: string): string | un
 /** `setKeys` are the keys for which the change has a value. A secret that was sent back as ******** is not among them. */
 export const changeFaults = (before: Settings, after: Settings, setKeys: Iterable<string>): ReadonlyArray<KeyFault> => {
   const given = new Set(setKeys)
-  const former = new Map(tablesOf(before).flat().filter(isAddress).map(({ key, value }) => [key, textsOf(value)]))
+  const former = new Map(tablesOf(before).flat().map(({ key, value }) => [key, value]))
   const limits = dialLimitsOf(after)
+  const newAddresses = (entry: Entry): ReadonlyArray<string> =>
+    isAddress(entry) && given.has(entry.key)
+      ? textsOf(entry.value).filter((one) => !textsOf(former.get(entry.key)).includes(one))
+      : []
+  const hasNewTrust = (entry: Entry): boolean =>
+    decidesTrust(entry) && former.has(entry.key) && former.get(entry.key) !== entry.value
+  const inherited = (cause: Entry | undefined, table: ReadonlyArray<Entry>, reason: string): ReadonlyArray<KeyFault> =>
+    cause === undefined ? [] : secretsBehind(cause, table).filter(({ key }) => !given.has(key)).map(({ key }) => ({
+      key,
+      message: `${cause.key} ${reason}, which does not get the old secret. Set it again, or remove it`
+    }))
   return tablesOf(after).flatMap((table) => {
-    const changed = table.filter((entry) => isAddress(entry) && given.has(entry.key))
-      .map(({ key, value }) => ({ key, added: textsOf(value).filter((one) => !former.get(key)?.includes(one)) }))
-      .filter(({ added }) => added.length > 0)
-    const [first] = changed
-    if (first === undefined) return []
-    const message = `${first.key} has a new address, which does not get the old secret. Set it again, or remove it`
-    return [
-      ...changed.flatMap(({ added, key }) =>
-        added.flatMap((address) => addressRefusal(limits, address) ?? []).map((refusal) => ({ key, message: refusal }))
-      ),
-      ...table.filter((entry) => !given.has(entry.key) && hasSecret(entry))
-        .map(({ key }) => ({ key, message }))
+    const refused = table.flatMap((entry) =>
+      newAddresses(entry).flatMap((one) => addressRefusal(limits, one) ?? [])
+        .map((message) => ({ key: entry.key, message }))
+    )
+    const secrets = [
+      ...inherited(table.find((entry) => newAddresses(entry).length > 0), table, "has a new address"),
+      ...inherited(table.find(hasNewTrust), table, "can now lead to another server")
     ]
+    return [...refused, ...Arrays.dedupeWith(secrets, (one, other) => one.key === other.key)]
   })
 }

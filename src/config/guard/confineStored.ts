@@ -12,7 +12,17 @@ import { isFileOnly, type Section } from "../table.ts"
 import { workerSettings } from "../workerSettings.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
 import { filesFolder, filesFolderName, pathFault } from "./filesFolder.ts"
-import { entriesOf, type Entry, hasSecret, isAddress, type KeyFault, pathsOf, tablesOf, textsOf } from "./tablesOf.ts"
+import {
+  decidesTrust,
+  entriesOf,
+  type Entry,
+  isAddress,
+  type KeyFault,
+  pathsOf,
+  secretsBehind,
+  tablesOf,
+  textsOf
+} from "./tablesOf.ts"
 
 const fileOnly = "only the settings file, the environment or a flag can set this"
 
@@ -31,20 +41,25 @@ const valueFault = (entry: Entry, folder: string): string | undefined => {
   const texts = textsOf([entry.value].flat().map(revealed))
   if (isSecret && texts.some(namesFile)) return `file://: ${fileOnly}`
   if (isSecret && texts.some((text) => text.includes(hidden))) return `${hidden} hides a secret. Write the whole value`
+  // A server for many sites would pass the other secrets of the table on to this one.
+  if (entry.setting.key === "headers" && texts.some((text) => /^\s*host\s*:/i.test(text))) return `Host: ${fileOnly}`
   if (use?.kind === "listen" && texts.some((text) => unixPathOf(text) !== undefined)) return `unix: ${fileOnly}`
   if (use === undefined || !("mapPaths" in use)) return undefined
   return pathsOf(entry).map((given) => pathFault(folder, given, use.kind)).find((fault) => fault !== undefined)
 }
 
 /** The file of this node may have a secret that the node which took the change has not seen. */
-const foreignSecrets = (table: ReadonlyArray<Entry>, stored: ReadonlySet<string>): ReadonlyArray<KeyFault> => {
-  const address = table.find((entry) => isAddress(entry) && stored.has(entry.key) && textsOf(entry.value).length > 0)
-  if (address === undefined) return []
-  return table.filter((entry) => !stored.has(entry.key) && hasSecret(entry)).map(({ key }) => ({
-    key: address.key,
-    message: `a stored address does not get ${key} of the settings file. Store both, or write both into the file`
-  }))
-}
+const foreignSecrets = (table: ReadonlyArray<Entry>, stored: ReadonlySet<string>): ReadonlyArray<KeyFault> =>
+  table.filter((entry) => stored.has(entry.key) && choosesServer(entry)).flatMap((cause) =>
+    secretsBehind(cause, table).filter(({ key }) => !stored.has(key)).map(({ key }) => ({
+      key: cause.key,
+      message:
+        `a stored value cannot say where ${key} of the settings file goes. Store both, or write both into the file`
+    }))
+  )
+
+const choosesServer = (entry: Entry): boolean =>
+  isAddress(entry) ? textsOf(entry.value).length > 0 : decidesTrust(entry) && entry.value !== entry.setting.default
 
 /** A sink's path begins in the data directory of its worker. All workers read the same files. */
 const placed = ({ setting: { codec: { use } }, value }: Entry, folder: string): unknown =>

@@ -9,6 +9,9 @@ export const filesFolderName = "files"
 
 export const filesFolder = (dataDir: string): string => path.resolve(dataDir, filesFolderName)
 
+/** The kind of the records of uploads in the store. */
+export const uploadKind = "upload"
+
 /** The name of an upload ends with a digest of its content. */
 export const isUploadName = (name: string): boolean => /^[A-Za-z0-9][\w.-]{0,63}-[0-9a-f]{12}\.pem$/.test(name)
 

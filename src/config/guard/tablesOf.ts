@@ -54,10 +54,16 @@ export const pathsOf = ({ setting: { codec: { use } }, value }: Entry): Readonly
 
 export const isAddress = ({ setting }: Entry): boolean => setting.codec.use?.kind === "dial"
 
-/** True for a secret that may be sent to the address of its table. A user name has one if its output hides something. */
-export const hasSecret = ({ setting: { codec, default: none }, value }: Entry): boolean => {
-  if (codec.use?.kind === "dial") return false
+/** True if this value of a setting such as `tls_verify` or `ca` can lead to another server at the same address. */
+export const decidesTrust = ({ setting, value }: Entry): boolean => setting.marks.includes("trust") && value !== true
+
+/** True for a secret that may be sent to a server. An address or a user name has one if its output hides something. */
+const hasSecret = ({ setting: { codec, default: none }, value }: Entry): boolean => {
   if (Redacted.isRedacted(value)) return Redacted.value(value) !== ""
   if (codec.use?.kind === "command") return !isDeepStrictEqual(value, none)
   return codec.isSecret && textsOf(Schema.encodeSync(codec.schema())(value)).some((text) => text.includes(hidden))
 }
+
+/** The secrets of a table that another value of `cause` would send elsewhere. One within an address goes only there. */
+export const secretsBehind = (cause: Entry, table: ReadonlyArray<Entry>): ReadonlyArray<Entry> =>
+  table.filter((entry) => hasSecret(entry) && !(isAddress(cause) && isAddress(entry)))

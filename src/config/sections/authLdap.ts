@@ -21,7 +21,7 @@ export const authLdap = section({
       The password of bind_dn, or "file://PATH" for a file with it. It does not appear in logs or dumps.`,
     poolSize: setting("pool_size", integer(1, 256), 8)`
       Number of connections, {range}.`,
-    tls: setting("start_tls", trueOrFalse, false)`
+    tls: setting("start_tls", trueOrFalse, false, "trust")`
       true: the connection must use TLS (StartTLS) on ldap:// and ldapi://.`,
     dn: setting("dn", template, "")`
       The entry whose password is checked, such as "uid=%u,ou=people,dc=example,dc=org". "" = the broker searches for

@@ -14,11 +14,11 @@ export const address = (schemes: ReadonlyArray<string>, example: string) =>
 export const backendFields = {
   password: setting("password", secret, "")`
     The password of the user in url, or "file://PATH" for a file with it. It does not appear in logs or dumps.`,
-  tls: setting("tls", trueOrFalse, false)`
+  tls: setting("tls", trueOrFalse, false, "trust")`
     true: the connection must use TLS.`,
-  tlsVerify: setting("tls_verify", trueOrFalse, true)`
+  tlsVerify: setting("tls_verify", trueOrFalse, true, "trust")`
     false: the broker accepts any certificate of the server, so it cannot detect a false server.`,
-  ca: setting("ca", pemFile, "")`
+  ca: setting("ca", pemFile, "", "trust")`
     PEM files: the authorities that signed the server's certificate ("" = the system's), and a client certificate with
     its key if the server requires one. They are read again for each connection.`,
   certificate: setting("certificate", pemFile, "")`

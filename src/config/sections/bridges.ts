@@ -81,18 +81,18 @@ const fields = {
   passwordCommand: setting("password_command", command, [])`
     A program and its arguments, as in ["/usr/local/bin/sas-token", "plant-1"]. The bridge runs it before each
     connection and uses its output as the password, for tokens that expire.`,
-  ca: setting("ca", pemFile, "")`
+  ca: setting("ca", pemFile, "", "trust")`
     For mqtts and wss: a PEM file with the authorities that may sign the peer's certificate. "" = those of the system.`,
   certificate: setting("certificate", pemFile, "")`
     A PEM file with the certificate of this bridge, followed by its chain. "" = none.`,
   key: setting("key", pemFile, "")`
     A PEM file with the private key of the certificate.`,
-  serverName: setting("server_name", anyText, "")`
+  serverName: setting("server_name", anyText, "", "trust")`
     The name that the peer's certificate must have, and that the bridge asks for in the TLS handshake. "" = the host in
     the address.`,
   alpn: setting("alpn", textList("texts"), [])`
     Protocol names for ALPN. Some services need one on port 443.`,
-  verifyName: setting("verify_name", trueOrFalse, true)`
+  verifyName: setting("verify_name", trueOrFalse, true, "trust")`
     false: accepts a certificate for another name. Its authority is still checked.`,
   keepAliveMillis: setting("keep_alive", duration("5s", "18h"), "1m")`
     The bridge sends something at least this often, {range}. If the peer does not answer, the bridge connects again.`,

@@ -26,7 +26,7 @@ const isAddress = (value: string): boolean => {
 }
 
 const fields = {
-  type: setting("type", choice(sinkTypes), "postgres", "required")`
+  type: setting("type", choice(sinkTypes), "postgres", "required", "trust")`
     "postgres" (also Timescale), "mysql" (also MariaDB), "influx" (also other databases that read its line protocol),
     "redis", "http" or "file". Required.`,
   url: setting("url", addressText("an address without a password", isAddress), "")`
@@ -41,11 +41,11 @@ const fields = {
   body: setting("body", choice(["single", "list", "lines"]), "single")`
     For "http": "single" = a request for each result. "list" = one request with a list of results in JSON. "lines" = one
     request with a line for each result.`,
-  tls: setting("tls", trueOrFalse, false)`
+  tls: setting("tls", trueOrFalse, false, "trust")`
     For databases: true = connect with TLS. https:// addresses always use it.`,
-  tlsVerify: setting("tls_verify", trueOrFalse, true)`
+  tlsVerify: setting("tls_verify", trueOrFalse, true, "trust")`
     false: any certificate of the server is accepted. Deno always checks those of https:// addresses.`,
-  ca: setting("ca", pemFile, "")`
+  ca: setting("ca", pemFile, "", "trust")`
     A PEM file with the authorities that may sign the server's certificate. "" = those of the system.`,
   certificate: setting("certificate", pemFile, "")`
     A PEM file with a certificate for this broker. "" = none.`,

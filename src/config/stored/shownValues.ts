@@ -26,6 +26,13 @@ export const shownValue = (key: string, value: Schema.Json): Schema.Json => {
 
 export const hasHiddenPart = (shown: Schema.Json): boolean => JSON.stringify(shown).includes(hidden)
 
+/** Unlike `shownValue`, it leaves each value alone that cannot be a secret. */
+export const withoutSecrets = (values: StoredValues): StoredValues =>
+  new Map([...values].map(([key, value]) => {
+    const shown = settingAt(key)?.codec.isSecret === false ? value : shownValue(key, value)
+    return [key, hasHiddenPart(shown) ? shown : value]
+  }))
+
 export interface ValueDifference {
   readonly key: string
   readonly before?: Schema.Json

@@ -45,7 +45,7 @@ export const withStored = (
   all: StoredValues
 ): Result.Result<LoadedSettings, ReadonlyArray<KeyFault>> => {
   const values = valuesInEffect(base, all)
-  if (values.size === 0) return Result.succeed(base)
+  if (values.size === 0 && base.needsStored === undefined) return Result.succeed(base)
   const stored = storedSource(values)
   const sources = [...(keepsWebSocket(base, values) ? [webSocketSource] : []), stored, ...base.sources]
   const originOf: LoadedSettings["originOf"] = (path) => base.originOf(path) ?? stored.originOf(path)

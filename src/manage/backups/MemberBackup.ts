@@ -7,8 +7,10 @@ import { LiveCopy } from "../../store/backup/LiveCopy.ts"
 import { possibleStores } from "../../store/workers/WorkerStore.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { storeFile } from "../../store/openEngine.ts"
+import { Author } from "../Caller.ts"
 import { NotFound, Refused } from "../faults.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { socketCaller } from "../server/socketCaller.ts"
 import type { BackupPiece, BackupStep, StepTaken } from "./api.ts"
 
 const idleMillis = 30_000
@@ -16,6 +18,9 @@ const idleMillis = 30_000
 const readMillis = 500
 
 const refused = ({ message }: StoreFailure) => new Refused({ message })
+
+/** Only the local `emqttd ctl` gets stored secrets and private keys. The leading member passes its caller's name on. */
+export const getsSecrets: Effect.Effect<boolean> = Author.useSync((name) => name === socketCaller.name)
 
 export class MemberBackup {
   private readonly node: ManagedNode
@@ -34,7 +39,7 @@ export class MemberBackup {
         if (id === this.id) this.end()
         return this.describe()
       }
-      if (step === "prepare" && id !== this.id) yield* this.begin(id)
+      if (step === "prepare" && id !== this.id) yield* this.begin(id, yield* getsSecrets)
       yield* Effect.mapError((yield* this.copyOf(id))[step], refused)
       return this.describe()
     })
@@ -52,7 +57,7 @@ export class MemberBackup {
       ))
   }
 
-  private begin(id: string): Effect.Effect<void, Refused> {
+  private begin(id: string, hasSecrets: boolean): Effect.Effect<void, Refused> {
     const { settings } = this.node.services
     const { node, store } = settings
     if (this.node.engine === undefined) return new Refused({ message: "it keeps its data only in memory" })
@@ -63,7 +68,7 @@ export class MemberBackup {
     this.id = id
     const dataDir = path.resolve(node.dataDir, node.worker > 1 ? ".." : ".")
     const files = possibleStores({ ...settings, node: { ...node, dataDir } }).map(({ file }) => file)
-    this.copy = new LiveCopy(path.resolve(storeFile(node.dataDir)), files)
+    this.copy = new LiveCopy(path.resolve(storeFile(node.dataDir)), { files, hasSecrets })
     return Effect.void
   }
 

@@ -13,7 +13,12 @@ export const BackupStore = Schema.Struct({
   worker: Schema.Int
 })
 
-export const BackupBegun = Schema.Struct({ id: Schema.String, stores: Schema.Array(BackupStore) })
+export const BackupBegun = Schema.Struct({
+  id: Schema.String,
+  stores: Schema.Array(BackupStore),
+  /** The stored settings with a secret and the uploads with a private key that this backup lacks. Missing if none. */
+  left_out: Schema.optionalKey(Schema.Array(Schema.String))
+})
 
 export const BackupPiece = Schema.Struct({
   /** The size of the whole store. Null while the member still copies it. */
@@ -46,7 +51,7 @@ export const BackupsApi = group("backups", {
   endpoint(HttpApiEndpoint.post("begin", "/", { success: BackupBegun, error: Refused }), {
     summary: "Begin a backup of the cluster",
     description:
-      "Each member copies its store. The request fails if a member is missing. A member drops its copy after 30 s without a request for it.",
+      "Each member copies its store. The request fails if a member is missing. A member drops its copy after 30 s without a request for it. Over the network, the copies lack stored secrets and private keys, and left_out names them.",
     combining: alone
   }),
   endpoint(

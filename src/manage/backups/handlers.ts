@@ -3,13 +3,15 @@
 // Otherwise the backup fails.
 import { Effect, Schema } from "effect"
 import { randomUUID } from "node:crypto"
+import { differenceOf, withoutSecrets } from "../../config/stored/shownValues.ts"
+import { hasPrivateKey } from "../../platform/pem.ts"
 import { Author } from "../Caller.ts"
 import { Refused } from "../faults.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import { jsonOf, type OtherNodes, whyRefused } from "../server/OtherNodes.ts"
 import { BackupPiece, type BackupsApi, type BackupStep, StepTaken } from "./api.ts"
-import { MemberBackup } from "./MemberBackup.ts"
+import { getsSecrets, MemberBackup } from "./MemberBackup.ts"
 
 const ownPartOf = oncePerNode((node) => new MemberBackup(node))
 
@@ -23,7 +25,9 @@ export const handlers: Handlers<typeof BackupsApi> = (node) => {
       const id = randomUUID()
       const taken = yield* Effect.onError(takeSnapshots(node, nodes, id), () => end(node, nodes, id))
       yield* logChange(node, "cluster: backup begun", { members: taken.length })
-      return { id, stores: taken.map(({ member, node, worker }) => ({ member, node, worker })) }
+      const stores = taken.map(({ member, node, worker }) => ({ member, node, worker }))
+      const left_out = (yield* getsSecrets) ? [] : secretsOf(node)
+      return { id, stores, ...(left_out.length === 0 ? {} : { left_out }) }
     }),
     read: Effect.fnUntraced(function* ({ params: { id, member }, query: { position = 0 } }) {
       const nodes = yield* cluster
@@ -35,6 +39,11 @@ export const handlers: Handlers<typeof BackupsApi> = (node) => {
     step: ({ params: { id }, payload: { step } }) => Effect.andThen(cluster, ownPartOf(node).take(id, step))
   }
 }
+
+const secretsOf = ({ builtIn, nodeSettings: { revisions: { latest } } }: ManagedNode): ReadonlyArray<string> => [
+  ...differenceOf(latest.values, withoutSecrets(latest.values)).map(({ key }) => key),
+  ...builtIn.uploads.all().filter(({ text }) => hasPrivateKey(text)).map(({ name }) => name)
+]
 
 const noCluster = new Refused({ message: "this node is in no cluster. Use emqttd store backup." })
 

@@ -54,7 +54,11 @@ export const draftChange = Effect.fnUntraced(function* (
   // The latest revision counts here, even if this node could not apply it.
   const { leftOut, loaded: before } = yield* usableSettings(base, [parent], () => Effect.succeed([]))
   const setKeys = restored === undefined ? changed.setKeys : [...restored.keys()]
-  const faults = [...changeFaults(before.settings, after.settings, setKeys), ...keptSecrets(changed, setKeys, leftOut)]
+  const faults = [
+    // `withStored` has guarded the secrets of the file, which no change can set again.
+    ...changeFaults(before.settings, after.settings, setKeys).filter(({ key }) => fixedAt(base, key) === undefined),
+    ...keptSecrets(changed, setKeys, leftOut)
+  ]
   return faults.length > 0 ? yield* invalid(faults) : { values: changed.values, setKeys, parent, before, after }
 })
 

@@ -1,7 +1,10 @@
 // Lists, stores, shows and deletes uploaded files.
 import { Effect } from "effect"
 import { X509Certificate } from "node:crypto"
+import { textsOf } from "../../config/guard/tablesOf.ts"
+import { settingAt } from "../../config/stored/keys.ts"
 import { describeCertificate } from "../../platform/dialTls.ts"
+import { hasPrivateKey } from "../../platform/pem.ts"
 import { blocksOf, readUpload, type Upload } from "../../access/uploads/Upload.ts"
 import { Invalid, Refused } from "../faults.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
@@ -35,7 +38,7 @@ export const handlers: Handlers<typeof FilesApi> = (node) => {
     }),
     show: Effect.fnUntraced(function* ({ params: { name } }) {
       const { text } = yield* find(name)
-      if (blocksOf(text).every(({ part }) => part !== "private_key")) return { name, content: text }
+      if (!hasPrivateKey(text)) return { name, content: text }
       return yield* new Refused({ message: `${name} has a private key, so nobody can read it` })
     }),
     remove: Effect.fnUntraced(function* ({ params: { name } }) {
@@ -49,9 +52,16 @@ export const handlers: Handlers<typeof FilesApi> = (node) => {
   }
 }
 
-const usersIn = ({ builtIn, currentSettings }: ManagedNode) => {
-  const named = builtIn.uploads.namedIn(currentSettings)
-  return (file: string): ReadonlyArray<string> => named.filter(({ name }) => name === file).map(({ key }) => key)
+/** A stored key counts even if this node does not apply it now. Other nodes may, and nobody could get a key back. */
+const usersIn = ({ builtIn, currentSettings, nodeSettings }: ManagedNode) => {
+  const inForce = builtIn.uploads.namedIn(currentSettings)
+  const stored = [...nodeSettings.revisions.latest.values].filter(([key]) => settingAt(key)?.codec.use?.kind === "pem")
+  return (file: string): ReadonlyArray<string> => [
+    ...new Set([
+      ...inForce.filter(({ name }) => name === file).map(({ key }) => key),
+      ...stored.filter(([, value]) => textsOf(value).some((text) => text.includes(file))).map(([key]) => key)
+    ])
+  ]
 }
 
 const certificateIn = (block: string): ListedFile["certificate"] => {

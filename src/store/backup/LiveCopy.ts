@@ -15,6 +15,8 @@ export interface CopyJob {
   readonly to: string
   /** The stores of all workers of the node. Their copies go to the same disk at the same time. */
   readonly files: ReadonlyArray<string>
+  /** False if the copy has to leave out stored secrets and private keys. */
+  readonly hasSecrets: boolean
 }
 
 export type CopyOrder = "hold" | "release" | "end"
@@ -43,8 +45,8 @@ export class LiveCopy {
   private copy: { readonly handle: number; readonly size: number } | undefined
   private isEnded = false
 
-  constructor(file: string, files: CopyJob["files"]) {
-    this.job = { file, to: `${file}.backup`, files }
+  constructor(file: string, options: Pick<CopyJob, "files" | "hasSecrets">) {
+    this.job = { file, to: `${file}.backup`, ...options }
     const url = threadUrl(import.meta.url, "./copierThread.ts", "./store/backup/copierThread.ts")
     this.thread = new Worker(url, { workerData: this.job })
     this.thread.on("message", (report: CopyReport) => this.hear(report))

@@ -13,7 +13,7 @@ import type { CopyJob, CopyOrder, CopyReport } from "./LiveCopy.ts"
 /** The member that leads the backup waits 2 s for the holds of the others. */
 const holdMillis = 3_000
 
-const { file, files, to }: CopyJob = workerData
+const { file, files, hasSecrets, to }: CopyJob = workerData
 
 const report = (message: CopyReport): void => parentPort?.postMessage(message, [])
 
@@ -65,6 +65,7 @@ const copy = async (): Promise<void> => {
   } finally {
     database.close()
   }
+  if (!hasSecrets) (await import("./removeSecrets.ts")).removeSecrets(to)
 }
 
 // LiveCopy.ts ends the thread after either report.
