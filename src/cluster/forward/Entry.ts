@@ -23,8 +23,11 @@ export const noGroupKeys: ReadonlyArray<string> = []
 export const toRoutes: Target = { routes: true, groups: noGroupKeys, hops: 0 }
 /** A message with this many hops goes to the queue of its group. Messages from another node's queue have them at once. */
 export const mostHops = 3
-/** This number marks a message that the members on its last node may not read. An absent member keeps it. */
-export const refusedHops = mostHops + 1
+/**
+ * This number marks a message that the members on its last node may not read. An absent member keeps it. Release 0.2.0
+ * counts up to 7, but only over nodes that have just lost their last member.
+ */
+export const refusedHops = 6
 
 /**
  * A gap key may stand where a target has the key of a shared group. It selects the sessions that have this gap
