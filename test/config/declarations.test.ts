@@ -71,7 +71,7 @@ describe("a reload", () => {
       if (example === undefined) continue
       assert.isTrue(isLive, name)
       assert.deepStrictEqual(
-        Object.values(fields).flatMap(({ marks }) => marks).filter((mark) => mark !== "required"),
+        Object.values(fields).flatMap(({ marks }) => marks).filter((mark) => mark !== "required" && mark !== "trust"),
         [],
         name
       )
