@@ -3,6 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterEach, expect, it } from "vitest"
+import { refusedHops } from "../../src/cluster/forward/Entry.ts"
+import { Message } from "../../src/mqtt/Message.ts"
 import { jobs, publishJobs, range, take } from "../support/groupMembers.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 
@@ -39,6 +41,7 @@ it.each(["the same", "another"])("the backlog outlives a stranger on %s node", {
   }
   await publishJobs(await a.connect(5, { username: "worker" }), range(1, 60))
   await until("b knows that all are away", () => b.remote.otherMembers.count(jobs).connected === 0)
+  await cluster.settled()
   const there = where === "another" ? b : a
   const stranger = await there.connect(5, { username: "stranger" })
   await stranger.subscribe(jobs, 1)
@@ -49,4 +52,16 @@ it.each(["the same", "another"])("the backlog outlives a stranger on %s node", {
   await cluster.settled()
   const got = await take(await worker(a, "three"), 60)
   expect(got.toSorted()).toEqual(range(1, 60).toSorted())
+})
+
+it("a refused message goes to a member that has connected while it was on its way", { timeout: 60_000 }, async () => {
+  const [a] = await start()
+  const [one, two] = [await worker(a, "one"), await worker(a, "two")]
+  for (const member of [one, two]) await member.subscribe(jobs, 1)
+  await one.disconnect()
+  await until("it is away", () => a.broker.sessions.get("one")?.connected === false)
+  const options = { topic: "jobs", payload: "1", qos: 1, retain: false, publisher: "p", properties: null } as const
+  const message = Message.make({ ...options, now: a.broker.services.scheduler.now })
+  a.remote.deliver(message, { routes: false, groups: [jobs], hops: refusedHops })
+  expect(await take(two, 1)).toEqual(["1"])
 })

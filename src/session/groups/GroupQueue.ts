@@ -135,7 +135,9 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   }
 
   keepForAbsent(message: Message): void {
-    const absent = this.services.router.share(this.key)?.routes.filter(isAbsent) ?? []
+    const { connected, group } = this.present()
+    // A member that has connected while the message was on its way may be able to read it.
+    const absent = group === undefined || connected > 0 ? [] : group.routes.filter(isAbsent)
     const keeper = absent.find(canKeep) ?? absent[0]
     if (keeper === undefined) return this.takeOver(message)
     keeper.subscriber.deliver(message, keeper)
