@@ -84,7 +84,7 @@ describe("etc/emqttd.toml", () => {
       table = /^#?\[{1,2}([a-z_.]+)\]{1,2}$/.exec(line)?.[1]?.replace(/^listeners\.(?:tcp|ws)$/, "listeners.*")
         .replace("bridges.cloud", "bridges.*")
         .replace("message_rules.temperatures", "message_rules.*").replace("sinks.database", "sinks.*")
-        .replace("plugin_settings.humidity", "plugin_settings.*") ?? table
+        .replace("plugin_settings.humidity", "plugin_settings.*").replace("streams.sensors", "streams.*") ?? table
       if (!isSetting.test(line)) continue
       documented.push(`${table}.${/^#([a-z0-9_]+)/.exec(line)?.[1]}`)
       assert.match(lines[index - 1] ?? "", /^# \S/, `line ${index + 1} has no explanation above it`)

@@ -47,9 +47,12 @@ describe.skipIf(opensslMissing)("an upload", () => {
   const nameOf = (content: string | Uint8Array, name = "ca.crt") =>
     Result.merge(Result.map(readUpload(name, Buffer.from(content)), (read) => read.name))
 
-  it("may be full of blanks", () => {
+  it("that is full of blanks does not hold up the broker", () => {
     const padded = pem("ca.crt").replace("\n", `\n${" ".repeat(60_000)}A${" ".repeat(60_000)}A`)
+    const before = process.cpuUsage()
     assert.match(nameOf(padded), /not a valid certificate/)
+    // A search that begins again at each blank takes several seconds of CPU.
+    assert.isBelow(process.cpuUsage(before).user, 1_000_000)
   })
 
   it("cannot be deleted while a stored key names it, even if this node ignores that key", async () => {
