@@ -80,13 +80,15 @@ describe("known callers", () => {
   })
 
   it("publish while a stranger holds the memory for bodies", async () => {
+    // An administrator has a reserve, so only the user has to displace the stranger.
+    assert.strictEqual(await statusOf("ann:pencil"), 200)
     const socket = connect(httpPort(broker), "127.0.0.1").on("error", () => {})
     sockets.push(socket)
     const refused = new Promise((resolve) => socket.once("data", resolve))
     socket.write(`POST /x HTTP/1.1\r\nHost: a\r\nContent-Length: ${1024 ** 2}\r\n\r\n${"x".repeat(1024 ** 2 - 1)}`)
     let isRefused = false
     void refused.then(() => isRefused = true)
-    do assert.strictEqual(await statusOf(long), 200)
+    do assert.deepStrictEqual([await statusOf(long), await statusOf("ann:pencil")], [200, 200])
     while (!isRefused)
     assert.include(String(await refused), "http.max_body_memory")
   })
