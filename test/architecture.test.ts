@@ -183,7 +183,7 @@ describe("the building", () => {
       )
     )
     const shared =
-      /^(?:mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|manage\/topicTree\/chartedNumber\.ts)/
+      /^(?:mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|manage\/topicTree\/chartedNumber\.ts|platform\/plainLetters\.ts)/
     assert.isNotEmpty(crossing)
     assert.deepStrictEqual(crossing.flatMap((file) => [...loadedWith(file)]).filter((file) => !shared.test(file)), [])
   })

@@ -35,7 +35,7 @@ export const bridgeFaults = ({ bridges }: Settings): ReadonlyArray<FaultAcross> 
     const other = names.get(name.toLowerCase())
     names.set(name.toLowerCase(), name)
     if (!/^[A-Za-z0-9_-]{1,64}$/.test(name)) {
-      found.push({ paths: [table], message: "a bridge's name has 1 to 64 letters, digits, - and _" })
+      found.push({ paths: [table], message: "a bridge's name has 1 to 64 letters a-z, digits, - and _" })
     } else if (other !== undefined) {
       found.push({
         paths: [table],
@@ -173,7 +173,8 @@ const filterFault = (
   { direction, filter, localPrefix, maxAgeMillis, remotePrefix }: BridgeTopic
 ): readonly [key: string, message: string] | undefined => {
   if (filter === "" && (localPrefix === "" || remotePrefix === "")) {
-    return ["filter", `missing: a filter such as "sensors/#", or both prefixes to give one topic another name`]
+    const otherWay = localPrefix + remotePrefix === "" ? "" : ", or both prefixes to give one topic another name"
+    return ["filter", `missing: a filter such as "sensors/#"${otherWay}`]
   }
   const shared = parseSharedFilter(localPrefix + filter)
   if (shared === undefined || shared.group !== undefined || shared.local) {

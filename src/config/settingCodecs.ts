@@ -73,10 +73,11 @@ export const describeValue = (value: unknown): string => {
 const adviceFor = (value: unknown): string =>
   typeof value === "string" && /[\b\f\n\r\t]/.test(value) ? ` (${backslashAdvice})` : ""
 
-/** `expected` is the text for errors. */
+/** `expected` is the text for errors, unless `faultOf` has a better one, which also begins with "expected". */
 export const codec = <A, Written>(
   expected: string,
-  parts: Omit<ValueCodec<A, Written>, "schema" | "isSecret"> & { readonly isSecret?: boolean }
+  parts: Omit<ValueCodec<A, Written>, "schema" | "isSecret"> & { readonly isSecret?: boolean },
+  faultOf?: (input: unknown) => string | undefined
 ): ValueCodec<A, Written> => {
   const { isSecret = false, read, write } = parts
   const schema = () =>
@@ -87,7 +88,8 @@ export const codec = <A, Written>(
           const value = read(input)
           if (value !== undefined) return Effect.succeed(value)
           const got = isSecret ? "something else" : describeValue(input) + adviceFor(input)
-          return Effect.fail(new SchemaIssue.InvalidValue({ message: `expected ${expected}, got ${got}` }))
+          const message = faultOf?.(input) ?? `expected ${expected}, got ${got}`
+          return Effect.fail(new SchemaIssue.InvalidValue({ message }))
         },
         encode: (value: A) => Effect.succeed<unknown>(write(value))
       })
@@ -263,6 +265,21 @@ export const addressText = (expected: string, accepts = hasNoNul): ValueCodec<st
   ...hiddenText(expected, accepts, shownAddress),
   use: { kind: "dial" }
 })
+
+const passwordFault = (input: unknown): string | undefined =>
+  typeof input === "string" && /^[^/]*\/\/[^/@:]*:.*@/s.test(input)
+    ? `expected an address without a password. Take the password out, and put it into the setting "password"`
+    : undefined
+
+/** The address of a table that has the setting `password` too. */
+export const addressWithoutPassword = (example: string, accepts = (_url: URL) => true): ValueCodec<string> => {
+  const expected = `an address without a password, as in "${example}"`
+  const isValid = (value: string) => {
+    const url = URL.parse(value)
+    return value === "" || (url?.password === "" && accepts(url))
+  }
+  return codec(expected, addressText(expected, isValid), passwordFault)
+}
 
 export const addressList = (expected: string): ValueCodec<ReadonlyArray<string>> => ({
   ...textList(expected, undefined, (list) => list.map(shownAddress)),

@@ -5,7 +5,7 @@ import type { Settings } from "./Settings.ts"
 export const streamFaults = ({ streams }: Settings): ReadonlyArray<FaultAcross> =>
   streams.flatMap(({ filters, name }) =>
     !/^[\w-]{1,64}$/.test(name)
-      ? { paths: [["streams", name]], message: "a stream's name has 1 to 64 letters, digits, - and _" }
+      ? { paths: [["streams", name]], message: "a stream's name has 1 to 64 letters a-z, digits, - and _" }
       : filters.length === 0
       ? { paths: [["streams", name, "filters"]], message: "a stream needs at least one topic filter" }
       : []

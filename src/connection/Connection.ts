@@ -584,7 +584,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     if (this.ending !== null) return
     this.ending = ending
     if (wasConnected) connectionLog.disconnected(this, ending)
-    else connectionLog.notAccepted(this, ending, this.attempt?.claimedId ?? "")
+    else connectionLog.notAccepted(this, ending, this.attempt?.claimedId ?? "", this.attempt?.names.userName)
   }
 
   /** Tells the session at once, before the client's next connection can arrive. A second call does nothing. */

@@ -152,12 +152,22 @@ const timedOut = (connection: Logged, phase: Phase, idleMillis: number): string 
   return what
 }
 
-/** Records the end of a connection without CONNACK. `claimedId` is the client id of its CONNECT; "" = none. */
-const notAccepted = ({ peer, services: { log: { history } } }: Logged, ending: Ending, claimedId: string): void => {
+const longestRecordedName = 256
+
+/** Records the end of a connection without CONNACK. The names are those of its CONNECT; "" = no client id. */
+const notAccepted = (
+  { peer, services: { log: { history } } }: Logged,
+  ending: Ending,
+  claimedId: string,
+  claimedName: string | undefined
+): void => {
   const address = peer.slice(0, peer.lastIndexOf(":"))
   if (ending === withoutDisconnect) {
     history.recordPeer(claimedId, address, { event: "disconnected", peer, reason: goneEarly })
-  } else history.recordPeer(claimedId, address, { event: "refused", peer, reason: ending.reason })
+  } else {
+    const userName = (claimedName?.length ?? 0) > longestRecordedName ? undefined : shownName(claimedName)
+    history.recordPeer(claimedId, address, { event: "refused", peer, userName, reason: ending.reason })
+  }
 }
 
 const goneEarly = "the client or the network closed the connection before the broker accepted the client"

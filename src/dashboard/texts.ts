@@ -206,7 +206,7 @@ export const texts = {
     },
     cut: (shown: string, all: string) => `the first ${shown} of ${all}`,
     showAll: "Show all",
-    save: "Save",
+    download: "Download",
     list: (count: number) => `[${counted(count, "item")}]`,
     object: (count: number) => `{${counted(count, "field")}}`
   },

@@ -329,6 +329,7 @@ export class MessageRules implements Extension {
       }
     }
     active.trouble = reason
+    active.retryAt = performance.now() + retryMillis
   }
 
   // --- sessions ----------------------------------------------------------------------------------------------------

@@ -11,6 +11,8 @@ export interface RuleStatus {
   readonly reason: string
   /** The words of the sink about its trouble. They may quote payloads. */
   readonly sinkAnswer: string | undefined
+  /** The sink is tried again within this time. Undefined unless the rule pauses after a failure. */
+  readonly retryMillis: number | undefined
   /** The mistakes of the rule, one line each. */
   readonly warnings: ReadonlyArray<string>
   /** "" = the results are published again. */

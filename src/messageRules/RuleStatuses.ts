@@ -15,6 +15,8 @@ export interface RuleHealth {
   trouble: string | undefined
   /** The words of the sink about its trouble. */
   answer?: string | undefined
+  /** The end of the pause after a failure, as a time of `performance.now()`. */
+  retryAt?: number
   fault: string | undefined
 }
 
@@ -58,6 +60,7 @@ export class RuleStatuses {
     const waiting = this.sessions.all().filter(({ ruleName }) => ruleName === name)
       .map((session) => this.waitingIn(session).look(session))
     const ages = waiting.flatMap(({ oldestMillis }) => oldestMillis ?? [])
+    const retryMillis = (health.retryAt ?? 0) - performance.now()
     const { discarded, tooLarge, ...counts } = tally
     return {
       name,
@@ -65,6 +68,7 @@ export class RuleStatuses {
       reason: fault ?? trouble ?? "",
       sink,
       sinkAnswer: answer,
+      retryMillis: retryMillis > 0 ? retryMillis : undefined,
       warnings,
       ...counts,
       unreadable: notices.unreadable,

@@ -1,8 +1,8 @@
-// Finds the placeholders of a message rule that are null for every message, because its SQL never gives their value.
-// Pure.
+// Finds the placeholders of a message rule that are null for every message, because its SQL never gives their value,
+// and the values that no placeholder takes. Pure.
 import { nearest } from "../config/suggest.ts"
 import { fieldsOf } from "./sql/fields.ts"
-import type { Path, Statement } from "./sql/Syntax.ts"
+import { allWithin, expressionsOf, type Path, type Statement } from "./sql/Syntax.ts"
 import type { Step } from "./sql/Value.ts"
 import type { Template } from "./template.ts"
 
@@ -46,3 +46,17 @@ export const templateMistakes = ({ paths, texts }: Template, statement: Statemen
   })),
   ...texts.some((text) => text.includes("${")) ? ["a ${ has no closing }, so it is no placeholder"] : []
 ]
+
+const mostChecked = 100
+
+/** One line for each selected value that nothing uses. That may be meant, so only the trial of a draft reports it. */
+export const unusedFields = ({ paths }: Template, { each, selections, where }: Statement): ReadonlyArray<string> => {
+  const selected = each?.selections ?? selections
+  const expressions = [...expressionsOf(selected), where, each?.condition].flatMap((one) => allWithin(one))
+  const read = new Set(expressions.flatMap((one) => one.kind === "name" ? [one.name] : []))
+  return selected.slice(0, mostChecked).flatMap((one) => {
+    if (one === "*" || paths.some((path) => overlap(path, one.path))) return []
+    const isStep = one.naming !== "none" && read.has(one.path[0])
+    return isStep ? [] : [`${shown(one.path)} is not written, because the template has no \${${shown(one.path)}}`]
+  })
+}

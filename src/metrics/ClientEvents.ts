@@ -27,6 +27,8 @@ export interface EventFacts {
   readonly event: EventName
   /** "address:port" of the client. */
   readonly peer?: string
+  /** The user name that a refused client has given. */
+  readonly userName?: string | undefined
   /** The reason as in the log. */
   readonly reason?: string | undefined
   readonly reasonCode?: number | undefined
@@ -70,8 +72,8 @@ const addressShare = 0.25
 /** A new event is compared with this many earlier events, because two reasons may alternate. */
 const comparedEvents = 3
 
-const textBytes = ({ by, peer, reason, topic }: EventFacts): number =>
-  2 * ((by?.length ?? 0) + (peer?.length ?? 0) + (reason?.length ?? 0) + (topic?.length ?? 0))
+const textBytes = ({ by, peer, reason, topic, userName }: EventFacts): number =>
+  2 * ((by?.length ?? 0) + (peer?.length ?? 0) + (reason?.length ?? 0) + (topic?.length ?? 0) + (userName?.length ?? 0))
 
 /** These events belong to one connection, so each of them keeps its own place. */
 const unmerged: ReadonlySet<EventName> = new Set([

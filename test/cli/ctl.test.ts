@@ -158,6 +158,17 @@ describe("emqttd ctl", () => {
     }
   )
 
+  it("names that do not fit into a path get an answer of one line", async () => {
+    const asked = [["users", "delete", ".."], ["keys", "delete", "."], ["keys", "add", ".."], ["clients", "kick", ".."]]
+    const answers = await Promise.all(asked.map((args) => ctl(...args, "--data", "node")))
+    assert.deepStrictEqual(answers.map(({ code, stderr }) => `${code} ${stderr}`), [
+      "1 emqttd: there is no user ..\n",
+      "1 emqttd: there is no key . in the store\n",
+      `1 emqttd: the name of a key cannot be "." or ".."\n`,
+      `1 emqttd: the name ".." does not fit into the address of a request\n`
+    ])
+  })
+
   it("acl: rules are added, listed in their order and removed", async () => {
     const notAsked = 'It has no effect yet: add { type = "built_in" } to authorization.sources'
     const stderr =

@@ -169,7 +169,7 @@ local_prefix = "x"
 })
 
 describe("refused before anything connects", () => {
-  const nothing = `missing: a filter such as "sensors/#", or both prefixes to give one topic another name`
+  const nothing = `missing: a filter such as "sensors/#"`
   it.each<readonly [fault: string, lines: ReadonlyArray<string>, topic?: string]>([
     [`bridges.b.addresses: missing: the address of the peer, as in ["mqtts://broker.example"]`, ["addresses = []"]],
     [
@@ -197,7 +197,11 @@ describe("refused before anything connects", () => {
       [`local_status_topic = "$SYS/a"`]
     ],
     [`bridges.b.topics.0.filter: ${nothing}`, [], "qos = 1"],
-    [`bridges.b.topics.0.filter: ${nothing}`, [], `filter = ""; local_prefix = "a"`],
+    [
+      `bridges.b.topics.0.filter: ${nothing}, or both prefixes to give one topic another name`,
+      [],
+      `filter = ""; local_prefix = "a"`
+    ],
     [`bridges.b.topics.0.filter: "a#" is not a valid topic filter`, [], `filter = "a#"`],
     [
       `bridges.b.topics.0.remote_prefix: "plant-1#" is not a valid topic filter; a prefix usually ends with "/"`,

@@ -2,7 +2,7 @@
 import { assert, it } from "@effect/vitest"
 import mqttPacket from "mqtt-packet"
 import { execFileSync } from "node:child_process"
-import { commandText, shortened, withMarks } from "../../src/dashboard/format/names.ts"
+import { commandText, invisibleInName, nameFor, shortened, withMarks } from "../../src/dashboard/format/names.ts"
 import { contentOf, differences } from "../../src/dashboard/format/payload.ts"
 import { publishPacket, readPackets } from "../../src/dashboard/testClient/packets.ts"
 
@@ -17,6 +17,11 @@ it("invisible characters get marks, and long names keep both ends", () => {
   assert.strictEqual(withMarks("a b\0\u2066\u00a0ü"), "a b[U+0000][U+2066][U+00A0]ü")
   assert.strictEqual(shortened("sensor-0000000017", 8), "sens…017")
   assert.isTrue(shortened("😀".repeat(20), 10).isWellFormed())
+})
+
+it("only the spaces at the ends of a name are marked, and a proposed name keeps its letters", () => {
+  assert.strictEqual("  a b\u200b ".replace(invisibleInName, "_"), "__a b__")
+  assert.deepStrictEqual(["sensors/küche 1", "Café/+/Größe"].map(nameFor), ["sensors_kueche_1", "cafe_groesse"])
 })
 
 it("the bytes of a payload decide how it is shown", () => {

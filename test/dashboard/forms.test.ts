@@ -49,6 +49,11 @@ describe("the forms of the dashboard", patient, () => {
     assert.isEmpty(await stored("listeners"))
 
     await ui.show("settings?open=queue.when_full")
+    await ui.confirm("Cancel")
+    assert.strictEqual(await form.getByLabel("Max connections").inputValue(), "many")
+    assert.include(ui.page.url(), "#listeners?open=tcp")
+    await ui.show("settings?open=queue.when_full")
+    await ui.confirm("Discard")
     await ui.sees("Set by emqttd.toml:1", form)
     assert.strictEqual(await form.locator("select").count(), 0)
   })
@@ -73,6 +78,7 @@ describe("the forms of the dashboard", patient, () => {
   it("keeps the entries if somebody else was faster, and shows that change", async () => {
     await ui.show("streams?form=new&filter=plant/%2B/state")
     await ui.enter({ "Max age": "2h" })
+    await ui.sees(/mosquitto_sub -h 127\.0\.0\.1 -p \d+ .*stream\/plant_state@1h/)
     await store({ "connection.receive_maximum": 9 })
     await ui.press("Save")
     await ui.sees("connection.receive_maximum", form.getByRole("alert"))
@@ -81,6 +87,46 @@ describe("the forms of the dashboard", patient, () => {
     await ui.sees("plant/+/state", ui.region("Streams"))
     await broker.api("POST", "publish", { topic: "plant/a/state", payload: "running", qos: 1 })
     assert.include(await ui.download("CSV", "link"), "running")
+  })
+
+  it("chooses the key of a certificate, keeps the order of the list, and does not offer the authority", async () => {
+    const made = [
+      await broker.api("POST", "certificates", { hosts: ["a"] }),
+      await broker.api("POST", "certificates", { hosts: ["b"] })
+    ]
+    await ui.show("listeners?form=new")
+    const field = (label: string) => form.getByLabel(label, { exact: true })
+    assert.strictEqual(await field("Port").getAttribute("placeholder"), "8883")
+    for (const { certificate, key } of made) {
+      await field("Certificate").selectOption(certificate)
+      await eventually("the key follows", async () => await field("Key").inputValue() === key)
+      const offered = await field("Key").locator("option").allTextContents()
+      assert.deepStrictEqual(offered, ["none", ...made.map((one) => one.key).toSorted()])
+    }
+    await ui.press("Cancel")
+    await ui.confirm("Discard")
+  })
+
+  it("marks the empty row of a bridge, and has Test beside Save on a narrow page", async () => {
+    await ui.show("bridges?form=new")
+    await ui.enter({ Addresses: `mqtt://127.0.0.1:${await freePort()}`, Filter: "a/#" })
+    await ui.press("Add a row")
+    await form.getByLabel("Filter").nth(1).and(form.locator("[aria-invalid=true]")).waitFor()
+    assert.strictEqual(await form.locator("[aria-invalid=true]").count(), 1)
+    await ui.page.setViewportSize({ width: 360, height: 900 })
+    await ui.press("Test", form.locator(".foot"))
+    await ui.sees("missing: a filter", ui.region("Connection test"))
+    await ui.page.setViewportSize({ width: 1440, height: 900 })
+    await ui.press("Cancel")
+    await ui.confirm("Discard")
+  })
+
+  it("says where the password of an address belongs", async () => {
+    await ui.show("rules?form=new&table=sinks")
+    await ui.enter({ URL: "postgres://ann:opensesame@127.0.0.1/plant" })
+    await ui.sees(`put it into the setting "password"`, faultAt("URL"))
+    await ui.press("Cancel")
+    await ui.confirm("Discard")
   })
 
   it("restores an earlier revision", async () => {
@@ -111,6 +157,7 @@ describe("the forms of the dashboard", patient, () => {
     const command = (await changeText()).replace("emqttd", commandText([brokerProgram.command, ...brokerProgram.args]))
     execFileSync("bash", ["-c", `${command} --data data`], { cwd: broker.folder, input: "opensesame\n" })
     await ui.open("Bridges")
+    await ui.confirm("Discard")
     await ui.press("cloud")
     assert.strictEqual(await form.getByLabel("Filter").inputValue(), "it's/#")
     assert.notInclude(await ui.page.locator("body").textContent(), "opensesame")

@@ -196,7 +196,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
     for (const name of ["large", "other"]) await retain(`old/${name}`, payload)
     await ui.show("topics?open=old/large")
     await ui.sees("the first 4 KiB of 7.8 KiB")
-    const [download] = await Promise.all([ui.page.waitForEvent("download"), ui.press("Save")])
+    const [download] = await Promise.all([ui.page.waitForEvent("download"), ui.press("Download")])
     assert.strictEqual(fs.readFileSync(await download.path(), "utf8"), payload)
     await ui.press("Show all", ui.details)
     await ui.sees("the end", ui.details)

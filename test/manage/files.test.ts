@@ -62,6 +62,16 @@ describe.skipIf(opensslMissing)("an upload", () => {
     assert.match((await adminCall(inner, "DELETE", `/api/v1/files/${name}`)).body?.message, /in use: auth_http\.ca/)
   })
 
+  it("with a key has the key id of its certificate, and of no other", async () => {
+    const inner = await start()
+    const listed = async (name: string) =>
+      (await adminCall(inner, "POST", "/api/v1/files", { name, content: pem(name) })).body
+    const { key_id } = await listed("server.key")
+    assert.isString(key_id)
+    assert.strictEqual((await listed("server.crt")).certificate.key_id, key_id)
+    assert.notStrictEqual((await listed("ca.crt")).certificate.key_id, key_id)
+  })
+
   it("has the same name in each encoding", () => {
     const text = pem("ca.crt")
     const forms = [

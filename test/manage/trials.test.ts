@@ -153,6 +153,11 @@ describe("a message rule", () => {
     assert.deepInclude(faults[0], { key: "sql", line: 2 })
     const { warnings } = await ruleTrial({ sql: `SELECT payload.t AS temp FROM "x"`, template: "${tmp}" })
     assert.match(warnings[0]?.message ?? "", /always null/)
+    const sql = `SELECT payload.t AS temp, payload.h AS wet, payload.k AS kind FROM "x" WHERE kind = 1`
+    const unused = await ruleTrial({ sql, template: "INSERT INTO t VALUES (${temp})" })
+    assert.deepStrictEqual(unused.warnings.map(({ message }) => message), [
+      "wet is not written, because the template has no ${wet}"
+    ])
   })
 
   it("says what is wrong with a given message, and shortens a long answer", async () => {

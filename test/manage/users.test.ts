@@ -3,6 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { DatabaseSync } from "node:sqlite"
 import * as path from "node:path"
+import { makeUser } from "../../src/access/users/makeUser.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { awaitBatch } from "../../src/store/awaitBatch.ts"
 import { adminCall } from "../support/adminCall.ts"
@@ -61,6 +62,22 @@ const broker = async (chosen: Chosen, run: (inner: InnerBroker) => Promise<void>
 }
 
 describe("built-in users", () => {
+  it(`cannot get the name "..", and a stored one can be deleted`, () =>
+    broker({}, async (inner) => {
+      assert.strictEqual((await adminCall(inner, "POST", "/api/v1/users/", { name: "..", password: "x" })).status, 409)
+      const { scram, users } = inner.broker.builtIn
+      users.put(await Effect.runPromise(makeUser("..", "x", false, scram.settings)))
+      assert.strictEqual((await adminCall(inner, "DELETE", "/api/v1/users?name=..&kick=true")).status, 204)
+      assert.isUndefined(users.find(".."))
+    }))
+
+  it("are named in the overview if they are refused", () =>
+    broker({}, async (inner) => {
+      await knock(inner, "nobody ", "x")
+      const { body } = await adminCall(inner, "GET", "/api/v1/attention")
+      assert.include(body.concerns[0].message, `(user "nobody ")`)
+    }))
+
   it("come in with their password alone, are changed and deleted while it runs, and are there after a restart", () =>
     broker({}, async (first) => {
       const { dataDir } = first.broker.services.settings.node

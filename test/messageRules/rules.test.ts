@@ -105,6 +105,7 @@ describe("a message rule", () => {
         const { state, stored } = statusOf(broker)
         return state === "troubled" && stored === 20
       })
+      await eventually("the status names the next attempt", () => statusOf(broker).retryMillis !== undefined)
       sink = file
       await broker.crash()
       await eventually("20 lines are in the file", () => linesOf(broker).length === 20)

@@ -1,6 +1,7 @@
 // Makes a user from a password: the hash, and the keys for each SCRAM mechanism that is offered.
 // Invariant: the CPU time is spent beside the event loop, and the password is neither stored nor passed on.
 import { Effect } from "effect"
+import { isDotName } from "../../platform/isDotName.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import { hashPassword } from "../authentication/passwords/verifyPassword.ts"
 import type { ScramSettings } from "../scram/Scram.ts"
@@ -19,6 +20,7 @@ const longestPassword = 1_024
 /** Returns the fault of the name or the password, or undefined if both are valid. */
 export const userFault = (name: string, password: string): string | undefined => {
   if (name === "") return "an empty name"
+  if (isDotName(name)) return `a name cannot be "." or ".."`
   if (Buffer.byteLength(name) > longestName) return "a name has at most 65,535 bytes"
   // A CONNECT cannot contain U+0000 or invalid Unicode.
   if (name.includes("\0") || !name.isWellFormed()) return "a name is text without U+0000"

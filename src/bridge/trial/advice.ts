@@ -7,6 +7,9 @@ import type { PeerTrial, StepFailed } from "./tryPeer.ts"
 
 type Tried = Pick<PeerTrial, "clientId" | "isBridgesOwn" | "settings">
 
+/** Only the command has flags and a user of its own. The dashboard asks over the API. */
+type Asker = "command" | "api"
+
 const tlsAdvice = (code: string, table: string): string => {
   if (code === "DEPTH_ZERO_SELF_SIGNED_CERT" || authorityUnknown.includes(code)) {
     return `If you trust it, save its certificate as a PEM file and name the file in ${table}.ca.`
@@ -25,22 +28,27 @@ const tlsAdvice = (code: string, table: string): string => {
   return `Check ${table}.certificate and ${table}.key.`
 }
 
-const connackAdvice = ({ code, reason }: StepFailed, table: string, { clientId, isBridgesOwn }: Tried): string => {
+const connackAdvice = (
+  { code, reason }: StepFailed,
+  table: string,
+  { clientId, isBridgesOwn }: Tried,
+  asker: Asker
+): string => {
   if (reason === certificateRequired) return `Set ${table}.certificate and ${table}.key.`
   if (code === reasonName(ReasonCode.BadUserNameOrPassword)) return `Check ${table}.username and ${table}.password.`
   if (code === reasonName(ReasonCode.ServerBusy) || code === reasonName(ReasonCode.ServerUnavailable)) {
     return "Try again later."
   }
   if (code === reasonName(ReasonCode.UseAnotherServer)) return `Check ${table}.addresses.`
-  const rights = code === ""
-    ? "Check the port, and what the peer allows this client"
-    : "Check what the peer allows this client"
-  return isBridgesOwn
-    ? `${rights}: the client id ${clientId}, the user name and the password.`
-    : `${rights}. If it accepts only the client id of the bridge, add --same-id. That disconnects the running bridge.`
+  const port = code === "" ? "the port, " : ""
+  const login = `Check ${port}${table}.username and ${table}.password, and what the peer allows the client ${clientId}.`
+  if (isBridgesOwn) return login
+  return asker === "command"
+    ? `${login} If it accepts only the client id of the bridge, add --same-id. That disconnects the running bridge.`
+    : `${login} The bridge itself has another client id than this test.`
 }
 
-export const adviceFor = (failure: StepFailed, trial: Tried): string => {
+export const adviceFor = (failure: StepFailed, trial: Tried, asker: Asker = "command"): string => {
   const { code, step } = failure
   const table = `bridges.${trial.settings.name}`
   if (code === reasonName(ReasonCode.PacketTooLarge)) {
@@ -49,7 +57,9 @@ export const adviceFor = (failure: StepFailed, trial: Tried): string => {
   if (code === dialRefusedCode) return `Check ${table}.addresses, or ask the operator of this broker about [outbound].`
   switch (step) {
     case "settings":
-      return `Check the settings of ${table}, and run this command as the user of the broker.`
+      return `Check the settings of ${table}${
+        asker === "command" ? ", and run this command as the user of the broker" : ""
+      }.`
     case "name":
       return code === "EAI_AGAIN"
         ? "Check the network and the name servers of this machine."
@@ -65,7 +75,7 @@ export const adviceFor = (failure: StepFailed, trial: Tried): string => {
         ? `Check the path in ${table}.addresses. Many brokers use /mqtt.`
         : "Check that this port of the peer accepts MQTT over WebSocket."
     case "connack":
-      return connackAdvice(failure, table, trial)
+      return connackAdvice(failure, table, trial, asker)
     case "suback":
       return `Allow the client to subscribe to it at the peer, or change ${table}.topics. Some peers close the connection instead of a refusal.`
     case "publish":

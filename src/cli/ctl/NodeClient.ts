@@ -6,6 +6,7 @@ import { HttpClient, HttpClientError, HttpClientResponse } from "effect/http"
 import { HttpApiClient } from "effect/http-api"
 import { Api } from "../../manage/Api.ts"
 import { Invalid, NotFound, Refused } from "../../manage/faults.ts"
+import { isDotName } from "../../platform/isDotName.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } from "./askWorkers.ts"
 import { overHttp, RemoteFailed, type RemoteNode } from "./remoteNode.ts"
@@ -26,6 +27,23 @@ const makeApi = (baseUrl: string) =>
 
 type ApiClient = Effect.Success<ReturnType<typeof makeApi>>
 
+type Endpoints = Record<string, (request?: { readonly params?: object }) => Effect.Effect<unknown, Invalid>>
+
+/** The client of Effect would throw if a parameter of the path is "." or "..". */
+const refuseDotNames = (api: ApiClient): ApiClient => {
+  for (const endpoints of Object.values<object>(api) as Array<Endpoints>) {
+    for (const [key, send] of Object.entries(endpoints)) {
+      endpoints[key] = (request) => {
+        const name: string | undefined = Object.values(request?.params ?? {}).find(isDotName)
+        return name === undefined
+          ? send(request)
+          : Effect.fail(new Invalid({ message: `the name "${name}" does not fit into the address of a request` }))
+      }
+    }
+  }
+  return api
+}
+
 export type ApiCall<A, E> = (api: ApiClient) => Effect.Effect<A, E>
 
 export class NodeClient {
@@ -43,7 +61,7 @@ export class NodeClient {
     this.remote = "url" in node ? node : undefined
     this.url = this.remote?.url
     this.workers = Array.map("url" in node ? Array.of(node.url) : node, (socket, at) => ({ worker: at + 1, socket }))
-    this.api = Effect.runSync(Effect.cached(makeApi(this.url ?? "http://localhost")))
+    this.api = Effect.runSync(Effect.cached(Effect.map(makeApi(this.url ?? "http://localhost"), refuseDotNames)))
   }
 
   get hasWorkers(): boolean {

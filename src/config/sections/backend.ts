@@ -1,15 +1,21 @@
 // The settings that all databases have in common: address, TLS, number of connections, time limits and pauses. Used by
 // auth_postgres, auth_mysql, auth_redis and auth_ldap.
-import { addressText, choice, duration, integer, pemFile, secret, text, trueOrFalse } from "../settingCodecs.ts"
+import {
+  addressWithoutPassword,
+  choice,
+  duration,
+  integer,
+  pemFile,
+  secret,
+  text,
+  trueOrFalse
+} from "../settingCodecs.ts"
 import { setting, type ValuesOf } from "../table.ts"
 import type { Dialling } from "./outbound.ts"
 
 /** The codec of `url`, which each database declares with its own explanation. */
 export const address = (schemes: ReadonlyArray<string>, example: string) =>
-  addressText(`an address without a password, as in "${example}"`, (value) => {
-    const url = URL.parse(value)
-    return value === "" || (url?.password === "" && schemes.includes(url.protocol.slice(0, -1)))
-  })
+  addressWithoutPassword(example, ({ protocol }) => schemes.includes(protocol.slice(0, -1)))
 
 export const backendFields = {
   password: setting("password", secret, "")`

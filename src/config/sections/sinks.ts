@@ -1,7 +1,7 @@
 // `[sinks.<name>]`: where message rules write their results, such as a database or a web service. Several rules can use
 // one sink.
 import {
-  addressText,
+  addressWithoutPassword,
   choice,
   duration,
   filePath,
@@ -18,18 +18,11 @@ import type { Dialling } from "./outbound.ts"
 export const sinkTypes = ["postgres", "mysql", "influx", "redis", "http", "file"] as const
 export type SinkType = (typeof sinkTypes)[number]
 
-/** The password has a setting of its own, so an address may be shown. */
-const isAddress = (value: string): boolean => {
-  if (value === "") return true
-  if (!URL.canParse(value)) return false
-  return new URL(value).password === ""
-}
-
 const fields = {
   type: setting("type", choice(sinkTypes), "postgres", "required", "trust")`
     "postgres" (also Timescale), "mysql" (also MariaDB), "influx" (also other databases that read its line protocol),
     "redis", "http" or "file". Required.`,
-  url: setting("url", addressText("an address without a password", isAddress), "")`
+  url: setting("url", addressWithoutPassword("postgres://user@host/database"), "")`
     The address, without a password: "postgres://user@host/database", "mysql://user@host/database", "redis://host",
     "http://host:8086/api/v2/write?org=o&bucket=b" for InfluxDB, or the address of a web service.`,
   password: setting("password", secret, "")`

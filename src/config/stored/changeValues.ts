@@ -74,7 +74,7 @@ const isKnown = (key: string): boolean =>
 const unknownKey = (whole: string): KeyFault => {
   const key = whole.length > 200 ? `${whole.slice(0, 200)}…` : whole
   if (!isWellFormed(key)) {
-    return { key, message: "expected names of up to 64 letters, digits, - and _, with dots between them" }
+    return { key, message: "expected names of up to 64 letters a-z, digits, - and _, with dots between them" }
   }
   if (isKnown(key)) return { key, message: "this is a table; name one of its keys" }
   const suggestion = suggestionFor(key.split("."))

@@ -1,7 +1,7 @@
 // The keys of the HTTP API. The secret of a new key is shown once.
 import { useState } from "preact/hooks"
 import type { AddedKey, KeysPage } from "../../manage/keys/api.ts"
-import { inPath, withQuery } from "../state/api.ts"
+import { removalPath, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -60,7 +60,7 @@ export const Keys = () => {
                   words={t.remove}
                   subject={name}
                   isDangerous
-                  run={() => change("DELETE", `keys/${inPath(name)}`)}
+                  run={() => change("DELETE", removalPath("keys", name))}
                 />
               )
           }

@@ -1,6 +1,6 @@
 // The MQTT users in the store of the broker.
 import type { UsersPage } from "../../manage/users/api.ts"
-import { inPath, withQuery } from "../state/api.ts"
+import { inPath, removalPath, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -76,7 +76,7 @@ const Actions = ({ name }: { readonly name: string }) => (
       words={t.remove}
       subject={name}
       isDangerous
-      run={(field) => change("DELETE", `users/${inPath(name)}?kick=${field("kick") !== ""}`)}
+      run={(field) => change("DELETE", removalPath("users", name, { kick: String(field("kick") !== "") }))}
     >
       <Check label={t.kick} name="kick" defaultChecked />
     </Action>

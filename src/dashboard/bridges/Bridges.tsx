@@ -3,7 +3,7 @@ import type { BridgesList, ListedBridge } from "../../manage/bridges/api.ts"
 import { AddButton, FormLink, ListOrForm } from "../forms/ListOrForm.tsx"
 import { inPath } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
-import { countsText, State } from "../system/State.tsx"
+import { Counts, State } from "../system/State.tsx"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
@@ -47,7 +47,7 @@ const List = () => {
           { title: t.out, kind: "number minor", cell: (row) => row.out_per_second },
           { title: t.in, kind: "number minor", cell: (row) => row.in_per_second },
           { title: c.waiting, kind: "number", cell: (row) => row.queued_messages },
-          { title: c.dropped, kind: "minor", cell: (row) => countsText(row.dropped) },
+          { title: c.dropped, kind: "number minor", cell: (row) => <Counts of={row.dropped} /> },
           { title: c.actions, kind: "actions", cell: actionFor }
         ]}
       />

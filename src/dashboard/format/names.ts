@@ -1,7 +1,11 @@
 // Prepares untrusted text for the page and for the shell.
+import { plainLetters } from "../../platform/plainLetters.ts"
 
 /** Control, direction and zero-width characters, and all spaces but the usual one. */
 export const invisible = /((?! )[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}])/gu
+
+/** In a name, the spaces at its ends are invisible too. */
+export const invisibleInName = new RegExp(`((?<=^ *) | (?= *$)|${invisible.source.slice(1, -1)})`, "gu")
 
 export const markOf = (character: string): string =>
   `U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0")}`
@@ -29,4 +33,4 @@ export const commandText = (words: ReadonlyArray<string>): string => words.map(q
 
 /** Proposes the name of a stream or a message rule, such as "plant_boiler" for the topic filter "plant/+/boiler". */
 export const nameFor = (filter: string): string =>
-  filter.toLowerCase().match(/[a-z\d]+/g)?.slice(0, 4).join("_").slice(0, 40) ?? "messages"
+  plainLetters(filter).match(/[a-z\d]+/g)?.slice(0, 4).join("_").slice(0, 40) ?? "messages"

@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks"
 import { texts } from "../texts.ts"
 import type { ControlProps } from "./ControlProps.ts"
-import { type Entry, hidden, isEmpty, isPassword, linesOf, type Row, textOf } from "./draft.ts"
+import { type Entry, hidden, isBlank, isEmpty, isPassword, linesOf, type Row, textOf } from "./draft.ts"
 import { PemFile } from "./PemFile.tsx"
 
 const t = texts.editor
@@ -88,7 +88,7 @@ const Choices = ({ chosen, declaration, enter, ties }: ControlProps & { readonly
 const usualColumns = 3
 
 const Rows = (
-  { declaration: { fields = [] }, enter, rows, ties }: ControlProps & { readonly rows: ReadonlyArray<Row> }
+  { declaration: { fields = [] }, enter, faultyParts, rows, ties }: ControlProps & { readonly rows: ReadonlyArray<Row> }
 ) => {
   const [showsAll, setShowsAll] = useState(rows.some((row) => fields.slice(usualColumns).some(({ key }) => row[key])))
   const shown = showsAll ? fields : fields.slice(0, usualColumns)
@@ -98,6 +98,9 @@ const Rows = (
         <div key={at} class="fields">
           {shown.map((field, column) => {
             const id = `${ties.id}-${at}-${column}`
+            const isSuspect = column === 0 && (rows.length === 1 || isBlank([row]))
+            const isInvalid = faultyParts?.includes(`${at}.${field.key}`) ||
+              (isSuspect && ties["aria-invalid"] === true)
             const update = (entry: Entry) =>
               enter(rows.map((one) => one === row ? { ...row, [field.key]: String(entry) } : one))
             return (
@@ -107,7 +110,7 @@ const Rows = (
                   declaration={field}
                   entry={row[field.key] ?? ""}
                   fallback={field.default}
-                  ties={{ id, "aria-invalid": rows.length === 1 && column === 0 && ties["aria-invalid"] === true }}
+                  ties={{ id, "aria-invalid": isInvalid }}
                   enter={update}
                 />
               </div>

@@ -5,10 +5,11 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks"
 import type { ConfigChanged, ConfigDiff } from "../../manage/config/api.ts"
 import type { KeyFault } from "../../manage/faults.ts"
 import { ask, mayChange, messageOf, Refusal } from "../state/api.ts"
-import { go, route } from "../state/route.ts"
+import { go, guardRoute, route } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Command } from "../widgets/Copy.tsx"
+import { question } from "../widgets/Dialog.tsx"
 import { Switch } from "../widgets/Form.tsx"
 import { Fault } from "../widgets/notices.tsx"
 import { Text } from "../widgets/Text.tsx"
@@ -18,6 +19,7 @@ import { Differences } from "./Differences.tsx"
 import { type Basis, type Change, changeOf, type Draft, isWithin, namesOf, pathOf } from "./draft.ts"
 import { faultsContext } from "./Fields.tsx"
 import { type Confirmation, Effects, saveChange } from "./saveChange.tsx"
+import { TestShortcut } from "./Tester.tsx"
 import { useTrial } from "./useTrial.ts"
 
 const t = texts.editor
@@ -48,6 +50,9 @@ const faultsOf = (thrown: unknown): ReadonlyArray<KeyFault> => {
     ? thrown.faults
     : [{ key: "", message: messageOf(thrown) }]
 }
+
+const askToLeave = (leave: () => void): void =>
+  question.set({ words: t.leave, isDangerous: true, isQuiet: true, run: leave })
 
 export const Editor = ({ children, drafts, isWaiting = false, only, removal, testers, title }: Props) => {
   const basis = useBasis()
@@ -84,12 +89,23 @@ export const Editor = ({ children, drafts, isWaiting = false, only, removal, tes
     if (attempt !== undefined) form.current?.querySelector<HTMLElement>("[aria-invalid=true]")?.focus()
   }, [attempt])
 
+  // The proposals for a new table are no loss.
+  const isUnsaved = isWritable && isChanged && drafts.some(({ isNew, isTouched }) => isTouched || !isNew)
+  useLayoutEffect(() => {
+    guardRoute(isUnsaved ? askToLeave : undefined)
+    return () => guardRoute(undefined)
+  }, [isUnsaved])
+
   const close = () => go(route.value.part)
+  const closeSaved = () => {
+    guardRoute(undefined)
+    close()
+  }
   const save = async (wanted: Change, asks?: Confirmation) => {
     setBusy(true)
     setMissed(undefined)
     try {
-      await saveChange({ ...wanted, revision }, { asks, onSaved: () => basis.renew().finally(close) })
+      await saveChange({ ...wanted, revision }, { asks, onSaved: () => basis.renew().finally(closeSaved) })
     } catch (thrown) {
       if (thrown instanceof Refusal && thrown.code === "outdated") await catchUp()
       else setAttempt({ entries, thrown })
@@ -154,6 +170,7 @@ export const Editor = ({ children, drafts, isWaiting = false, only, removal, tes
               )}
               <div class="buttons">
                 <button type="button" onClick={close}>{texts.page.cancel}</button>
+                <TestShortcut />
                 <button class="primary" disabled={!isChanged || isWaiting} aria-disabled={isBusy}>{t.save}</button>
               </div>
             </div>

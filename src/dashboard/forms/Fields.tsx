@@ -19,10 +19,10 @@ export const faultsContext = createContext({ faults: [] as ReadonlyArray<KeyFaul
 
 const useFaults = (draft: OpenDraft) => {
   const { faults, isAttempted } = useContext(faultsContext)
-  return (name: string): ReadonlyArray<string> =>
+  return (name: string): ReadonlyArray<KeyFault> =>
     draft.isNew && !isAttempted && !draft.isEntered(name)
       ? []
-      : faults.filter(({ key }) => isWithin(key, `${pathOf(draft)}.${name}`)).map(({ message }) => message)
+      : faults.filter(({ key }) => isWithin(key, `${pathOf(draft)}.${name}`))
 }
 
 interface RowProps {
@@ -129,9 +129,14 @@ export const SettingField = (
       </Explanation>
     </>
   )
-  const enter = (next: ControlProps["entry"]) => of.enter({ [name]: next })
+  const enter: ControlProps["enter"] = (next, others) => of.enter({ ...others, [name]: next })
+  const faultyParts = found.map((fault) => fault.key.slice(key.length + 1))
   return (
-    <FieldRow label={label ?? labelOf(name)} faults={faults.length > 0 ? faults : found} help={help}>
+    <FieldRow
+      label={label ?? labelOf(name)}
+      faults={faults.length > 0 ? faults : [...new Set(found.map(({ message }) => message))]}
+      help={help}
+    >
       {(ties) => {
         if (isLocked) {
           return (
@@ -140,7 +145,7 @@ export const SettingField = (
             </output>
           )
         }
-        const props = { declaration, entry, example, fallback, ties, enter }
+        const props = { declaration, entry, example, fallback, faultyParts, ties, enter }
         return control ? control(props) : <Control {...props} />
       }}
     </FieldRow>

@@ -20,6 +20,9 @@ const pemContents: ReadonlyMap<string, ListedFile["contains"][number]> = new Map
   ["crl", "revocation_list"]
 ])
 
+/** This file has the key with which the broker signs its certificates. */
+export const isOwnAuthority = ({ name }: ListedFile): boolean => name.startsWith("emqttd-authority-")
+
 /** The broker takes far less. This limit keeps the page from reading a file that was chosen by mistake. */
 const mostBytes = 512 * 1024
 
@@ -34,20 +37,29 @@ export const PemFile = ({ declaration: { key }, enter, entry, ties }: ControlPro
   const [fault, setFault] = useState<string>()
   const files = useLive<FilesList>("files").value?.files ?? []
   const wanted = pemContents.get(key)
-  const fitting = files.filter(({ contains }) => wanted === undefined || contains.includes(wanted))
+  const offered = key === "certificate" || key === "key" ? files.filter((file) => !isOwnAuthority(file)) : files
+  const fitting = offered.filter(({ contains }) => wanted === undefined || contains.includes(wanted))
   const certificate = key === "key" ? undefined : files.find(({ name }) => name === entry)?.certificate
+  /** The key follows its certificate. */
+  const select = (name: string, file = files.find((one) => one.name === name)) => {
+    const id = key === "certificate" ? file?.certificate?.key_id : undefined
+    const partner = id && [file, ...offered].find((one) => one?.key_id === id)
+    enter(name, partner ? { key: partner.name } : {})
+  }
   const choose = (input: HTMLInputElement) => {
     const file = input.files?.[0]
     setFault(undefined)
-    if (file !== undefined) upload(file).then(({ name }) => enter(name), (thrown) => setFault(messageOf(thrown)))
+    if (file !== undefined) {
+      upload(file).then((stored) => select(stored.name, stored), (thrown) => setFault(messageOf(thrown)))
+    }
     // The browser would not report the same file again.
     input.value = ""
   }
   return (
     <>
       <div class="with-button">
-        <select {...ties} value={entry} onChange={(event) => enter(event.currentTarget.value)}>
-          {[...new Set(["", entry, ...fitting.map(({ name }) => name)])].map((name) => (
+        <select {...ties} value={entry} onChange={(event) => select(event.currentTarget.value)}>
+          {[...new Set(["", ...fitting.map(({ name }) => name), entry])].map((name) => (
             <option key={name} value={name}>{withMarks(name) || texts.editor.noChoice}</option>
           ))}
         </select>

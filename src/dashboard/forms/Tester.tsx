@@ -18,12 +18,16 @@ interface Props<Answer> {
   readonly of: Draft
   /** Further fields of the request. */
   readonly more?: object
+  /** True if a field that the request leaves out has a fault. Then the test cannot pass. */
+  readonly hasFault?: boolean | undefined
   readonly children: (answer: Answer) => ComponentChildren
 }
 
-export const Tester = <Answer extends { readonly ok: boolean }>({ children, more, of, path, words }: Props<Answer>) => {
+export const Tester = <Answer extends { readonly ok: boolean }>(
+  { children, hasFault, more, of, path, words }: Props<Answer>
+) => {
   const body = { name: of.name, ...changeOf(useBasis(), [of]), ...more }
-  const asked = JSON.stringify(body)
+  const asked = JSON.stringify([body, hasFault])
   const [last, setLast] = useState<{ readonly asked: string; readonly answer?: Answer; readonly fault?: string }>()
   const [isBusy, setBusy] = useState(false)
   const run = async () => {
@@ -40,21 +44,33 @@ export const Tester = <Answer extends { readonly ok: boolean }>({ children, more
     if (isBusy) return <Badge tone="idle">{t.running}</Badge>
     if (last === undefined) return null
     if (last.asked !== asked) return <Badge tone="idle">{t.outdated}</Badge>
-    return last.answer?.ok ? <Badge tone="good">{t.passed}</Badge> : <Badge tone="bad">{t.failed}</Badge>
+    return last.answer?.ok && !hasFault ? <Badge tone="good">{t.passed}</Badge> : <Badge tone="bad">{t.failed}</Badge>
   }
   const tools = (
     <>
       <span role="status">{verdict()}</span>
-      <button aria-disabled={isBusy} onClick={() => isBusy || run()}>{t.run}</button>
+      <button class="run-test" aria-disabled={isBusy} onClick={() => isBusy || run()}>{t.run}</button>
     </>
   )
   return (
     <Card title={words.title} tools={tools}>
       {last === undefined && <p class="inset quiet small">{words.hint}</p>}
       <Fault of={last?.fault} />
+      {last?.answer && hasFault && <Fault of={t.faultyForm} />}
       {last?.answer && children(last.answer)}
     </Card>
   )
+}
+
+/** On a narrow page the tester is below the form, so this button stands beside "Save". */
+export const TestShortcut = () => {
+  const run = () => {
+    const button = document.querySelector<HTMLElement>(".run-test")
+    button?.scrollIntoView({ block: "center" })
+    button?.focus()
+    button?.click()
+  }
+  return <button type="button" class="test-shortcut" onClick={run}>{t.run}</button>
 }
 
 export const Steps = ({ of }: { readonly of: ReadonlyArray<TrialStep> }) => (

@@ -78,6 +78,7 @@ export const useDraft = (
     table,
     name: name ?? typedName ?? freeName(basis, kind, proposal.name ?? table.example ?? ""),
     isNew: name === undefined,
+    isTouched: typedName !== undefined || Object.keys(entered).length > 0,
     entries: { ...proposal.entries, ...entered }
   }
   return {

@@ -22,10 +22,11 @@ export const formTexts = {
     fixed: (origin: string) => `Set by ${origin}. Change it there, or remove it there to change it here.`,
     fileOnly: "Only the settings file, the environment or a flag can set this.",
     notForViewers: "Only administrators can change settings.",
-    wrongName: "A name needs letters, digits, - or _, and has nothing else.",
+    wrongName: "A name has only the letters a–z and A–Z, digits, - and _.",
     takenName: "This name is in use.",
     outdated:
       "Nothing was saved, because somebody has changed these settings meanwhile. Check your entries, and save again.",
+    leave: { verb: "Discard", title: "Discard your entries?", effect: "They are not saved yet." },
     unknown: "Not in the settings",
     noTable: (path: string) => `The settings have no table [${path}].`,
     change: "This change",
@@ -52,6 +53,7 @@ export const formTexts = {
     passed: "Passed",
     failed: "Failed",
     outdated: "Changed since",
+    faultyForm: "The form has a fault. Correct the red field, and test again.",
     steps: new Map([
       ["settings", "Settings"],
       ["name", "Name"],
@@ -123,6 +125,7 @@ export const formTexts = {
     refused: "Refused",
     retry: (count: number) => ({ verb: "Retry", title: `Try ${counted(count, "refused result")} again?` }),
     remove: { verb: "Remove", title: "Remove this message rule?", effect: keepsQueue },
+    nextAttempt: (span: string) => `The broker tries again within ${span}.`,
     target: "Write results to",
     targets: { sink: (name: string) => `the sink ${name}`, newSink: "a new sink", topic: "another topic" },
     table: "Table",

@@ -1,6 +1,7 @@
 // The certificates and keys in the store. The card is hidden while there are none.
 import type { Certificates } from "../../manage/certificates/api.ts"
 import type { FilesList, ListedFile } from "../../manage/files/api.ts"
+import { isOwnAuthority } from "../forms/PemFile.tsx"
 import { inPath } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
@@ -27,16 +28,14 @@ const contentOf = ({ certificate, contains }: ListedFile): string =>
   contains.map((one) => t.contents[one]).join(", ") +
   (certificate ? `: ${certificate.names.join(", ") || certificate.subject}` : "")
 
-/** Clients trust it, so the page does not offer to delete it. */
-const isOwnAuthority = ({ name }: ListedFile): boolean => name.startsWith("emqttd-authority-")
-
-const actionFor = ({ name, used_by }: ListedFile) =>
-  used_by.length === 0 && (
+/** Clients trust the authority, so the page does not offer to delete it. */
+const actionFor = (file: ListedFile) =>
+  file.used_by.length === 0 && !isOwnAuthority(file) && (
     <Action
       words={t.remove}
-      subject={name}
+      subject={file.name}
       isDangerous
-      run={() => change("DELETE", `files/${inPath(name)}`)}
+      run={() => change("DELETE", `files/${inPath(file.name)}`)}
     />
   )
 
@@ -62,7 +61,7 @@ export const Files = () => {
           },
           { title: c.expires, cell: ({ certificate }) => certificate && <Time at={certificate.expires_at} /> },
           { title: t.usedBy, cell: (row) => row.used_by.join(", ") || "–" },
-          { title: c.actions, kind: "actions", cell: (row) => !isOwnAuthority(row) && actionFor(row) }
+          { title: c.actions, kind: "actions", cell: actionFor }
         ]}
       />
     </Card>

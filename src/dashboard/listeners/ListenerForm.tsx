@@ -2,10 +2,10 @@
 import { useState } from "preact/hooks"
 import type { CertificateMade, Certificates } from "../../manage/certificates/api.ts"
 import { type OpenDraft, useBasis, useDraft } from "../forms/basis.tsx"
-import { plainText } from "../forms/Control.tsx"
+import { Control, plainText } from "../forms/Control.tsx"
 import { type Basis, pathOf } from "../forms/draft.ts"
 import { Editor } from "../forms/Editor.tsx"
-import { FieldRow, Fields, MoreFields, NameField } from "../forms/Fields.tsx"
+import { FieldRow, Fields, MoreFields, NameField, SettingField } from "../forms/Fields.tsx"
 import type { FormProps } from "../forms/ListOrForm.tsx"
 import { messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
@@ -30,17 +30,23 @@ export const ListenerForm = ({ name }: FormProps) => {
     return { name: type, entries: { type, port: String(freePort(basis, type)) } }
   })
   const type = listener.text("type")
-  const usual = ["address", "port", ...type.startsWith("ws") ? ["path"] : [], ...listener.isNew ? [] : ["enabled"]]
+  const usual = [...type.startsWith("ws") ? ["path"] : [], ...listener.isNew ? [] : ["enabled"]]
   const forTls = type === "tls" || type === "wss" ? ["certificate", "key"] : []
   const isFixed = basis.config.fixed.some(({ key }) => forTls.some((one) => key === `${pathOf(listener)}.${one}`))
   return (
     <Editor title={name === undefined ? t.new : t.one(name)} drafts={[listener]} removal={t.remove}>
       <Fields of={listener} names={["type"]} />
       <NameField of={listener} />
+      <SettingField of={listener} name="address" />
+      <SettingField
+        of={listener}
+        name="port"
+        control={(props) => <Control {...props} fallback={usualPorts.get(type) ?? props.fallback} />}
+      />
       <Fields of={listener} names={usual} />
       {forTls.length > 0 && basis.isWritable && !isFixed && <NewCertificate of={listener} />}
       <Fields of={listener} names={forTls} />
-      <MoreFields of={listener} besides={["type", ...usual, ...forTls]} />
+      <MoreFields of={listener} besides={["type", "address", "port", ...usual, ...forTls]} />
     </Editor>
   )
 }

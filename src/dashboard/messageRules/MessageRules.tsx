@@ -6,7 +6,7 @@ import { inPath } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
-import { countsText } from "../system/State.tsx"
+import { Counts } from "../system/State.tsx"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
@@ -79,7 +79,7 @@ const Lists = () => {
             { title: t.written, kind: "number minor", cell: (row) => row.written },
             { title: c.waiting, kind: "number", cell: (row) => row.stored },
             { title: t.refused, kind: "number minor", cell: (row) => row.set_aside },
-            { title: c.dropped, kind: "minor", cell: (row) => countsText(row.dropped) },
+            { title: c.dropped, kind: "number minor", cell: (row) => <Counts of={row.dropped} /> },
             { title: c.actions, kind: "actions", cell: actionFor }
           ]}
         />

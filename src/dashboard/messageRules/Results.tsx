@@ -17,6 +17,16 @@ export type Example = NonNullable<RuleDraft["messages"]>[number]
 export const remarkText = ({ column, line, message }: RuleRemark): string =>
   line ? texts.messageRules.place(line, column ?? 1, message) : message
 
+export const Warnings = ({ of = [] }: { readonly of: ReadonlyArray<RuleRemark> | undefined }) => (
+  <>
+    {of.map(remarkText).map((warning) => (
+      <p key={warning} class="note warn">
+        <Text of={warning} />
+      </p>
+    ))}
+  </>
+)
+
 interface Props {
   readonly trial: Trial<RuleTrial>
   readonly onExample: (example: Example | undefined) => void
@@ -34,11 +44,7 @@ export const Results = ({ onExample, trial: { fault, value } }: Props) => {
     value === undefined ? texts.page.loading : value.faults.length > 0 ? t.faulty : t.none(value.topic_filters)
   return (
     <Card title={t.title}>
-      {value?.warnings.map(remarkText).map((warning) => (
-        <p key={warning} class="note warn">
-          <Text of={warning} />
-        </p>
-      ))}
+      <Warnings of={value?.warnings.filter(({ key }) => key === "sql")} />
       {fault !== undefined
         ? <Fault of={messageOf(fault)} />
         : value?.messages.length

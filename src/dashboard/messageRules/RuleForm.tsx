@@ -18,7 +18,7 @@ import { route } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
 import { Sql, SqlInput } from "../widgets/Sql.tsx"
-import { type Example, remarkText, Results } from "./Results.tsx"
+import { type Example, remarkText, Results, Warnings } from "./Results.tsx"
 import { RuleState } from "./RuleState.tsx"
 import { SinkFields, SinkTest, useSink } from "./SinkForm.tsx"
 
@@ -78,9 +78,8 @@ export const RuleForm = ({ name }: FormProps) => {
   const template = typed.isNew && isDatabase ? proposal.value?.template : undefined
   const entries = { ...template === undefined ? {} : { template }, ...typed.entries, sink: sink?.name ?? "" }
   const rule: OpenDraft = { ...typed, entries }
-  const templateText = typed.entries["template"] === undefined && template !== undefined
-    ? template
-    : typed.text("template")
+  const isProposed = typed.entries["template"] === undefined && template !== undefined
+  const templateText = isProposed ? template : typed.text("template")
   const trial = useTrial<RuleTrial>(
     "POST",
     "trials/rule",
@@ -89,11 +88,13 @@ export const RuleForm = ({ name }: FormProps) => {
   )
   const faultsAt = (key: RuleRemark["key"]) =>
     trial.value?.faults.filter((one) => one.key === key).map(remarkText) ?? []
+  const hasFault = proposal.fault !== undefined || Boolean(trial.value?.faults.length)
+  const templateWarnings = isProposed ? [] : trial.value?.warnings.filter(({ key }) => key === "template")
 
   const testers = (
     <>
       <Results trial={trial} onExample={setExample} />
-      {sink && <SinkTest of={sink} template={templateText} />}
+      {sink && <SinkTest of={sink} template={templateText} hasFault={hasFault} />}
     </>
   )
   const sinkControl = ({ ties }: ControlProps) => (
@@ -154,6 +155,9 @@ export const RuleForm = ({ name }: FormProps) => {
         control={isDatabase ? sqlControl : textControl}
         faults={faultsAt("template")}
       />
+      <div class="inset-notes">
+        <Warnings of={templateWarnings} />
+      </div>
       <Fields of={rule} names={usual} />
       <MoreFields of={rule} besides={["sql", "sink", "template", ...usual]} />
     </Editor>

@@ -37,8 +37,14 @@ export const SinkFields = ({ of }: { readonly of: OpenDraft }) => {
   )
 }
 
-export const SinkTest = ({ of, template }: { readonly of: Draft; readonly template?: string }) => (
-  <Tester<SinkTrial> words={t.test} path="trials/sink" of={of} more={template ? { template } : {}}>
+interface TestProps {
+  readonly of: Draft
+  readonly template?: string
+  readonly hasFault?: boolean
+}
+
+export const SinkTest = ({ hasFault, of, template }: TestProps) => (
+  <Tester<SinkTrial> words={t.test} path="trials/sink" of={of} more={template ? { template } : {}} hasFault={hasFault}>
     {({ steps }) => <Steps of={steps} />}
   </Tester>
 )

@@ -77,6 +77,10 @@ export const inPath = (name: string): string => {
   return encodeURIComponent(name)
 }
 
+/** The path that deletes a user or a key. A name that does not fit into a path goes into the query. */
+export const removalPath = (list: "users" | "keys", name: string, query: { readonly kick?: string } = {}): string =>
+  fitsInPath(name) ? withQuery(`${list}/${inPath(name)}`, query) : withQuery(list, { ...query, name })
+
 export const loadLogin = async (): Promise<void> =>
   login.set(
     await request("GET", "dashboard/login").then((response) => response.json()).catch(() => login.value ?? null)

@@ -29,13 +29,43 @@ const read = () => {
 }
 
 export const route = new Shared(read())
-addEventListener("hashchange", () => route.set(read()))
+
+/** Asks the user, and calls `leave` if the address may change. */
+type Guard = (leave: () => void) => void
+
+let guard: Guard | undefined
+let shownHash = location.hash
+
+/** A form sets a guard while it has unsaved entries. */
+export const guardRoute = (next: Guard | undefined): void => void (guard = next)
+
+const follow = (): void => {
+  shownHash = location.hash
+  route.set(read())
+}
+
+const goToHash = (hash: string): void => {
+  const leave = () => {
+    location.hash = hash
+    follow()
+  }
+  if (guard === undefined || hash === shownHash) leave()
+  else guard(leave)
+}
+
+addEventListener("hashchange", () => {
+  const wanted = location.hash
+  if (guard === undefined || wanted === shownHash) return follow()
+  // The back button has changed the address already.
+  history.pushState(null, "", shownHash)
+  goToHash(wanted)
+})
+addEventListener("beforeunload", (event) => guard && event.preventDefault())
 
 export const go = (part: PartName, subject?: string, parameters: Parameters | URLSearchParams = {}): void => {
   const open = subject === undefined ? [] : [["open", subject]]
   const query = String(new URLSearchParams([...open, ...new URLSearchParams(parameters)]))
-  location.hash = query === "" ? part : `${part}?${query}`
-  route.set(read())
+  goToHash(query === "" ? `#${part}` : `#${part}?${query}`)
 }
 
 /** Opens the form for a new stream or a new message rule that takes the messages of a topic filter. */

@@ -6,6 +6,7 @@ import { useDraft } from "../forms/basis.tsx"
 import { Editor } from "../forms/Editor.tsx"
 import { Fields, MoreFields, NameField } from "../forms/Fields.tsx"
 import { AddButton, FormLink, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
+import { useEntrance } from "../listeners/useEntrance.ts"
 import { inPath, login } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
@@ -82,10 +83,12 @@ const StreamForm = ({ name }: FormProps) => {
     const filters = String(entered["filters"] ?? route.value.parameters.get("filter") ?? "")
     return { name: nameFor(filters), entries: { filters } }
   })
+  const entrance = useEntrance()
+  const flags = entrance === undefined || entrance.isWebSocket ? [] : entrance.flags
   const reading = (
     <Card title={t.read}>
       <div class="inset">
-        <Command text={commandText(["mosquitto_sub", "-v", "-t", `$stream/${stream.name}@1h`])} />
+        <Command text={commandText(["mosquitto_sub", ...flags, "-v", "-t", `$stream/${stream.name}@1h`])} />
       </div>
     </Card>
   )

@@ -9,7 +9,7 @@ import { ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Text } from "../widgets/Text.tsx"
-import { countsText, State } from "./State.tsx"
+import { Counts, State } from "./State.tsx"
 
 const t = texts.plugins
 const c = texts.columns
@@ -44,7 +44,7 @@ export const Plugins = () => {
           },
           { title: c.state, cell: (row) => <State {...row} /> },
           { title: texts.parts.topics, kind: "minor", cell: (row) => row.topics.join(", ") },
-          { title: t.calls, kind: "minor", cell: (row) => countsText(row.results) },
+          { title: t.calls, kind: "number minor", cell: (row) => <Counts of={row.results} /> },
           { title: c.actions, kind: "actions", cell: actionFor }
         ]}
       />

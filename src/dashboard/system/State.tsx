@@ -27,7 +27,15 @@ export const State = (
   </>
 )
 
-/** Numbers by their reason, without the zeros. */
-export const countsText = (counts: Readonly<Record<string, number>>): string =>
-  Object.entries(counts).filter(([, count]) => count > 0)
-    .map(([name, count]) => `${numberText(count)} ${name.replaceAll("_", " ")}`).join(", ") || "–"
+/** The sum of the numbers, and below it each reason that has one. */
+export const Counts = ({ of }: { readonly of: Readonly<Record<string, number>> }) => {
+  const counts = Object.entries(of).filter(([, count]) => count > 0)
+  return (
+    <>
+      {numberText(counts.reduce((sum, [, count]) => sum + count, 0))}
+      {counts.map(([reason, count]) => (
+        <p key={reason} class="quiet small">{numberText(count)} {reason.replaceAll("_", " ")}</p>
+      ))}
+    </>
+  )
+}

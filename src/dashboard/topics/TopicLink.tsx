@@ -7,6 +7,6 @@ export const TopicLink = ({ topic }: { readonly topic: string }) => (
     class="link"
     onClick={() => openTopic(topic)}
   >
-    <Text of={topic} most={80} />
+    <Text of={topic} most={80} isName />
   </button>
 )

@@ -35,7 +35,7 @@ export const TopicPanel = ({ streams, topic }: Props) => {
       )}
       {isPublishing && <PublishForm topic={topic} latest={followed.values[0]} />}
       <Values topic={topic} followed={followed} stream={stream?.name} />
-      {isUnkept && <footer>{t.noStream}</footer>}
+      {isUnkept && <footer>{t.noStream} {mayChange() ? t.addsStream : t.othersAddStream}</footer>}
     </>
   )
 }

@@ -152,7 +152,7 @@ const Item = (
     >
       <div class="branch" onClick={choose}>
         <span class="arrow" />
-        <span class="level">{name === "" ? <i>{t.emptyLevel}</i> : <Text of={name} most={60} />}</span>
+        <span class="level">{name === "" ? <i>{t.emptyLevel}</i> : <Text of={name} most={60} isName />}</span>
         {children > 0 && <span class="count">{numberText(children)}{!branch.children_exact && "+"}</span>}
         <code aria-hidden>{preview !== null && <Text of={previewOf(topic, preview)} />}</code>
         {retained && <span class="count">{t.isRetained}</span>}

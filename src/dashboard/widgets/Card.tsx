@@ -48,7 +48,7 @@ export const Details = ({ children, close = () => go(route.value.part), name }: 
     <section class="card details" aria-label={texts.page.details}>
       <header>
         <h2 ref={heading} tabIndex={-1}>
-          <Text of={name || texts.topics.emptyLevel} most={120} />
+          <Text of={name || texts.topics.emptyLevel} most={120} isName />
         </h2>
         <button class="plain" onClick={close}>{texts.page.close}</button>
       </header>
@@ -65,7 +65,7 @@ export const Facts = ({ of }: { readonly of: ReadonlyArray<readonly [name: strin
         <dt>{name}</dt>
         <dd>
           {typeof value === "string"
-            ? <Text of={value} most={120} />
+            ? <Text of={value} most={120} isName />
             : typeof value === "number"
             ? numberText(value)
             : value}

@@ -45,7 +45,7 @@ const OpenDialog = ({ children, isDangerous = false, isQuiet, run, subject, word
       {subject !== undefined && (
         <p class="command">
           <code>
-            <Text of={subject} most={1_000} />
+            <Text of={subject} most={1_000} isName />
           </code>
         </p>
       )}

@@ -25,7 +25,7 @@ interface Props {
   readonly showField?: ShowField
 }
 
-/** A larger payload can only be saved. */
+/** A larger payload can only be downloaded. */
 const mostShown = 1024 * 1024
 /** A longer JSON text is not folded. */
 const mostFolded = 65_536
@@ -70,7 +70,7 @@ export const Payload = ({ loadAll, read = contentOf, showField = asItIs, size, s
           </button>
         )}
         <button class="plain" onClick={() => whole().then((all) => save("payload.bin", all), tellFault)}>
-          {t.save}
+          {t.download}
         </button>
       </div>
     </div>

@@ -43,7 +43,11 @@ interface Props<Row> {
 const mostHeld = 200
 
 const shown = (value: ComponentChildren) =>
-  typeof value === "number" ? numberText(value) : typeof value === "string" ? <Text of={value} most={240} /> : value
+  typeof value === "number"
+    ? numberText(value)
+    : typeof value === "string"
+    ? <Text of={value} most={240} isName />
+    : value
 
 export const Table = <Row extends object | number>(
   { answer, current, empty, keyOf, onSort, rows, sorting, ...props }: Props<Row>

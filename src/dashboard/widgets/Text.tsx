@@ -1,6 +1,6 @@
 // Shows text that others have written. Invisible characters become marks, and the text cannot reverse the direction of
 // its line.
-import { invisible, markOf, shortened, withMarks } from "../format/names.ts"
+import { invisible, invisibleInName, markOf, shortened, withMarks } from "../format/names.ts"
 import { timeText } from "../format/numbers.ts"
 
 interface Props {
@@ -9,6 +9,8 @@ interface Props {
   readonly most?: number
   /** True keeps line breaks and tabs unchanged. */
   readonly lines?: boolean
+  /** True also marks the spaces at both ends. */
+  readonly isName?: boolean
 }
 
 /** Further marks are plain text, so that a large payload cannot make countless elements. */
@@ -27,9 +29,9 @@ const longRun = /\S{25}/
 const withBreaks = (text: string) =>
   text.split(afterSeparator).flatMap((part, at) => at === 0 ? part : [<wbr key={at} />, part])
 
-export const Text = ({ lines = false, most = 400, of }: Props) => {
+export const Text = ({ isName = false, lines = false, most = 400, of }: Props) => {
   const text = shortened(of, most)
-  const pieces = text.split(invisible)
+  const pieces = text.split(isName ? invisibleInName : invisible)
   const isPlain = (piece: string, at: number) => at % 2 === 0 || (lines && "\n\t".includes(piece))
   const isShort = text.length <= shortLength && pieces.length === 1
   const breaksAnywhere = text.length > mostPieces || pieces.length > 1 || (lines ? longRun : noWord).test(text)
@@ -48,7 +50,7 @@ export const Text = ({ lines = false, most = 400, of }: Props) => {
   )
 }
 
-export const Name = ({ of }: { readonly of: string }) => <Text of={of} most={48} />
+export const Name = ({ of }: { readonly of: string }) => <Text of={of} most={48} isName />
 
 /** The latest time that a Date can have. A ban may last longer. */
 const endOfTime = 8.64e15

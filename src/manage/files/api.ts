@@ -18,8 +18,12 @@ export const ListedFile = Schema.Struct({
     /** The host names and addresses that it is for. */
     names: Schema.Array(Schema.String),
     is_authority: Schema.Boolean,
-    expires_at: Schema.Finite
+    expires_at: Schema.Finite,
+    /** A digest of its public key. */
+    key_id: Schema.optional(Schema.String)
   })),
+  /** The private key of the file belongs to the certificates with this `key_id`. */
+  key_id: Schema.optional(Schema.String),
   /** The keys of the settings that name the file. */
   used_by: Schema.Array(Schema.String)
 })

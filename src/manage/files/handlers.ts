@@ -1,6 +1,6 @@
 // Lists, stores, shows and deletes uploaded files.
-import { Effect } from "effect"
-import { X509Certificate } from "node:crypto"
+import { Effect, Result } from "effect"
+import { createHash, createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from "node:crypto"
 import { textsOf } from "../../config/guard/tablesOf.ts"
 import { settingAt } from "../../config/stored/keys.ts"
 import { describeCertificate } from "../../platform/dialTls.ts"
@@ -64,21 +64,37 @@ const usersIn = ({ builtIn, currentSettings, nodeSettings }: ManagedNode) => {
   ]
 }
 
+/** A key of a kind that the runtime cannot export has no id. The id only helps to find a pair. */
+const keyIdOf = (publicKey: () => KeyObject): Pick<ListedFile, "key_id"> =>
+  Result.match(Result.try(() => publicKey().export({ type: "spki", format: "der" })), {
+    onSuccess: (bytes) => ({ key_id: createHash("sha256").update(bytes).digest("hex").slice(0, 16) }),
+    onFailure: () => ({})
+  })
+
 const certificateIn = (block: string): ListedFile["certificate"] => {
   const certificate = new X509Certificate(block)
   const { issuer, names, validTo } = describeCertificate(certificate)
   const subject = (certificate.subject ?? "").split("\n").join(", ")
-  return { subject, issuer, names, is_authority: certificate.ca, expires_at: validTo.getTime() }
+  return {
+    subject,
+    issuer,
+    names,
+    is_authority: certificate.ca,
+    expires_at: validTo.getTime(),
+    ...keyIdOf(() => certificate.publicKey)
+  }
 }
 
 const listedFile = ({ name, text }: Upload, users: ReadonlyArray<string>): ListedFile => {
   const blocks = blocksOf(text)
   const first = blocks.find(({ part }) => part === "certificate")
+  const key = blocks.find(({ part }) => part === "private_key")
   return {
     name,
     contains: [...new Set(blocks.map(({ part }) => part))],
     bytes: text.length,
     ...(first === undefined ? {} : { certificate: certificateIn(first.text) }),
+    ...(key === undefined ? {} : keyIdOf(() => createPublicKey(createPrivateKey(key.text)))),
     used_by: users
   }
 }

@@ -66,5 +66,17 @@ export const KeysApi = group("keys", {
       description: "The key stops working at once.",
       combining: alone
     }
+  ),
+  endpoint(
+    HttpApiEndpoint.delete("removeByQuery", "/", {
+      query: { name: Schema.String },
+      success: HttpApiSchema.NoContent,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Delete an API key that the query names",
+      description: `Use it for the names "." and "..", which do not fit into a path.`,
+      combining: alone
+    }
   )
 ])

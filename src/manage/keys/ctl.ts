@@ -5,6 +5,7 @@ import { keyRoles } from "../../access/keys/ApiKey.ts"
 import { listFlags, namedArgument, readLifetime, textFlag } from "../../cli/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
 import { ask, nodeClient, print, printPage } from "../../cli/ctl/verb.ts"
+import { isDotName } from "../../platform/isDotName.ts"
 import type { ListedKey } from "./api.ts"
 
 const name = namedArgument("name", "The name of the key, which is also its user name")
@@ -72,7 +73,9 @@ const add = Command.make("add", {
 
 const remove = Command.make("delete", { name }, ({ name }) =>
   Effect.gen(function* () {
-    yield* ask((api) => api.keys.remove({ params: { name } }))
+    yield* ask((api) =>
+      isDotName(name) ? api.keys.removeByQuery({ query: { name } }) : api.keys.remove({ params: { name } })
+    )
     yield* print({ deleted: name }, () => [`deleted: ${plain(name)}`])
   })).pipe(Command.withDescription("Delete a key"))
 

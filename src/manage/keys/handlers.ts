@@ -5,6 +5,7 @@ import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import { latestTime } from "../../access/latestTime.ts"
 import { localUrl } from "../../app/http/localUrl.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { isDotName } from "../../platform/isDotName.ts"
 import { Refused } from "../faults.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { answerPage } from "../server/pageAnswer.ts"
@@ -12,6 +13,11 @@ import type { KeysApi, ListedKey, NewKey } from "./api.ts"
 
 export const handlers: Handlers<typeof KeysApi> = (node) => {
   const { keys } = node.builtIn
+  const remove = Effect.fnUntraced(function* (name: string) {
+    const { batch } = yield* orNotFound(keys.remove(name), `there is no key ${name} in the store`)
+    yield* logChange(node, "API key removed", { key: name })
+    yield* awaitDisk(node, batch)
+  })
   return {
     list: ({ query }) =>
       answerPage(node, "keys", query, () => ({
@@ -33,16 +39,14 @@ export const handlers: Handlers<typeof KeysApi> = (node) => {
       const url = localUrl(node.httpAddresses, node.currentSettings.http)
       return { key: listed(key, false), secret, ...(url === undefined ? {} : { url }) }
     }),
-    remove: Effect.fnUntraced(function* ({ params: { name } }) {
-      const { batch } = yield* orNotFound(keys.remove(name), `there is no key ${name} in the store`)
-      yield* logChange(node, "API key removed", { key: name })
-      yield* awaitDisk(node, batch)
-    })
+    remove: ({ params }) => remove(params.name),
+    removeByQuery: ({ query }) => remove(query.name)
   }
 }
 
 const faultOf = (keys: ApiKeys, { milliseconds, name, role, topics = [] }: NewKey): string | undefined => {
-  if (!isKeyName(name)) return "the name of a key has 1 to 64 letters, digits and . _ @ -"
+  if (!isKeyName(name)) return "the name of a key has 1 to 64 letters a-z, digits and . _ @ -"
+  if (isDotName(name)) return `the name of a key cannot be "." or ".."`
   if (keys.find(name) !== undefined) return `there is a key ${name} already`
   if (keys.isFull) return "there are 10,000 keys already"
   if (topics.length > 0 && role !== "publisher") return "only a key with the role publisher can have topics"

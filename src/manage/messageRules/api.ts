@@ -27,6 +27,8 @@ export const ListedMessageRule = Schema.Struct({
   reason: Schema.String,
   /** The words of the sink about its trouble. Only callers who may read payloads get them. */
   sink_answer: Schema.optional(Schema.String),
+  /** The sink is tried again within this time. It is missing unless the rule pauses after a failure. */
+  retry_seconds: Schema.optional(Schema.Int),
   /** The parts of the rule that cannot do what their writer meant. */
   warnings: Schema.optional(Schema.Array(Schema.String)),
   /** Empty if the rule publishes its results as messages. */

@@ -54,6 +54,7 @@ const detailLines = (rule: ListedMessageRule): ReadonlyArray<string> => {
   return aligned([
     ["rule", plain(rule.name)],
     ["state", stateText(rule)],
+    ...rule.retry_seconds === undefined ? [] : [["next attempt", `within ${spanText(rule.retry_seconds)}`]],
     ...(rule.warnings ?? []).map((warning) => ["warning", plain(warning)]),
     ["sink", sinkText(rule)],
     ["matched", `${rule.matched} results`],

@@ -65,6 +65,7 @@ const rowOf = (rule: RuleStatus): ListedMessageRule => ({
   state: rule.state,
   reason: rule.reason,
   ...(rule.sinkAnswer === undefined ? {} : { sink_answer: rule.sinkAnswer }),
+  ...(rule.retryMillis === undefined ? {} : { retry_seconds: Math.ceil(rule.retryMillis / 1000) }),
   warnings: rule.warnings,
   sink: rule.sink,
   matched: rule.matched,

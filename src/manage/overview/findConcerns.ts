@@ -72,6 +72,7 @@ function* ofNode(node: ManagedNode): Iterable<Found> {
 
 const troublesOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
   const { last_unreadable: last, reason, set_aside, state, unreadable = 0, warnings: [mistake] = [] } = rule
+  if (rule.retry_seconds !== undefined) return [reason, `(next attempt within ${rule.retry_seconds} s)`]
   if (state === "troubled" || state === "faulty") return [reason]
   const tooLarge = rule.dropped["too_large"] ?? 0
   return [
@@ -172,6 +173,11 @@ function* ofQueues(sessions: Sessions): Work<ReadonlyArray<Found>> {
 const addressOf = ({ address, facts: { peer = "" } }: LostConnection): string =>
   address || peer.slice(0, peer.lastIndexOf(":"))
 
+const reasonOf = (lost: LostConnection | undefined): string => {
+  const { reason = "", userName } = lost?.facts ?? {}
+  return userName === undefined ? reason : `${reason} (user "${userName}")`
+}
+
 function* ofConnections(node: ManagedNode): Iterable<Found> {
   const { clock, now } = node.services.scheduler
   const recent = recordersOf(node).lost.since(now - recentMillis)
@@ -179,7 +185,7 @@ function* ofConnections(node: ManagedNode): Iterable<Found> {
     [...Map.groupBy(recent.filter(({ facts }) => facts.event === event), subjectOf)]
       .sort(([, one], [, other]) => other.length - one.length).slice(0, mostOfKind)
   const described = (all: ReadonlyArray<LostConnection>, what: string) => ({
-    message: `${counted(all.length, "connection")} ${what}. Last reason: ${all.at(-1)?.facts.reason}`,
+    message: `${counted(all.length, "connection")} ${what}. Last reason: ${reasonOf(all.at(-1))}`,
     since: clock.toSystemTime(all[0]?.at ?? now),
     client_id: all.at(-1)?.clientId || undefined
   })

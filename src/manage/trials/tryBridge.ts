@@ -14,7 +14,7 @@ const addressesAtOnce = 4
 const failedStep = (failure: StepFailed, trial: AddressTrial): TrialStep => {
   const { certificate, reason, step } = failure
   const text = certificate === undefined || step !== "tls" ? reason : `${reason} (${certificateText(certificate)})`
-  return { step, ok: false, text, advice: adviceFor(failure, trial) }
+  return { step, ok: false, text, advice: adviceFor(failure, trial, "api") }
 }
 
 export const tryBridge = Effect.fnUntraced(function* (

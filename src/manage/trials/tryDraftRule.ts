@@ -7,7 +7,7 @@ import { isTableName, proposeTable } from "../../messageRules/sinks/sql/proposeT
 import { type ParsedRule, parseRule } from "../../messageRules/sql/parseRule.ts"
 import { jsonOf, textOf } from "../../messageRules/sql/Value.ts"
 import { parseTemplate, type Template } from "../../messageRules/template.ts"
-import { templateMistakes } from "../../messageRules/templateMistakes.ts"
+import { templateMistakes, unusedFields } from "../../messageRules/templateMistakes.ts"
 import { bridgeFault, topicFiltersOf } from "../../messageRules/topicSources.ts"
 import { type TriedRule, tryRule } from "../../messageRules/tryRule.ts"
 import { Message } from "../../mqtt/Message.ts"
@@ -134,7 +134,10 @@ export const tryDraftRule = Effect.fnUntraced(function* (
     faults: [],
     warnings: [
       ...rule.mistakes.map(({ column, line, message }): RuleRemark => ({ key: "sql", message, line, column })),
-      ...templateMistakes(parsed.success, rule.statement).map((message): RuleRemark => ({ key: "template", message }))
+      ...[
+        ...templateMistakes(parsed.success, rule.statement),
+        ...template === undefined ? [] : unusedFields(template, rule.statement)
+      ].map((message): RuleRemark => ({ key: "template", message }))
     ],
     topic_filters: filters,
     messages: yield* Effect.forEach(tried, (one) => runInSlices(node, () => shown(one, template)))
@@ -144,7 +147,7 @@ export const tryDraftRule = Effect.fnUntraced(function* (
 export const proposeDraftTable = Effect.fnUntraced(function* (node: ManagedNode, draft: TableDraft) {
   if (!isTableName(draft.table)) {
     return yield* new Invalid({
-      message: "table: expected a name of letters, digits, - and _, with or without a schema"
+      message: "table: expected a name of letters a-z, digits, - and _, with or without a schema"
     })
   }
   const rule = readSql(node, draft.sql)

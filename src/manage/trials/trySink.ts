@@ -27,7 +27,7 @@ export const trySink = Effect.fnUntraced(function* (
       }))
     )
   const all = Effect.gen(function* () {
-    const sink = yield* step("settings", openSink(settings, host), () => "the settings are complete")
+    const sink = yield* step("settings", openSink(settings, host), () => "the sink has the settings that it needs")
     yield* step("connect", sink.probe, (finding) => finding)
     if (template === undefined) return
     const checked = Effect.flatMap(Effect.fromResult(sink.writer(template)), ({ check }) => check ?? Effect.undefined)

@@ -27,6 +27,10 @@ export type NewUser = typeof NewUser.Type
 const kicks = (body: unknown): boolean =>
   typeof body === "object" && body !== null && "kick" in body && body.kick === true
 
+/** "true" also disconnects the clients of the user. */
+const kick = Schema.optional(Schema.Literals(["true", "false"]))
+const withKick = anyone(({ query }) => query.get("kick") === "true")
+
 export const UsersApi = group("users", {
   prefix: "/api/v1/users",
   summary: "Users",
@@ -64,15 +68,26 @@ export const UsersApi = group("users", {
   endpoint(
     HttpApiEndpoint.delete("remove", "/:name", {
       params: { name: Schema.String },
-      /** "true" also disconnects the clients of this user. */
-      query: { kick: Schema.optional(Schema.Literals(["true", "false"])) },
+      query: { kick },
       success: HttpApiSchema.NoContent,
       error: [NotFound, Refused]
     }),
     {
       summary: "Delete a user",
       description: "Clients that are connected stay connected, unless kick is true.",
-      combining: anyone(({ query }) => query.get("kick") === "true")
+      combining: withKick
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.delete("removeByQuery", "/", {
+      query: { name: Schema.String, kick },
+      success: HttpApiSchema.NoContent,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Delete a user that the query names",
+      description: `Use it for the names "." and "..", which do not fit into a path.`,
+      combining: withKick
     }
   )
 ])

@@ -7,16 +7,20 @@ import { aligned, plain } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { askPassword } from "../../cli/passwd/askPassword.ts"
+import { isDotName } from "../../platform/isDotName.ts"
 import { enableFlag, enableVerb, offerActivation } from "../activation/ctl.ts"
 import type { UsersPage } from "./api.ts"
 
 const name = namedArgument("name", "The user name (or the client id, if auth_users.key says so)")
 const kick = switchFlag("kick", "Also disconnect the clients of this user")
 
+/** A table would hide spaces at the ends of a name. */
+const listedName = (name: string): string => plain(name).replace(/^ | $/g, "\\u0020")
+
 const userLines = ({ total, users }: UsersPage): ReadonlyArray<string> => [
   ...(users.length === 0 ? ["no users"] : aligned([
     ["USER", "SUPERUSER", "SCRAM"],
-    ...users.map(({ name, scram, superuser }) => [plain(name), superuser ? "yes" : "no", scram.join(" ") || "-"])
+    ...users.map(({ name, scram, superuser }) => [listedName(name), superuser ? "yes" : "no", scram.join(" ") || "-"])
   ])),
   ...(total > users.length ? [`${users.length} of ${total} users`] : [])
 ]
@@ -68,7 +72,12 @@ const password = Command.make("password", { name, kick }, ({ kick, name }) =>
 
 const remove = Command.make("delete", { name, kick }, ({ kick, name }) =>
   Effect.gen(function* () {
-    yield* ask((api) => api.users.remove({ params: { name }, query: { kick: kick ? "true" : undefined } }))
+    const query = { kick: kick ? "true" : undefined } as const
+    yield* ask((api) =>
+      isDotName(name)
+        ? api.users.removeByQuery({ query: { ...query, name } })
+        : api.users.remove({ params: { name }, query })
+    )
     yield* print({ deleted: name }, () => [`deleted: ${plain(name)}`])
   })).pipe(
     Command.withDescription(

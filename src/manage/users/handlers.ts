@@ -15,7 +15,8 @@ export const handlers: Handlers<typeof UsersApi> = (node) => ({
   password: ({ params: { name }, payload: { kick, password } }) =>
     changedOrNotFound(changeUser(node, name, { password }, kick), noUser(name)),
   remove: ({ params: { name }, query }) =>
-    changedOrNotFound(removeUser(node, name, query.kick === "true"), noUser(name))
+    changedOrNotFound(removeUser(node, name, query.kick === "true"), noUser(name)),
+  removeByQuery: ({ query: { kick, name } }) => changedOrNotFound(removeUser(node, name, kick === "true"), noUser(name))
 })
 
 const noUser = (name: string): string => `there is no user ${name}`

@@ -15,7 +15,20 @@ export const reach = (settings: SinkSettings): Effect.Effect<ReachSettings, Sink
     Effect.mapError(({ message }) => new SinkFailed({ trouble: "setting", message }))
   )
 
-export const needsUrl = ({ name, url }: SinkSettings): Effect.Effect<void, SinkFailed> =>
+const exampleUrls: Partial<Record<SinkSettings["type"], string>> = {
+  postgres: "postgres://user@host/database",
+  mysql: "mysql://user@host/database",
+  redis: "redis://host"
+}
+
+export const needsUrl = ({ name, type, url }: SinkSettings): Effect.Effect<void, SinkFailed> =>
   url === ""
-    ? Effect.fail(new SinkFailed({ trouble: "setting", message: `sinks.${name}.url is missing` }))
+    ? Effect.fail(
+      new SinkFailed({
+        trouble: "setting",
+        message: `sinks.${name}.url is missing. Enter the address to write to, as in "${
+          exampleUrls[type] ?? "https://host/path"
+        }"`
+      })
+    )
     : Effect.void

@@ -55,6 +55,14 @@ const faultOf = (character: string): string =>
       /[\d:#]/.test(character) ? `. A key with such characters needs quotes, as in payload."a-1b"` : ""
     }`
 
+/** Returns the topic filter after FROM that has no quotes, if the fault at `at` is within it. */
+const bareFilter = (sql: string, at: number, before: ReadonlyArray<Token>): string | undefined => {
+  const start = before.findLast((token) => isKeyword(token) && token.text.toLowerCase() === "from")?.end
+  if (start === undefined) return undefined
+  const [all = "", filter] = /^\s+(?:"[^"]*"\s*,\s*)*([^\s"',]+)/.exec(sql.slice(start)) ?? []
+  return at < start + all.length ? filter : undefined
+}
+
 /** Names of keys and topics have double quotes, and texts have single quotes. Throws RuleSyntaxError. */
 export const tokensOf = (sql: string): ReadonlyArray<Token> => {
   const tokens: Array<Token> = []
@@ -62,7 +70,11 @@ export const tokensOf = (sql: string): ReadonlyArray<Token> => {
   while (at < sql.length) {
     pattern.lastIndex = at
     const groups = pattern.exec(sql)?.groups
-    if (groups === undefined) throw new RuleSyntaxError(at, faultOf(String.fromCodePoint(sql.codePointAt(at) ?? 0)))
+    if (groups === undefined) {
+      const filter = bareFilter(sql, at, tokens)
+      if (filter !== undefined) throw new RuleSyntaxError(at, `a topic filter needs quotes: write FROM "${filter}"`)
+      throw new RuleSyntaxError(at, faultOf(String.fromCodePoint(sql.codePointAt(at) ?? 0)))
+    }
     const [kind, found = ""] = Object.entries(groups).find(([, text]) => text !== undefined) ?? []
     const end = at + found.length
     if (kind === "text") tokens.push({ kind, text: found.slice(1, -1).replaceAll("''", "'"), at, end })

@@ -76,7 +76,7 @@ describe("tryPeer", () => {
   it("names the reason of a refused client", async () => {
     const refused = await tried({ "connect 5": "20 08 00 87 05 1f 00 02 6e 6f" })
     assert.deepStrictEqual(refused.failed, ["connack", "the peer refuses the client plant-1-test: Not Authorized (no)"])
-    assert.include(refused.advice, "--same-id")
+    assert.match(refused.advice ?? "", /username and .*password.* --same-id/)
     const password = await tried({ "connect 5": "20 03 00 86 00" })
     assert.strictEqual(password.advice, "Check bridges.cloud.username and bridges.cloud.password.")
   })

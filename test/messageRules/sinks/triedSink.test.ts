@@ -108,7 +108,7 @@ for (
       const element = { 'a"); DROP TABLE t; --': 1, "b`) --": 2, "c d": 3, "C-D": 4, "${x}": 5, "größe": 6 }
       const { rows, statement } = resultsOf(`FOREACH payload FROM "s/#"`, JSON.stringify([element]))
       const { columns = [], createTable = "", template = "" } = proposeTable(type, "elements", statement, rows) ?? {}
-      assert.deepStrictEqual(columns.map(({ name }) => name), ["c_d", "c_d_2", "gr_e"])
+      assert.deepStrictEqual(columns.map(({ name }) => name), ["c_d", "c_d_2", "groesse"])
       database.query(createTable)
       assert.isUndefined(await writeOnce(database.sink, template, ...rows))
       assert.deepStrictEqual(database.query("SELECT * FROM elements").split(/[\s|]/), ["3", "4", "6"])

@@ -155,6 +155,7 @@ describe("a fault", () => {
   const cases: ReadonlyArray<readonly [string, string]> = [
     ["", "1:1: expected SELECT, got the end of the rule"],
     [`SELECT * FROM`, `1:14: expected a topic filter in quotes, as in "sensors/#", got the end of the rule`],
+    ["SELECT payload.temp FROM sensors/#", `1:34: a topic filter needs quotes: write FROM "sensors/#"`],
     [`SELECT *\nFROM "a/#/b"`, `2:6: "a/#/b" is not a topic filter`],
     [`SELECT a +\n  FROM "t"`, `2:3: expected a value, got "FROM"`],
     [`SELECT a + 1 FROM "t"`, "1:8: a calculated value needs a name: write AS and a name after it"],

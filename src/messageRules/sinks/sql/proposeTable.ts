@@ -1,6 +1,7 @@
 // Proposes a table for the results of a message rule, and the INSERT that fills it. Pure.
 // Invariants: a type also takes the values that will probably follow, such as 21.5 after 21. Keys come from payloads,
 // so a name in a statement has only letters, digits and _, and stands in quotes.
+import { plainLetters } from "../../../platform/plainLetters.ts"
 import { fieldsOf, type Kind } from "../../sql/fields.ts"
 import { isNumeric } from "../../sql/numbers.ts"
 import type { Statement } from "../../sql/Syntax.ts"
@@ -52,6 +53,11 @@ interface Source {
 const mostColumns = 100
 /** PostgreSQL cuts a name after 63 bytes, and a number may follow. */
 const longestName = 59
+/** MySQL has no characters beyond U+FFFF in names. */
+const notInName = /(?:[^\p{L}\p{M}\p{Nd}_]|[\u{10000}-\u{10ffff}])+/gu
+
+const shortName = (name: string): string =>
+  name.slice(0, new TextEncoder().encodeInto(name, new Uint8Array(longestName)).read)
 
 const sourcesOf = (
   { each, selections, sources }: Statement,
@@ -98,8 +104,8 @@ const placeholderOf = (path: ReadonlyArray<Step>): string | undefined => {
 
 /** `payload.temp` becomes "temp". */
 const nameOf = (path: ReadonlyArray<Step>, taken: ReadonlySet<string>): string => {
-  const words = (path.length > 1 && path[0] === "payload" ? path.slice(1) : path).join("_").toLowerCase()
-  const stem = words.replace(/[^a-z0-9_]+/g, "_").replace(/^_+|_+$/g, "").slice(0, longestName) || "value"
+  const words = plainLetters((path.length > 1 && path[0] === "payload" ? path.slice(1) : path).join("_"))
+  const stem = shortName(words.replace(notInName, "_").replace(/^_+|_+$/g, "")) || "value"
   let name = stem
   for (let number = 2; taken.has(name); number++) name = `${stem}_${number}`
   return name

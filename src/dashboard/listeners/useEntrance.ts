@@ -1,0 +1,43 @@
+// Finds the simplest way for a client into the broker, for the commands that the page shows.
+import type { ListenerStatus } from "../../manage/listeners/api.ts"
+import type { JointStatus } from "../../manage/node/api.ts"
+import { login } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
+
+export interface Entrance {
+  readonly url: string
+  /** The flags for mosquitto_sub and mosquitto_pub. */
+  readonly flags: ReadonlyArray<string>
+  readonly isWebSocket: boolean
+  readonly needsUser: boolean
+}
+
+/** The simplest type comes first. */
+const schemes = new Map([["tcp", "mqtt"], ["tls", "mqtts"], ["ws", "ws"], ["wss", "wss"]])
+
+const entranceOf = ({ address, name, port, type }: ListenerStatus): Entrance => {
+  const host = address === "0.0.0.0" || address === "::" ? location.hostname.replace(/^\[|]$/g, "") : address
+  const { anonymous, paths } = login.value ?? {}
+  const needsUser = anonymous !== "anywhere" && !(anonymous === "loopback" && /^(?:127\.|::1$|localhost$)/.test(host))
+  const isWebSocket = type.startsWith("ws")
+  const place = `${host.includes(":") ? `[${host}]` : host}:${port}${isWebSocket ? paths?.[name] ?? "" : ""}`
+  const url = `${schemes.get(type)}://${needsUser ? "USER:PASSWORD@" : ""}${place}`
+  const flags = [
+    "-h",
+    host,
+    "-p",
+    String(port),
+    ...type === "tls" ? ["--cafile", "ca.crt"] : [],
+    ...needsUser ? ["-u", "USER", "-P", "PASSWORD"] : []
+  ]
+  return { url, flags, isWebSocket, needsUser }
+}
+
+/** Undefined while no listener with a port is known. */
+export const useEntrance = (): Entrance | undefined => {
+  const open = useLive<JointStatus>("status").value?.listeners.filter(({ port, state }) =>
+    state === "running" && port > 0
+  )
+  const [listener] = [...schemes.keys()].flatMap((type) => open?.filter((one) => one.type === type) ?? [])
+  return listener && entranceOf(listener)
+}
