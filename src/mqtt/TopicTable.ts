@@ -36,6 +36,12 @@ export class TopicTable {
     return name.isAt(buffer, start, end) ? name : this.intern(buffer, start, end, slot)
   }
 
+  /** Like `lookup`, but a new name does not enter the table. So a long replay does not push the live topics out. */
+  peek(buffer: Buffer, start: number, end: number): TopicName {
+    const name = this.names[hashOf(buffer, start, end) & this.mask] as TopicName
+    return name.isAt(buffer, start, end) ? name : checked(buffer, start, end)
+  }
+
   /** The name in each slot, for the topic tree. An empty slot has the text "". */
   get cached(): ReadonlyArray<TopicName> {
     return this.names

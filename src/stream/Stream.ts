@@ -172,7 +172,7 @@ export class Stream implements Subscriber {
     if (this.isMoving || this.parts.journal.failing !== null) return
     const { oldestAllowed, own } = this
     if (own !== undefined) {
-      own.formerHead = undefined
+      own.rest(this.parts.now())
       if (own.head.firstTime < this.parts.now() - this.limits.maxAgeMillis / segmentsAtLeast) own.seal()
     }
     for (const log of this.logs.values()) {

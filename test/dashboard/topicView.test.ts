@@ -84,6 +84,7 @@ describe("the topic view", patient, () => {
     await ui.page.mouse.down()
     await pointAt(0.55)
     await ui.page.mouse.up()
+    await eventually("the address has the range", () => address().get("range")?.includes("..") === true)
     const [since, until] = address().get("range").split("..").map(Number)
     assert.closeTo(until - since, 2.4 * hour, hour / 10, "dragging chooses a range")
     await ui.press("1 h")

@@ -79,11 +79,12 @@ export class StreamReaders {
 
   /** Sends messages as long as the client can take them at once. Returns true if there is more for the next turn. */
   pump(mayDraw: (route: Route) => boolean, send: (message: Message, route: Route) => void): boolean {
+    const clockOffset = this.services.scheduler.clock.fromSystemTime(0)
     let left = messagesPerTurn
     for (const [topicFilter, reader] of [...this.byFilter]) {
       const before = left
       for (; left > 0 && mayDraw(reader.route); left--) {
-        const message = this.nextOf(reader)
+        const message = this.nextOf(reader, clockOffset)
         if (message === undefined) break
         // [MQTT5-3.8.3-3]
         if (!reader.route.noLocal || message.publisher !== this.session.clientId) send(message, reader.route)
@@ -95,14 +96,13 @@ export class StreamReaders {
     return left === 0
   }
 
-  private nextOf(reader: Reader): Message | undefined {
+  private nextOf(reader: Reader, clockOffset: number): Message | undefined {
     const { cursor } = reader
-    const { scheduler, topics } = this.services
     const loss = cursor.takeLoss()
     if (loss !== undefined) return this.lossNotice(reader, loss)
     const message = cursor.take()
     if (message !== undefined) {
-      return message.toMessage(topics, scheduler.clock.fromSystemTime(0), this.connection.version === 5)
+      return message.toMessage(this.services.topics, clockOffset, this.connection.version === 5)
     }
     if (reader.hasEnded || !cursor.isFinished) return undefined
     reader.hasEnded = true
@@ -136,6 +136,7 @@ export class StreamReaders {
   }
 
   private notePosition(reader: Reader): void {
+    reader.cursor.notePosition()
     const { position } = reader.cursor
     if (reader.noted === position.changes) return
     reader.noted = position.changes

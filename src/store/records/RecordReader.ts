@@ -46,6 +46,11 @@ export class RecordReader {
   }
 
   varint(): number {
+    const first = this.bytes[this.offset] ?? 128
+    if (first < 128) {
+      this.offset++
+      return first
+    }
     let value = 0
     for (let factor = 1;; factor *= 128) {
       const byte = this.view.getUint8(this.offset++)

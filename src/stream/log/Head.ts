@@ -1,6 +1,6 @@
 // The newest messages of a log, in memory and in the order in which they came. When the head is large or old enough, its
 // log cuts it into the blocks of a segment. Plain state of one StreamLog.
-// Invariant: written bytes never change, so the store and readers may keep views of them.
+// Invariant: nobody keeps a selection beyond the present turn, because a later head may get the same buffer.
 import { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
@@ -12,8 +12,6 @@ export const blockBytes = 16 * 1024
 
 /** The topics of a head are sorted within one turn. */
 const mostTopics = 16_384
-
-const mostExpected = 4 * 1024 * 1024
 
 export class Head {
   /** The offset of the first message. */
@@ -28,8 +26,10 @@ export class Head {
   /** The starts of the items of each topic. */
   private readonly byTopic = new Map<string, Array<number>>()
 
-  constructor(first: number, expectedBytes = 0) {
-    this.to = new RecordWriter(Math.min(mostExpected, 1024 + expectedBytes + (expectedBytes >> 6)))
+  /** The head takes over the buffer of `spent`, because the system makes each page of a new one at its first use. */
+  constructor(first: number, spent?: Head) {
+    this.to = spent?.to ?? new RecordWriter()
+    this.to.length = 0
     this.first = this.end = first
   }
 
@@ -77,9 +77,9 @@ export class Head {
     return start === undefined ? Infinity : new Items(this.to.written()).time(start)
   }
 
-  /** The items from this offset on. */
+  /** A copy of the items from this offset on. */
   bytesFrom(offset: number): Uint8Array {
-    return this.to.written().subarray(this.starts[offset - this.first])
+    return this.to.written().slice(this.starts[offset - this.first])
   }
 
   /** Up to `most` matching messages with an offset from `from` and below `before`. */

@@ -24,6 +24,7 @@ import {
 const shortRunBytes = 1024
 /** Messages with QoS 0 that nobody reads wait this long for their run. Under load they are in a segment by then. */
 const gatherMillis = 1_000
+const formerHeadMillis = 2_000
 /** The room that a block takes in the store beside its items. */
 const blockOverhead = 256
 /** Times ascend within a segment. If the system's clock goes back by more than this, a new segment begins. */
@@ -156,6 +157,11 @@ export class StreamLog {
     return false
   }
 
+  /** Frees the former head if no segment has been made for a while. Called every second. */
+  rest(now: number): void {
+    if (now - (this.formerHead?.lastTime ?? 0) > formerHeadMillis) this.formerHead = undefined
+  }
+
   /** Turns the head into a segment. */
   seal(): void {
     const { head, id, journal } = this
@@ -171,10 +177,9 @@ export class StreamLog {
     for (const key of this.runKeys) journal.deleteRecordLazily(runKind, key)
     this.runKeys = new Set()
     this.runFrom = end
-    this.formerHead = head
     this.addSegment(segment)
-    // If the head was large, the next one will be too. A buffer that grows would copy its items again and again.
-    this.head = new Head(end, head.bytes)
+    this.head = new Head(end, this.formerHead)
+    this.formerHead = head
     this.recorded()
   }
 

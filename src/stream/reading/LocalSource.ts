@@ -31,6 +31,7 @@ const blocksPerAnswer = 256
 const segmentsPerAnswer = 64
 /** The smallest item has about this size. */
 const leastItemBytes = 20
+const usualItemBytes = 256
 
 /** The matching messages of a segment or the head, whose offsets are from `first` to below `end`. */
 interface Part {
@@ -113,7 +114,8 @@ export class LocalSource implements LogSource {
       ? [headPart(inMemory, choice, next, readableEnd, most)]
       : yield* this.readSegments(log, beyond < 0 ? segments : segments.slice(0, beyond), choice)
 
-    const to = new RecordWriter()
+    const count = parts.reduce((sum, { selection }) => sum + selection.count, 0)
+    const to = new RecordWriter(Math.min(bytes + usualItemBytes, count * usualItemBytes))
     const page = (isAtEnd: boolean, isFinal: boolean) => ({ items: to.written(), next, isAtEnd, isFinal, loss })
     for (const { end, first, isComplete, selection } of parts) {
       if (!isComplete) loss = this.lossOf(log, first)

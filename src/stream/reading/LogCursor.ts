@@ -1,5 +1,5 @@
 // Reads one log for a StreamCursor, a page at a time. At the end of the log it waits for the next matching message.
-// Invariant: the position has the offset of the first message that the reader has not taken.
+// Invariant: `notePosition` notes the offset of the first message that the reader has not taken.
 import { Items } from "../log/items.ts"
 import type { Answers, LossReason, Question, Questions, Subject } from "./LogSource.ts"
 import type { Position } from "./Position.ts"
@@ -72,7 +72,6 @@ export class LogCursor implements HeldPage {
     const message = new StreamMessage(page, this.at + offsetBytes)
     this.at = page.end(this.at + offsetBytes)
     if (this.at === page.length) this.release()
-    this.notePosition()
     return message
   }
 
@@ -96,7 +95,6 @@ export class LogCursor implements HeldPage {
         this.page = new Items(items)
         this.at = 0
       }
-      this.notePosition()
     })
   }
 
@@ -129,6 +127,7 @@ export class LogCursor implements HeldPage {
   }
 
   close(): void {
+    this.notePosition()
     this.drop()
     this.cancelRead?.()
   }
@@ -137,7 +136,7 @@ export class LogCursor implements HeldPage {
     return this.page?.buffer.readDoubleLE(this.at) ?? this.next
   }
 
-  private notePosition(): void {
+  notePosition(): void {
     const { log, offset, owner: { position } } = this
     if (position.offsets.get(log) !== offset) position.move(log, offset)
   }

@@ -18,7 +18,7 @@ const laterSeconds = 15
 
 export interface CursorOptions {
   readonly subject: Subject
-  /** The cursor changes it while it is read. */
+  /** The cursor changes it. */
   readonly position: Position
   /** Later messages are not read, in ms since 1970. */
   readonly until: number
@@ -116,6 +116,11 @@ export class StreamCursor implements LogOwner {
     return message
   }
 
+  /** Brings the position up to date. `next` and `close` do this by themselves. */
+  notePosition(): void {
+    for (const log of this.logs) log.notePosition()
+  }
+
   /** Returns the oldest loss that the reader has not been told of. Ask for it before `take`. */
   takeLoss(): Loss | undefined {
     return this.losses.shift()
@@ -152,6 +157,7 @@ export class StreamCursor implements LogOwner {
           bytes += message.payloadLength
         }
         this.wake = undefined
+        this.notePosition()
         resume(
           Effect.succeed({ messages, isAtEnd: this.isAtEnd, missing: this.missing, losses: this.losses.splice(0) })
         )

@@ -113,7 +113,7 @@ export class StreamMessage {
       (interval === undefined ? 0 : Shape.Expiry)
     const receivedAt = this.time + clockOffset
     const expiresAt = interval === undefined ? 0 : Math.max(1, receivedAt + interval * 1000)
-    const topic = topics.lookup(buffer, topicStart, topicEnd)
+    const topic = topics.peek(buffer, topicStart, topicEnd)
     return new Message(topic, publisher, packet, start, start + size, end - payloadStart, shape, receivedAt, expiresAt)
   }
 }
