@@ -7,6 +7,7 @@ import { awaitBatch } from "../../src/store/awaitBatch.ts"
 import { eachRecord } from "../../src/store/eachRecord.ts"
 import { blockKind, partKey, runKind } from "../../src/stream/log/records.ts"
 import { allTopics } from "../../src/stream/log/TopicChoice.ts"
+import { forever } from "../../src/stream/streamFilter.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { publishInside, readAll, withStream } from "./reading.ts"
 
@@ -120,6 +121,27 @@ describe("the log of a stream", () => {
     streams.onSecond()
     assert.deepStrictEqual((await readAll(node.broker, "#", position)).losses, ["expired"])
     assert.deepStrictEqual((await readAll(node.broker, "#")).losses, [])
+  })
+
+  it("does not call a closed log finished before its last messages are committed", async () => {
+    await start(withStream())
+    const { journal, streams } = node.broker.services
+    const log = ownLog()
+    const question = { stream: "s", filter: "#", log: log.id, from: log.head.end, until: forever, bytes: 1_000 }
+    const read = () => Effect.runPromise(streams.local.ask("read", question))
+    await committed()
+    // The journal closes no batch until the test lets it.
+    const { run } = journal
+    journal.run = () => {}
+    publishInside(node.broker, "t/a", "last")
+    streams.find("s")?.closeOwnLog()
+    const early = await read()
+    journal.run = run
+    journal.run()
+    await committed()
+    const late = await read()
+    assert.deepStrictEqual([early.items.length, early.isFinal], [0, false])
+    assert.deepStrictEqual([late.items.length > 0, late.isFinal], [true, true])
   })
 
   it("has a choice of all topics, with those under $SYS", async () => {

@@ -101,7 +101,7 @@ export class LocalSource implements LogSource {
     const { log } = yield* this.find(asked)
     const { bytes, until } = asked
     const { head, readableEnd } = log
-    const isOver = log.row.state !== "open" || (this.parts.now() > until && log.uncommittedSince > until)
+    const isOver = (log.row.state !== "open" || this.parts.now() > until) && log.uncommittedSince > until
     const choice = new TopicChoice(asked.filter)
     let loss: LossReason | undefined = asked.from < log.row.expiredBefore ? "expired" : undefined
     let next = Math.max(asked.from, log.row.expiredBefore)
