@@ -60,7 +60,7 @@ export class Stream implements Subscriber {
   readonly logs = new Map<string, StreamLog>()
   /** The cursors on this node. */
   readers = 0
-  /** Those of subscriptions, for which `max_readers` applies. */
+  /** Counts the cursors of subscriptions by their callers. `max_readers` applies to these. */
   readonly subscriptions = new Shares()
   /** Nothing is deleted while the logs are copied to another store. */
   isMoving = false

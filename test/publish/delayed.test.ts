@@ -3,7 +3,8 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
-import { DueOrder } from "../../src/publish/delayed/DueOrder.ts"
+import { Ranking } from "../../src/platform/Ranking.ts"
+import { isDueBefore } from "../../src/publish/delayed/DelayedMessage.ts"
 import { splitDelay } from "../../src/publish/delayed/splitDelay.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
@@ -58,10 +59,10 @@ describe("the prefix", () => {
 it("the order of due messages holds while others leave from its middle", () => {
   const entries = Array.from(
     { length: 500 },
-    (_, n) => ({ id: String(1_000 + n), dueAt: n * 7_919 % 61, position: -1 })
+    (_, n) => ({ id: String(1_000 + n), dueAt: n * 7_919 % 61 })
   )
-  const order = new DueOrder<typeof entries[number]>()
-  for (const entry of entries) order.add(entry)
+  const order = new Ranking(isDueBefore)
+  for (const entry of entries) order.update(entry)
   for (const entry of entries.filter((_, n) => n % 3 === 0)) order.delete(entry)
   for (const entry of entries.filter((_, n) => n % 3 !== 0).sort((one, other) => one.dueAt - other.dueAt)) {
     assert.strictEqual(order.first, entry)

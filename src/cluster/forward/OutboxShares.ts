@@ -2,7 +2,7 @@
 // loses one. So a flood only pushes out its own messages. Plain code. A PeerStream makes it when its outbox fills up.
 // Invariant: entries are added in the order of their stream, and no entry at an end of a share is gone.
 import { type Entry, isAfter, nowhere } from "./Entry.ts"
-import { Ranking } from "./Ranking.ts"
+import { Ranking } from "../../platform/Ranking.ts"
 
 export type WhenFull = "drop_oldest" | "drop_newest"
 

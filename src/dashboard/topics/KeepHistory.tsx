@@ -6,7 +6,7 @@ import { mayChange } from "../state/api.ts"
 import { goToNew } from "../state/route.ts"
 import { texts } from "../texts.ts"
 
-/** Of several streams, the one with the longest past is best. */
+/** Chooses the stream with the oldest messages, if several keep the topic. */
 export const streamOf = (streams: ReadonlyArray<ListedStream>, topic: string): ListedStream | undefined =>
   streams.filter(({ filters }) => filters.some((filter) => matches(filter, topic)))
     .sort((one, other) => (one.oldest_at ?? Number.MAX_VALUE) - (other.oldest_at ?? Number.MAX_VALUE))[0]

@@ -24,8 +24,6 @@ export class DelayedMessage {
   readonly userName: string | undefined
   /** The size that counts against the limits. */
   readonly bytes: number
-  /** DueOrder sets this. -1: the message is not in it. */
-  position = -1
   /** True while the message is on its way to another node. It cannot be cancelled then. */
   isLeaving = false
   /** The batch that stores the message, if its publisher waits for that. */
@@ -68,3 +66,9 @@ export class DelayedMessage {
     return writer.finish()
   }
 }
+
+/** Orders messages by their time, and then by their arrival. */
+export const isDueBefore = (
+  one: Pick<DelayedMessage, "dueAt" | "id">,
+  other: Pick<DelayedMessage, "dueAt" | "id">
+): boolean => one.dueAt < other.dueAt || (one.dueAt === other.dueAt && one.id < other.id)

@@ -12,12 +12,12 @@ import type { Message, Recorded } from "../../mqtt/Message.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { errorMessage } from "../../platform/errors.ts"
+import { Ranking } from "../../platform/Ranking.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type PublishResult, refusedWith, unstorable } from "../publish.ts"
 import type { Source } from "../Source.ts"
 import { subjectText } from "../storedSubject.ts"
-import { delayedKind, DelayedMessage } from "./DelayedMessage.ts"
-import { DueOrder } from "./DueOrder.ts"
+import { delayedKind, DelayedMessage, isDueBefore } from "./DelayedMessage.ts"
 
 export interface DelayedMessagesParts {
   readonly journal: Journal
@@ -48,7 +48,7 @@ export class DelayedMessages {
   onAdded = (): void => {}
   private readonly parts: DelayedMessagesParts
   private readonly byId = new Map<string, DelayedMessage>()
-  private readonly order = new DueOrder<DelayedMessage>()
+  private readonly order = new Ranking<DelayedMessage>(isDueBefore)
   private readonly shares = new Map<string, Usage>()
   /** The publishers of these messages may still be refused, if the store fails. */
   private unconfirmed: Array<{ readonly delayed: DelayedMessage; readonly recorded: Recorded }> = []
@@ -126,7 +126,7 @@ export class DelayedMessages {
 
   giveBack(delayed: DelayedMessage): void {
     delayed.isLeaving = false
-    if (this.has(delayed) && delayed.position === -1) this.order.add(delayed)
+    if (this.has(delayed)) this.order.update(delayed)
   }
 
   has(delayed: DelayedMessage): boolean {
@@ -160,7 +160,7 @@ export class DelayedMessages {
 
   private add(delayed: DelayedMessage): void {
     this.byId.set(delayed.id, delayed)
-    this.order.add(delayed)
+    this.order.update(delayed)
     this.count(delayed, 1)
     this.onAdded()
   }

@@ -101,7 +101,8 @@ export class GroupQueues implements Groups, QueueOwner, Queues {
   }
 
   sessionEnded(session: Subscriber): void {
-    const queues = this.ofMember.get(session) ?? []
+    const queues = this.ofMember.size === 0 ? undefined : this.ofMember.get(session)
+    if (queues === undefined) return
     this.ofMember.delete(session)
     for (const queue of queues) queue.leave(session)
   }
@@ -138,11 +139,10 @@ export class GroupQueues implements Groups, QueueOwner, Queues {
   takeBack(session: Subscriber, done?: () => void): void {
     invariant(isSession(session), "only a session keeps messages of a group")
     this.wakeQueuesOf(session)
-    this.searches.get(session)?.stop()
+    if (this.searches.size > 0) this.searches.get(session)?.stop()
+    if (session.owed === 0) return done?.()
     // Most restored sessions have no `Outgoing`, and must not get one here.
-    const isAtRest = () =>
-      session.lazyOutgoing === null && session.subscriptions?.topicFilters().some(isShared) !== true
-    if (session.owed === 0 || isAtRest()) return done?.()
+    if (session.lazyOutgoing === null && session.subscriptions?.topicFilters().some(isShared) !== true) return done?.()
     const giveBack = new GiveBack(session, (key) => this.open(key), () => {
       this.searches.delete(session)
       done?.()

@@ -14,17 +14,23 @@ export const compareText = (one: string, other: string): number => {
 /** Surrogates are part of code points above all others, so they sort last. */
 const inUtf8 = (unit: number): number => unit >= 0xd800 && unit <= 0xdfff ? unit + 0x1_0000 : unit
 
-/** The first index at which `isReached` holds, or the length. It must hold for all later items too. */
-export const firstWhere = <Item>(items: ReadonlyArray<Item>, isReached: (item: Item) => boolean): number => {
+/** The first index below `length` at which `isReached` holds, or the length. It must hold for all later ones too. */
+export const firstIndex = (length: number, isReached: (index: number) => boolean): number => {
   let low = 0
-  for (let high = items.length; low < high;) {
+  for (let high = length; low < high;) {
     const middle = (low + high) >>> 1
-    const item = items[middle]
-    if (item === undefined || isReached(item)) high = middle
+    if (isReached(middle)) high = middle
     else low = middle + 1
   }
   return low
 }
+
+/** The same for the items of a list. */
+export const firstWhere = <Item>(items: ReadonlyArray<Item>, isReached: (item: Item) => boolean): number =>
+  firstIndex(items.length, (index) => {
+    const item = items[index]
+    return item === undefined || isReached(item)
+  })
 
 export class SortedMap<Value> {
   private readonly values = new Map<string, Value>()

@@ -26,7 +26,7 @@ export class Head {
   /** The starts of the items of each topic. */
   private readonly byTopic = new Map<string, Array<number>>()
 
-  /** The head takes over the buffer of `spent`, because the system makes each page of a new one at its first use. */
+  /** The head takes over the buffer of `spent`, because the first write to new memory is slow. */
   constructor(first: number, spent?: Head) {
     this.to = spent?.to ?? new RecordWriter()
     this.to.length = 0

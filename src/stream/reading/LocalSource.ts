@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { firstWhere } from "../../store/log/SortedMap.ts"
+import { firstIndex, firstWhere } from "../../store/log/SortedMap.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import type { Head } from "../log/Head.ts"
@@ -93,7 +93,7 @@ export class LocalSource implements LogSource {
       ? [headPart(log.head, choice, 0, log.readableEnd)]
       : yield* this.readSegments(log, [segment], choice)
     if (part === undefined) return log.readableEnd
-    const nth = firstOf(part.selection, (one) => part.selection.time(one) >= time)
+    const nth = firstIndex(part.selection.count, (one) => part.selection.time(one) >= time)
     return nth < part.selection.count ? part.selection.offset(nth) : part.end
   }
 
@@ -119,7 +119,11 @@ export class LocalSource implements LogSource {
     const page = (isAtEnd: boolean, isFinal: boolean) => ({ items: to.written(), next, isAtEnd, isFinal, loss })
     for (const { end, first, isComplete, selection } of parts) {
       if (!isComplete) loss = this.lossOf(log, first)
-      for (let nth = firstOf(selection, (one) => selection.offset(one) >= next); nth < selection.count; nth++) {
+      for (
+        let nth = firstIndex(selection.count, (one) => selection.offset(one) >= next);
+        nth < selection.count;
+        nth++
+      ) {
         next = selection.offset(nth)
         if (next >= readableEnd) return { ...page(true, false), next: Math.max(asked.from, readableEnd) }
         if (selection.time(nth) > until) return page(true, true)
@@ -231,15 +235,4 @@ const headPart = (head: Head, choice: TopicChoice, from: number, before: number,
   const selection = head.select(choice, from, before, most)
   const end = selection.count === most ? selection.offset(most - 1) + 1 : Math.min(head.end, before)
   return { first: head.first, end, selection, isComplete: true }
-}
-
-/** The first message for which `isReached` holds, or the count. It must hold for all later ones too. */
-const firstOf = ({ count }: Selection, isReached: (nth: number) => boolean): number => {
-  let low = 0
-  for (let high = count; low < high;) {
-    const middle = (low + high) >>> 1
-    if (isReached(middle)) high = middle
-    else low = middle + 1
-  }
-  return low
 }

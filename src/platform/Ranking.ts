@@ -1,4 +1,4 @@
-// Finds the first of many items whose order changes all the time. A binary heap, used by OutboxShares.ts.
+// Finds the first of many items whose order changes all the time. A binary heap, for outboxes and delayed messages.
 // Invariant: no item comes before its parent, provided that `update` is called after each change of an item.
 
 export class Ranking<Item> {
