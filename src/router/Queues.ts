@@ -18,7 +18,8 @@ export interface Queue {
   keepForAbsent(message: Message): void
   /** Another node has messages for the group. `grant` gets their allowed number as soon as a member here is idle. */
   whenIdle(node: string, grant: (messages: number) => void): void
-  /** The members of the group have changed. */
+  /** A member has come or gone, or has lost its connection. */
+  membersChanged(): void
   wake(): void
 }
 

@@ -65,3 +65,34 @@ it("a refused message goes to a member that has connected while it was on its wa
   a.remote.deliver(message, { routes: false, groups: [jobs], hops: refusedHops })
   expect(await take(two, 1)).toEqual(["1"])
 })
+
+it(
+  "a member that connects just as a stranger goes gets what the absent members keep",
+  { timeout: 60_000 },
+  async () => {
+    const [a, b] = await start()
+    const one = await worker(a, "one")
+    await one.subscribe(jobs, 1)
+    await one.disconnect()
+    await until("it is away", () => a.broker.sessions.get("one")?.connected === false)
+    const stranger = await b.connect(5, { username: "stranger" })
+    await stranger.subscribe(jobs, 1)
+    await until("a knows the stranger", () => a.remote.otherMembers.count(jobs).connected === 1)
+    const known = () => b.remote.otherMembers.count(jobs)
+    await until("b knows that the member is away", () => known().all === 1 && known().connected === 0)
+    await publishJobs(await a.connect(5, { username: "worker" }), range(1, 5))
+    await until("the absent member keeps all", () => a.broker.sessions.get("one")?.owed === 5)
+    // The queue gets no turn between the two changes.
+    const queue = a.broker.services.router.queues.get(jobs)
+    const { wake } = queue
+    queue.wake = () => {}
+    queue.onTimer = () => {}
+    const two = await worker(a, "two")
+    await two.subscribe(jobs, 1)
+    await stranger.disconnect()
+    await until("a knows that it has gone", () => a.remote.otherMembers.count(jobs).connected === 0)
+    queue.wake = wake
+    queue.wake()
+    expect(await take(two, 5)).toEqual(range(1, 5))
+  }
+)

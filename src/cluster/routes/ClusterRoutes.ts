@@ -166,7 +166,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     this.shared = new SharedPick(strategy, random ?? Math.random, this)
     const table = new RemoteTable(topicCache === undefined ? {} : { topicCache })
     table.onGroup = (group, there) => this.remoteGroup(group, there)
-    table.onMembers = ({ key }) => this.router.queues.get(key)?.wake()
+    table.onMembers = ({ key }) => this.router.queues.get(key)?.membersChanged()
     this.startedAt = options.now()
     this.routes = new RouteExchange({
       bus,

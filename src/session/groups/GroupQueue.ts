@@ -15,6 +15,7 @@ import type { StoredSession } from "../../store/Engine.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { QueueStatus } from "./Groups.ts"
+import { type Connected, Keepers } from "./Keepers.ts"
 import { type Line, routeTo } from "./Line.ts"
 import { Lines, type Return } from "./Lines.ts"
 import { canKeep, hasRoom, isAbsent, isSession, mayRead, type MemberSession, qosFor } from "./Member.ts"
@@ -58,9 +59,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private readonly services: SessionServices
   private readonly owner: QueueOwner
   private readonly others: OtherMembers
-  /** Absent members that keep messages of the group until another member connects. */
-  private readonly keepers = new Set<MemberSession>()
-  private connectedBefore = 0
+  private readonly keepers = new Keepers(() => this.connectedNow())
   /** The nodes that have messages for the group, and wait for an idle member here. */
   private readonly offers = new Map<string, (messages: number) => void>()
   /** True if the next message is for a member on another node. */
@@ -150,7 +149,6 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   /** The absent member has messages of the group. The queue asks for them when another member connects. */
   keptBy(member: MemberSession): void {
-    if (this.keepers.size === 0) this.connectedBefore = this.counts.reachable
     this.keepers.add(member)
   }
 
@@ -160,6 +158,11 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   }
 
   // --- one turn ----------------------------------------------------------------------------------------------------
+
+  membersChanged(): void {
+    this.keepers.look()
+    this.wake()
+  }
 
   wake(): void {
     if (this.isDue || this.isOver) return
@@ -174,8 +177,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const { connected, isOrphan, others } = present
     const served = connected + others.reachable
     this.raiseLimits()
-    if (served > this.connectedBefore) this.recall()
-    this.connectedBefore = served
+    this.keepers.recall()
     if (served === 0 && this.lines.size > 0) this.announce(true)
     const isWanted = served > 0 || isOrphan || this.heir !== null
     this.lines.read(isWanted)
@@ -193,10 +195,10 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     return { group, connected: group?.connectedCount() ?? 0, others, isOrphan: this.members.isEmpty }
   }
 
-  private recall(): void {
-    const keepers = [...this.keepers]
-    this.keepers.clear()
-    for (const member of keepers) if (!member.connected && !member.isFinished) member.giveBack()
+  private connectedNow(): Connected {
+    const members = this.services.router.share(this.key)?.routes.map(({ subscriber }) => subscriber) ?? []
+    const here = new Set(members.filter(({ connected }) => connected))
+    return { here, elsewhere: this.others.count(this.key).reachable }
   }
 
   private announce(isBacklog: boolean): void {
@@ -283,7 +285,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     this.members.delete(member)
     if (isSession(member)) this.keepers.delete(member)
     if (this.heir?.route.subscriber === member) this.releaseHeir()
-    if (!this.endIfDeserted()) this.wake()
+    if (!this.endIfDeserted()) this.membersChanged()
   }
 
   onTimer(): void {

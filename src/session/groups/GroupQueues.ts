@@ -138,7 +138,7 @@ export class GroupQueues implements Groups, QueueOwner, Queues {
 
   takeBack(session: Subscriber, done?: () => void): void {
     invariant(isSession(session), "only a session keeps messages of a group")
-    this.wakeQueuesOf(session)
+    if (this.ofMember.size > 0) { for (const queue of this.ofMember.get(session) ?? []) queue.membersChanged() }
     if (this.searches.size > 0) this.searches.get(session)?.stop()
     if (session.owed === 0) return done?.()
     // Most restored sessions have no `Outgoing`, and must not get one here.
