@@ -30,16 +30,10 @@ export class TopicTable {
    */
   lookup(buffer: Buffer, start: number, end: number): TopicName {
     const length = end - start
-    if (length > this.maximumBytes) return checked(buffer, start, end)
+    if (length > this.maximumBytes) return uncachedName(buffer, start, end)
     const slot = hashOf(buffer, start, end) & this.mask
     const name = this.names[slot] as TopicName
     return name.isAt(buffer, start, end) ? name : this.intern(buffer, start, end, slot)
-  }
-
-  /** Like `lookup`, but a new name does not enter the table. So a long replay does not push the live topics out. */
-  peek(buffer: Buffer, start: number, end: number): TopicName {
-    const name = this.names[hashOf(buffer, start, end) & this.mask] as TopicName
-    return name.isAt(buffer, start, end) ? name : checked(buffer, start, end)
   }
 
   /** The name in each slot, for the topic tree. An empty slot has the text "". */
@@ -58,7 +52,7 @@ export class TopicTable {
   }
 
   private intern(buffer: Buffer, start: number, end: number, slot: number): TopicName {
-    const name = checked(buffer, start, end)
+    const name = uncachedName(buffer, start, end)
     const key = Buffer.allocUnsafeSlow(end - start)
     buffer.copy(key, 0, start, end)
     name.bytes = key
@@ -107,7 +101,8 @@ const noName = new TopicName("", 0)
 
 const notUtf8 = (): ProtocolError => malformed("MQTT-1.5.4-1", "a topic name that is not UTF-8")
 
-const checked = (buffer: Buffer, start: number, end: number): TopicName => {
+/** Like `lookup`, without the table. So a long replay does not push the live topics out. */
+export const uncachedName = (buffer: Buffer, start: number, end: number): TopicName => {
   // [MQTT-4.7.3-1]
   if (end === start) {
     throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT-4.7.3-1", "an empty topic name")

@@ -26,6 +26,28 @@ const fill = Effect.fnUntraced(function* (place: Place, ...batches: ReadonlyArra
 
 const check = (place: Place) => Effect.promise(() => run(["store", "check", ...place.args]))
 
+inBoth("a large record replaces earlier changes of its key, also after a crash", function* (place) {
+  const put = (key: string, value: Uint8Array | null) => changes({ records: [{ kind: "k", key, value }] })
+  const [small, large] = [new Uint8Array(3).fill(1), new Uint8Array(20_000).fill(2)]
+  const batches = [put("a", small), put("a", large), put("b", null), put("b", large), put("c", large), put("c", null)]
+  yield* place.crashAfter((engine) => Effect.forEach(batches, (batch) => engine.commit(batch, 1)))
+  if (place.engine === "sqlite") assert.isBelow(bytesIn(place, "log"), 1_000)
+  const rows = yield* (yield* place.open()).readRecords("k", "", 10)
+  assert.deepStrictEqual(rows.map(({ key, value }) => [key, [...value]]), [["a", [...large]], ["b", [...large]]])
+})
+
+inBoth("large records that replace each other do not pile up", function* (place) {
+  const engine = yield* place.open({ tailBytes: 200_000 })
+  for (const number of numbers(100)) {
+    const records = [
+      { kind: "k", key: `${number}`, value: new Uint8Array(20_000) },
+      { kind: "k", key: `${number - 1}`, value: null }
+    ]
+    yield* engine.commit(changes({ records }), 1)
+  }
+  assert.isBelow(place.count("record"), 25)
+})
+
 inBoth("the log stays bounded under a load that never pauses", function* (place) {
   const limits = { tailBytes: 200_000, stepBytes: 20_000 }
   const engine = yield* place.open(limits)

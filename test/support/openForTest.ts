@@ -13,7 +13,8 @@ const engineOptions = (random: Random) => ({
     tailBytes: random.one([2_000, 20_000, 200_000, 32_000_000]),
     stepBytes: random.one([1_000, 10_000, 1_000_000]),
     chunkBytes: random.one([1, 200, 32_000]),
-    smallChunkBytes: random.one([0, 100, 1_000])
+    smallChunkBytes: random.one([0, 100, 1_000]),
+    directBytes: random.one([0, 60, 16_000])
   }
 })
 

@@ -59,7 +59,7 @@ function* retainedMessages({ services }: ManagedNode, filter: string): Work<Read
 
 /** Reads the streams of all nodes. A stream whose last messages are hard to find gives none. */
 const streamMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, filter: string) {
-  const { scheduler, streams, topics } = services
+  const { scheduler, streams } = services
   const stream = (streams.covering(filter)[0] ?? streams.overlapping(filter)[0])?.name
   if (stream === undefined) return []
   const position = streams.positionAt(stream, { _tag: "Last", count: mostTriedMessages })
@@ -72,7 +72,7 @@ const streamMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, f
   const clockOffset = scheduler.now - scheduler.clock.toSystemTime(scheduler.now)
   return messages.toReversed().map((one): RecentMessage => ({
     source: "stream",
-    message: one.toMessage(topics, clockOffset, false)
+    message: one.toMessage(clockOffset, false)
   }))
 })
 

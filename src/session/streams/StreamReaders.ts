@@ -102,7 +102,7 @@ export class StreamReaders {
     if (loss !== undefined) return this.lossNotice(reader, loss)
     const message = cursor.take()
     if (message !== undefined) {
-      return message.toMessage(this.services.topics, clockOffset, this.connection.version === 5)
+      return message.toMessage(clockOffset, this.connection.version === 5)
     }
     if (reader.hasEnded || !cursor.isFinished) return undefined
     reader.hasEnded = true

@@ -28,7 +28,9 @@ export const Operation = {
   PutRetained: 12,
   EndRetained: 13,
   PutRecord: 14,
-  EndRecord: 15
+  EndRecord: 15,
+  /** The same commit has written this record into its table (splitBatch.ts). */
+  RecordInTable: 16
 } as const
 export type Operation = (typeof Operation)[keyof typeof Operation]
 

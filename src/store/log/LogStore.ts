@@ -11,6 +11,7 @@ import { recordsIn, seal } from "./checksums.ts"
 import { Queues } from "./Queues.ts"
 import { joinBodies, readNamedRows, readSessions, sessionPage } from "./readRows.ts"
 import { compareText } from "./SortedMap.ts"
+import { splitBatch } from "./splitBatch.ts"
 import { type KeyedRow, lastSequence, type OnDamage, type Step, type Tables } from "./Tables.ts"
 import { Tail } from "./Tail.ts"
 
@@ -39,7 +40,7 @@ export class LogStore<Wait> {
   private readonly tail: Tail
   private readonly queues: Queues<Wait>
   private lastRow = 0
-  /** The memory that the rows of the log take in the tail. */
+  /** The memory that the rows of the log take in the tail, and the records that went past the log meanwhile. */
   private logBytes = 0
   private lastBatchBytes = 0
   /** The last batch, until the tail has it. Its commit does not wait for that. */
@@ -80,9 +81,14 @@ export class LogStore<Wait> {
   /** `batch` comes from `packBatch`. After a failure, the next batch takes the place of this one. */
   *append(batch: Uint8Array): Step<Wait> {
     this.catchUp()
-    yield* this.tables.append(this.lastRow + 1, seal(batch))
+    const { limits, tables } = this
+    const { direct, logged } = splitBatch(batch, tables.appendWith === undefined ? Infinity : limits.directBytes)
+    if (direct.length === 0 || tables.appendWith === undefined) yield* tables.append(this.lastRow + 1, seal(logged))
+    else yield* tables.appendWith(this.lastRow + 1, seal(logged), direct)
     this.lastRow++
-    this.appended = batch
+    this.appended = logged
+    // Only a fold deletes the records that these ones replace, so they bring it nearer too.
+    this.logBytes += batch.length - Math.min(batch.length, logged.length)
   }
 
   /** Gives the last batch to the tail. */

@@ -99,6 +99,8 @@ export interface Tables<Wait> {
   readLog(after: number, limit: number): Step<Wait, ReadonlyArray<KeyedRow<number>>>
   /** Finishes when the row is as durable as configured. It replaces a row of the same number. */
   append(number: number, batch: Uint8Array): Step<Wait>
+  /** Like `append`, and the same transaction writes these records with `PutRecord` into their table. */
+  appendWith?(number: number, batch: Uint8Array, records: ReadonlyArray<LogRecord>): Step<Wait>
   /** Need not be durable before the next `append` is, because the log still has these changes. */
   write(writes: Writes): Step<Wait>
   readHighest(): Step<Wait, StoredHighest>

@@ -108,6 +108,10 @@ export class Tail {
         this.frees ||= operation === Operation.EndRecord
         return records.set(key, record)
       }
+      case Operation.RecordInTable: {
+        const [kind, key] = recordKeyOf(record)
+        return this.records.get(kind)?.delete(key)
+      }
       default:
         invariant(false, `the log has only known operations, not ${operation}`)
     }

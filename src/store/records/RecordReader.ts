@@ -103,6 +103,12 @@ export class RecordReader {
     return new Uint8Array(this.take(this.uint32()))
   }
 
+  /** Like `data`, but 16 KiB or more stay where they are. Their copy would cost more than the rest of the page. */
+  largeData(): Uint8Array {
+    const view = this.take(this.uint32())
+    return view.length < 16 * 1024 ? new Uint8Array(view) : new Uint8Array(view.buffer, view.byteOffset, view.length)
+  }
+
   /** Returns a view without a copy. */
   take(size: number): Uint8Array {
     if (this.offset + size > this.bytes.length) throw new RangeError("a record ends too early")

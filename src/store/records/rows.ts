@@ -171,5 +171,5 @@ export const writeRecord = (to: RecordWriter, { key, kind, value }: RecordRow): 
 export const readRecord = (from: RecordReader): RecordRow => ({
   kind: from.text(),
   key: from.text(),
-  value: from.data()
+  value: from.largeData()
 })

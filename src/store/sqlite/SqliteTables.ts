@@ -47,15 +47,19 @@ export class SqliteTables implements Tables<never> {
     return ready(this.statements.run("INSERT OR REPLACE INTO log VALUES(?, ?)", number, batch))
   }
 
+  appendWith(number: number, batch: Uint8Array, records: ReadonlyArray<LogRecord>) {
+    return this.statements.transaction(() => {
+      this.writeRows(Operation.PutRecord, records)
+      return this.append(number, batch)
+    })
+  }
+
   write(writes: Writes) {
     const { addedChunks, addedMessages, changedMessages, folded, removedChunks, removedMessages, rows } = writes
     const { statements } = this
     this.pagesWritten += pagesOfACommit + removedChunks.length + changedMessages.length / 8 + removedMessages.length / 8
     statements.transaction(() => {
-      for (const [operation, records] of rows) {
-        this.writeRows(operation, records)
-        for (const { size } of records) this.pagesWritten += 0.5 + size / pageBytes
-      }
+      for (const [operation, records] of rows) this.writeRows(operation, records)
       for (const { first, session } of removedChunks) {
         statements.run("DELETE FROM queue WHERE session = ? AND first = ?", session, first)
       }
@@ -160,6 +164,7 @@ export class SqliteTables implements Tables<never> {
 
   private writeRows(operation: number, records: ReadonlyArray<LogRecord>): void {
     const { statements } = this
+    for (const { size } of records) this.pagesWritten += 0.5 + size / pageBytes
     const put = (into: string, keysOf: (record: LogRecord) => ReadonlyArray<SQLInputValue>): void => {
       const values = records.flatMap((record) => [...keysOf(record), sealed(record)])
       statements.insert(`INSERT OR REPLACE INTO ${into} VALUES`, values.length / records.length, values)
@@ -230,7 +235,7 @@ export class SqliteTables implements Tables<never> {
   }
 }
 
-/** Replaces the checksum of the record by that of a row. The log has its own copy of the record by now. */
+/** Replaces the checksum of the record by that of a row. The log has its own copy by now, or needs none. */
 const sealed = (record: LogRecord): Uint8Array => {
   const row = record.bodyWithChecksum
   writeChecksum(row, row.length - checksumSize, checksumOf(record.a, record.b, record.body))

@@ -13,6 +13,14 @@ export const blockBytes = 16 * 1024
 /** The topics of a head are sorted within one turn. */
 const mostTopics = 16_384
 
+interface Topic {
+  readonly text: string
+  /** The size of all its items. */
+  bytes: number
+  /** While the head is cut into blocks: the place of its next item. */
+  next: number
+}
+
 export class Head {
   /** The offset of the first message. */
   readonly first: number
@@ -22,9 +30,9 @@ export class Head {
   lastTime = 0
   private readonly to: RecordWriter
   private readonly starts: Array<number> = []
-  private readonly topics: Array<string> = []
-  /** The starts of the items of each topic. */
-  private readonly byTopic = new Map<string, Array<number>>()
+  /** The topic of each item. */
+  private readonly topics: Array<Topic> = []
+  private readonly byTopic = new Map<string, Topic>()
 
   /** The head takes over the buffer of `spent`, because the first write to new memory is slow. */
   constructor(first: number, spent?: Head) {
@@ -48,7 +56,7 @@ export class Head {
   append(message: Message, time: number): void {
     const start = this.to.length
     writeItem(this.to, this.end - this.first, time, message)
-    this.note(start, message.topic, time)
+    this.note(start, this.to.length - start, message.topic, time)
     this.end++
   }
 
@@ -56,19 +64,19 @@ export class Head {
   restore(bytes: Uint8Array): void {
     const items = new Items(bytes)
     for (let at = 0; at < items.length; at = items.end(at)) {
-      this.note(this.to.length + at, items.topic(at), items.time(at))
+      this.note(this.to.length + at, items.size(at), items.topic(at), items.time(at))
       this.end = this.first + items.index(at) + 1
     }
     this.to.raw(bytes)
   }
 
-  private note(start: number, topic: string, time: number): void {
+  private note(start: number, size: number, text: string, time: number): void {
     if (this.starts.push(start) === 1) this.firstTime = time
     this.lastTime = time
+    let topic = this.byTopic.get(text)
+    if (topic === undefined) this.byTopic.set(text, topic = { text, bytes: 0, next: 0 })
+    topic.bytes += size
     this.topics.push(topic)
-    const ofTopic = this.byTopic.get(topic)
-    if (ofTopic === undefined) this.byTopic.set(topic, [start])
-    else ofTopic.push(start)
   }
 
   /** Infinity at the end. */
@@ -88,7 +96,7 @@ export class Head {
     const chosen: Array<number> = []
     const end = Math.min(before - first, this.count)
     for (let index = Math.max(0, from - first); index < end && chosen.length < most; index++) {
-      if (choice.matches(topics[index] ?? "")) chosen.push(index)
+      if (choice.matches(topics[index]?.text ?? "")) chosen.push(index)
     }
     const items = new Items(this.to.written())
     const startOf = (nth: number): number => starts[chosen[nth] ?? 0] ?? 0
@@ -102,19 +110,34 @@ export class Head {
 
   /** Sorts the items by topic, so that the messages of one topic can be read without the others. */
   toBlocks(): ReadonlyArray<{ readonly bytes: Uint8Array; readonly lastTopic: string }> {
-    const items = new Items(this.to.written())
-    const sorted = Buffer.allocUnsafeSlow(items.length)
+    const sorted = new Items(this.sortedByTopic())
     const blocks: Array<{ readonly bytes: Uint8Array; readonly lastTopic: string }> = []
-    let blockStart = 0
-    let filled = 0
-    for (const lastTopic of [...this.byTopic.keys()].sort()) {
-      for (const start of this.byTopic.get(lastTopic) ?? []) {
-        filled += items.buffer.copy(sorted, filled, start, items.end(start))
-        if (filled - blockStart < blockBytes && filled < sorted.length) continue
-        blocks.push({ bytes: sorted.subarray(blockStart, filled), lastTopic })
-        blockStart = filled
-      }
+    for (let at = 0, blockStart = 0; at < sorted.length; at = sorted.end(at)) {
+      const end = sorted.end(at)
+      if (end - blockStart < blockBytes && end < sorted.length) continue
+      blocks.push({ bytes: sorted.buffer.subarray(blockStart, end), lastTopic: sorted.topic(at) })
+      blockStart = end
     }
     return blocks
+  }
+
+  private sortedByTopic(): Uint8Array {
+    const { byTopic, topics } = this
+    let filled = 0
+    for (const text of [...byTopic.keys()].sort()) {
+      const topic = byTopic.get(text)
+      if (topic === undefined) continue
+      topic.next = filled
+      filled += topic.bytes
+    }
+    const items = new Items(this.to.written())
+    const sorted = Buffer.allocUnsafeSlow(filled)
+    let at = 0
+    for (const topic of topics) {
+      const end = items.end(at)
+      topic.next += items.buffer.copy(sorted, topic.next, at, end)
+      at = end
+    }
+    return sorted
   }
 }

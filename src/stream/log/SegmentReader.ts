@@ -8,7 +8,7 @@ import type { Journal } from "../../store/Journal.ts"
 import { firstWhere } from "../../store/log/SortedMap.ts"
 import type { BlockStore } from "./BlockStore.ts"
 import { blockBytes } from "./Head.ts"
-import { Items, mostItems, type Selection } from "./items.ts"
+import { Items, type Selection } from "./items.ts"
 import { readTopics, type Segment } from "./records.ts"
 import type { StreamLog } from "./StreamLog.ts"
 import type { TopicChoice } from "./TopicChoice.ts"
@@ -85,22 +85,16 @@ export class SegmentReader {
       const key = `${log.id}/${segment.first}/${choice.filter}`
       const known = this.selections.get(key)
       if (known !== undefined) return known
-      const blocks: Array<Items> = []
-      const places: Array<number> = []
+      const found = new Found(segment)
       for (let done = 0; done < range.count; done += blocksAtOnce) {
         const count = Math.min(blocksAtOnce, range.count - done)
         for (const bytes of yield* this.read(log, segment, range.from + done, count)) {
-          if (bytes === undefined) continue
-          const items = new Items(bytes)
-          for (let at = 0; at < items.length; at = items.end(at)) {
-            if (items.matches(at, choice)) places.push(placeOf(items.index(at), blocks.length, at))
-          }
-          blocks.push(items)
+          if (bytes !== undefined) found.search(new Items(bytes), choice)
         }
       }
-      const selection = selectionOf(segment, blocks, Float64Array.from(places).sort(), blocks.length === range.count)
+      const selection = found.inOrder(range.count)
       // One page usually has all of a small selection, so nobody would ask for it again.
-      if (range.count > 2) this.selections.set(key, selection, sizeOf(blocks) + places.length * 8)
+      if (range.count > 2) this.selections.set(key, selection, found.bytes)
       return selection
     }
   )
@@ -124,24 +118,60 @@ export class SegmentReader {
   }
 }
 
-const sizeOf = (blocks: ReadonlyArray<Items>): number => blocks.reduce((sum, { length }) => sum + length, 0)
+const noItems = new Items(new Uint8Array(0))
 
-/** One number that sorts by the index and says where the item is. Each item starts in the first `blockBytes`. */
-const placeOf = (index: number, block: number, at: number): number => (index * mostItems + block) * blockBytes + at
+/** The matching items in the blocks of one segment. */
+class Found {
+  /** The memory that the selection takes. */
+  bytes = 0
+  private readonly first: number
+  private readonly blocks: Array<Items> = []
+  /** The index of each item in its segment. */
+  private readonly indexes: Array<number> = []
+  /** The block of each item and its start, as one number. Each item starts in the first `blockBytes`. */
+  private readonly places: Array<number> = []
 
-const selectionOf = (
-  { first }: Segment,
-  blocks: ReadonlyArray<Items>,
-  places: Float64Array,
-  isComplete: boolean
-): StoredSelection => {
-  const empty = new Items(new Uint8Array(0))
-  const blockOf = (nth: number): Items => blocks[Math.floor((places[nth] ?? 0) / blockBytes) % mostItems] ?? empty
+  constructor({ first }: Segment) {
+    this.first = first
+  }
+
+  search(items: Items, choice: TopicChoice): void {
+    const block = this.blocks.push(items) - 1
+    this.bytes += items.length
+    for (let at = 0; at < items.length; at = items.end(at)) {
+      if (!items.matches(at, choice)) continue
+      this.indexes.push(items.index(at))
+      this.places.push(block * blockBytes + at)
+      this.bytes += 8
+    }
+  }
+
+  inOrder(expectedBlocks: number): StoredSelection {
+    const { blocks, first } = this
+    // Both the index and the number of an item have 16 bits.
+    const order = new Uint32Array(this.indexes.length)
+    for (let nth = 0; nth < order.length; nth++) order[nth] = (this.indexes[nth] ?? 0) << 16 | nth
+    order.sort()
+    const places = new Int32Array(order.length)
+    for (let nth = 0; nth < order.length; nth++) places[nth] = this.places[(order[nth] ?? 0) & 0xffff] ?? 0
+    return selectionOf({ blocks, first, order, places }, blocks.length === expectedBlocks)
+  }
+}
+
+interface Sorted {
+  readonly first: number
+  readonly blocks: ReadonlyArray<Items>
+  readonly order: Uint32Array
+  readonly places: Int32Array
+}
+
+const selectionOf = ({ blocks, first, order, places }: Sorted, isComplete: boolean): StoredSelection => {
+  const blockOf = (nth: number): Items => blocks[(places[nth] ?? 0) / blockBytes | 0] ?? noItems
   const startOf = (nth: number): number => (places[nth] ?? 0) & (blockBytes - 1)
   return {
     isComplete,
-    count: places.length,
-    offset: (nth) => first + Math.floor((places[nth] ?? 0) / (blockBytes * mostItems)),
+    count: order.length,
+    offset: (nth) => first + ((order[nth] ?? 0) >>> 16),
     time: (nth) => blockOf(nth).time(startOf(nth)),
     copy: (nth, to) => blockOf(nth).copy(startOf(nth), to)
   }

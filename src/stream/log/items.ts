@@ -24,8 +24,11 @@ export const writeItem = (to: RecordWriter, index: number, time: number, message
   const start = to.length
   to.uint32(0)
   to.uint16(index)
-  to.uint32(time >>> 0)
-  to.uint16(Math.floor(time / 2 ** 32))
+  // Both parts are small integers. Larger numbers would take a slow path of the runtime.
+  const high = time / 2 ** 24 | 0
+  const low = time - high * 2 ** 24 | 0
+  to.uint32(low | high << 24)
+  to.uint16(high >> 8)
   to.uint8(message.shape & (Shape.QoS | Shape.Retain))
   to.shortText(message.topic)
   to.shortText(message.publisher)
@@ -56,8 +59,12 @@ export class Items {
     return this.buffer.length
   }
 
+  size(at: number): number {
+    return this.buffer.readInt32LE(at)
+  }
+
   end(at: number): number {
-    return at + this.buffer.readUInt32LE(at)
+    return at + this.size(at)
   }
 
   index(at: number): number {

@@ -1,11 +1,12 @@
 // One message that a reader gets from a stream. Its values are decoded when they are asked for.
 import { Buffer } from "node:buffer"
+import { copyBytes } from "../../mqtt/copyBytes.ts"
 import { Message } from "../../mqtt/Message.ts"
 import type { PublishProperties, QoS } from "../../mqtt/Packet.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
 import { parsePublishProperties, writeString } from "../../mqtt/publishProperties.ts"
-import type { TopicTable } from "../../mqtt/TopicTable.ts"
+import { uncachedName } from "../../mqtt/TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "../../mqtt/variableByteInteger.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Items } from "../log/items.ts"
@@ -14,7 +15,7 @@ import type { Items } from "../log/items.ts"
 const stampBytes = 5 + "ts".length + 5 + "key".length
 
 /** Small packets share a buffer, because making one costs more than filling it. */
-const slabBytes = 4096
+const slabBytes = 8192
 let slab = Buffer.alloc(0)
 let slabUsed = 0
 
@@ -86,7 +87,7 @@ export class StreamMessage {
    * Makes the message for a session. `clockOffset` is the broker's clock minus the system's. With `isStamped` it gets
    * the user properties of EMQX after its own: `ts` is the time in microseconds, and `key` is the publisher.
    */
-  toMessage(topics: TopicTable, clockOffset: number, isStamped: boolean): Message {
+  toMessage(clockOffset: number, isStamped: boolean): Message {
     const { buffer, end, payloadStart, propertiesStart, publisher, topicEnd, topicStart } = this
     const time = isStamped ? `${this.time}000` : ""
     const key = isStamped ? shownId(publisher) : ""
@@ -101,7 +102,8 @@ export class StreamMessage {
     const packet = slab
     packet[start] = 0x30 | this.shape
     let at = packet.writeUInt16BE(topicEnd - topicStart, writeVariableByteInteger(packet, start + 1, remaining))
-    at += buffer.copy(packet, at, topicStart, topicEnd)
+    copyBytes(buffer, topicStart, topicEnd, packet, at)
+    at += topicEnd - topicStart
     if (identifierBytes > 0) at = packet.writeUInt16BE(1, at)
     if (propertiesBytes > 0) at = writeVariableByteInteger(packet, at, propertiesBytes)
     if (payloadStart > propertiesStart) at += buffer.copy(packet, at, propertiesStart, payloadStart)
@@ -113,7 +115,7 @@ export class StreamMessage {
       (interval === undefined ? 0 : Shape.Expiry)
     const receivedAt = this.time + clockOffset
     const expiresAt = interval === undefined ? 0 : Math.max(1, receivedAt + interval * 1000)
-    const topic = topics.peek(buffer, topicStart, topicEnd)
+    const topic = uncachedName(buffer, topicStart, topicEnd)
     return new Message(topic, publisher, packet, start, start + size, end - payloadStart, shape, receivedAt, expiresAt)
   }
 }
