@@ -4,4 +4,4 @@
  * points keep their path in src/. So each thread's module must be an entry point of the build.
  */
 export const threadUrl = (startedBy: string, near: string, fromSrc: string): URL =>
-  new URL(/\/(?:\$bunfs|~BUN)\//.test(startedBy) ? fromSrc : near, startedBy)
+  new URL(/\/(?:\$bunfs|(?:~|%7E)BUN)\//.test(startedBy) ? fromSrc : near, startedBy)
