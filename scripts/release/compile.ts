@@ -4,12 +4,14 @@
 import { execFileSync, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { threads } from "./threads.ts"
 
 export const root = path.resolve(import.meta.dirname, "../..")
 
 const flags = [
   "--compile",
   "--splitting", // a command loads only the code that it needs
+  "--entry-naming=[name].js", // the modules of threads stand beside all others
   "--minify-syntax", // names stay, because the log names slow and hanging actors by their class
   "--minify-whitespace",
   "--sourcemap=inline",
@@ -17,15 +19,6 @@ const flags = [
   "--format=esm", // without it, an executable with bytecode fails at start
   "--no-compile-autoload-dotenv",
   "--no-compile-autoload-bunfig"
-]
-
-/** Modules that run in their own thread need their own entry point (see src/platform/threadUrl.ts). */
-const threads = [
-  "src/store/sqlite/writer.ts",
-  "src/store/backup/copierThread.ts",
-  "src/app/watchdog/watchdogThread.ts",
-  "src/access/authentication/passwords/bcryptThread.ts",
-  "src/plugin/pluginThread.ts"
 ]
 
 export interface CompileOptions {

@@ -1,5 +1,5 @@
 /**
- * TLS by node:tls on both runtimes, with the interface of Tcp.ts. Handlers see a connection only after its handshake,
+ * TLS by node:tls on all runtimes, with the interface of Tcp.ts. Handlers see a connection only after its handshake,
  * with a valid client certificate if one is required. Certificates can be replaced while it listens; later handshakes
  * use the new ones.
  * Invariant: the number and the duration of unfinished handshakes are limited.
@@ -10,6 +10,7 @@ import { createServer, type Server as TlsServer, type TLSSocket } from "node:tls
 import { errorMessage } from "./errors.ts"
 import { peerNameOf } from "./peerName.ts"
 import { latePreface, PrefaceReader, tooManyWait } from "./Preface.ts"
+import { runtime } from "./runtimeName.ts"
 import { accept, createPlainServer, NodeSocket, serve } from "./TcpNode.ts"
 import {
   type NamedClient,
@@ -22,7 +23,6 @@ import {
 } from "./Tcp.ts"
 import {
   clientTrust,
-  onBun,
   type TlsCertificates,
   type TlsContexts,
   tlsContexts,
@@ -183,7 +183,7 @@ const closeWithAlert = (socket: Socket): void => {
     clearTimeout(timer)
     farewells--
   })
-  const handle = onBun && "_handle" in socket ? socket._handle : undefined
+  const handle = runtime === "bun" && "_handle" in socket ? socket._handle : undefined
   // Otherwise Bun closes a rejected socket without an alert as soon as this function returns.
   if (typeof handle === "object" && handle !== null && "shutdown" in handle && typeof handle.shutdown === "function") {
     handle.shutdown()

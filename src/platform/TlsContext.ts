@@ -9,6 +9,7 @@ import { createSecureContext, type SecureContext } from "node:tls"
 import { errorMessage } from "./errors.ts"
 import { pemBlocks, privateKeyIn } from "./pem.ts"
 import { revokedIn } from "./revocation.ts"
+import { runtime } from "./runtimeName.ts"
 
 /** PEM texts, not file names. */
 export interface CertificatePair {
@@ -39,8 +40,6 @@ export interface TlsContexts {
   /** The ids of revoked client certificates, see revocation.ts. */
   readonly revoked: ReadonlySet<string>
 }
-
-export const onBun = process.versions["bun"] !== undefined
 
 const judged = <A>(what: string, make: () => A): Effect.Effect<A, TlsInvalid> =>
   Effect.try({
@@ -85,10 +84,10 @@ export const clientTrust = (
 export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertificates, policy: TlsPolicy) {
   const { ca, crl, names } = certificates
   // Reject settings that a runtime would ignore silently.
-  if (!onBun && crl !== undefined) {
+  if (runtime === "deno" && crl !== undefined) {
     return yield* new TlsInvalid({ message: "crl: Deno does not support revocation lists. Run emqttd with Bun." })
   }
-  if (!onBun && policy.ciphers !== "") {
+  if (runtime === "deno" && policy.ciphers !== "") {
     return yield* new TlsInvalid({ message: "ciphers: Deno does not support this setting. Run emqttd with Bun." })
   }
   const authorities = pemBlocks(ca ?? "", "CERTIFICATE")

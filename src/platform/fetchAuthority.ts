@@ -1,7 +1,10 @@
 // Options for `fetch` to trust an authority of the operator, to show a certificate of this broker, and to ignore the
 // proxy of the environment (HTTP_PROXY).
 // Bun accepts these options with each request. Deno needs a client object that is created once. On Bun the authority
-// replaces those of the system; on Deno it is added to those of the runtime.
+// replaces those of the system; on Deno it is added to those of the runtime. The `fetch` of Node.js takes none of
+// these options, so there it is replaced.
+import { nodeFetch } from "./nodeFetch.ts"
+import { runtime } from "./runtimeName.ts"
 import { systemAuthorities } from "./systemAuthorities.ts"
 
 interface DenoClient {
@@ -59,6 +62,7 @@ export const canSkipVerification = denoOf(globalThis) === undefined
  * certificate of the server, if `canSkipVerification`.
  */
 export const fetchTrusting = (pem: string | undefined, own?: OwnCertificate, verify = true): Trusting => {
+  if (runtime === "node") return nodeFetch({ pem, own, verify })
   const deno = denoOf(globalThis)
   if (deno === undefined) {
     let tls: object | undefined

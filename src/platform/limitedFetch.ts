@@ -2,46 +2,11 @@
 // check the result, so this one uses node:http and node:https.
 // Invariants: each connection passes `limitedTo`. It follows no redirect, and it uses no proxy, because a proxy would
 // choose the address.
-import * as http from "node:http"
-import * as https from "node:https"
 import type { DialLimits } from "../config/sections/outbound.ts"
 import { destinationOf } from "./destinationOf.ts"
 import type { OwnCertificate, Trusting } from "./fetchAuthority.ts"
 import { DialRefused, limitedTo } from "./limitedTo.ts"
-import { pemBlocks } from "./pem.ts"
-import { systemAuthorities } from "./systemAuthorities.ts"
-
-/** Many servers close an idle connection after 5 s. A request that crosses their close would fail. */
-const idleMillis = 4_000
-
-const hasNoBody = (status: number): boolean => status === 204 || status === 205 || status === 304
-
-/** Throws for a status that HTTP does not have. */
-const responseOf = (answer: http.IncomingMessage): Response => {
-  const { headers, statusCode: status = 0 } = answer
-  const init = {
-    status,
-    headers: Object.entries(headers).map(([name, value]): [string, string] => [name, String(value)])
-  }
-  if (hasNoBody(status)) {
-    answer.resume()
-    return new Response(null, init)
-  }
-  const chunks: AsyncIterator<Uint8Array> = answer[Symbol.asyncIterator]()
-  const body = new ReadableStream<Uint8Array>({
-    pull: async (stream) => {
-      const next = await chunks.next()
-      if (next.done === true) stream.close()
-      else stream.enqueue(next.value)
-    },
-    // The connection of a complete answer can take the next request.
-    cancel: async () => {
-      if (!answer.complete) return void answer.destroy()
-      while ((await chunks.next()).done !== true);
-    }
-  })
-  return new Response(body, init)
-}
+import { nodeFetch } from "./nodeFetch.ts"
 
 /** The arguments are those of `fetchTrusting`. */
 export const limitedFetch = (
@@ -50,46 +15,11 @@ export const limitedFetch = (
   own?: OwnCertificate,
   verify = true
 ): Trusting => {
-  const ca = pem === undefined ? undefined : [...pemBlocks(pem, "CERTIFICATE")]
-  if (ca?.length === 0) throw new Error("no certificate")
-  const kept = { keepAlive: true, timeout: idleMillis }
-  const plain = new http.Agent(kept)
-  let secure: https.Agent | undefined
-  const secureAgent = () =>
-    secure ??= new https.Agent({ ...kept, ca: ca ?? systemAuthorities(), ...own, rejectUnauthorized: verify })
-  const send = async (address: string | URL, { body, headers, method = "GET", signal }: RequestInit = {}) => {
-    const url = new URL(address)
+  const dialOptions = (url: URL) => {
     const destination = destinationOf(url.href)
     const limited = destination === undefined ? new DialRefused("no address") : limitedTo(limits, destination)
     if (limited instanceof DialRefused) throw limited
-    const content = Buffer.from(await new Response(body).arrayBuffer())
-    const options = {
-      ...limited,
-      method,
-      headers: { accept: "*/*", "user-agent": "emqttd", ...Object.fromEntries(new Headers(headers)) },
-      ...(signal === undefined || signal === null ? {} : { signal })
-    }
-    const answer = await new Promise<http.IncomingMessage>((resolve, reject) => {
-      const request = url.protocol === "https:"
-        ? https.request(url, { ...options, agent: secureAgent() }, resolve)
-        : http.request(url, { ...options, agent: plain }, resolve)
-      request.on("error", (error) => reject(signal?.aborted === true ? signal.reason : error))
-      request.on("close", () => reject(Object.assign(new Error("no answer"), { code: "ECONNRESET" })))
-      request.end(content)
-    })
-    try {
-      return responseOf(answer)
-    } catch (error) {
-      answer.destroy()
-      throw error
-    }
+    return limited
   }
-  return {
-    fetch: send,
-    optionsFor: () => ({}),
-    close: () => {
-      plain.destroy()
-      secure?.destroy()
-    }
-  }
+  return nodeFetch({ pem, own, verify, dialOptions })
 }

@@ -3,8 +3,8 @@
 import { X509Certificate } from "node:crypto"
 import { type Element, elementsIn, signedFields } from "./der.ts"
 import { certificateId } from "./revocation.ts"
+import { runtime } from "./runtimeName.ts"
 import type { PeerCertificate } from "./Tcp.ts"
-import { onBun } from "./TlsContext.ts"
 
 interface Attribute {
   readonly isCommonName: boolean
@@ -41,11 +41,11 @@ const needsEscape = /[,+"\\<>;\0-\x1f]|^[ #]| $/
 
 /**
  * The whole subject as in RFC 4514, most specific part first: `CN=pump-7,O=Example`. The runtime returns one line for
- * each part, least specific first. Bun escapes the parts as the RFC requires. Deno does not, so on Deno a subject that
- * needs escapes has no name.
+ * each part, least specific first. Bun and Node.js escape the parts as the RFC requires. Deno does not, so on Deno a
+ * subject that needs escapes has no name.
  */
 const distinguishedNameOf = (subject: string, attributes: ReadonlyArray<Attribute>): string | undefined =>
-  !onBun && attributes.some(({ value }) => needsEscape.test(value))
+  runtime === "deno" && attributes.some(({ value }) => needsEscape.test(value))
     ? undefined
     : subject.split("\n").reverse().join(",")
 

@@ -1,9 +1,19 @@
 // The certificate authorities that every TLS client of this program trusts if its settings name none. Left alone, the
 // runtimes would use a list of their own, which lacks the authorities that the operator has installed.
-import { getCACertificates, setDefaultCACertificates } from "node:tls"
+import { existsSync, readFileSync } from "node:fs"
+import tls from "node:tls"
+import { pemBlocks } from "./pem.ts"
 
 let known: ReadonlyArray<string> | undefined
 let isDefault = false
+
+/** Node.js before 22.15 cannot ask the system. Like the runtime, this ignores a file that does not exist. */
+const authoritiesOf = (source: "system" | "bundled" | "extra"): ReadonlyArray<string> => {
+  if (tls.getCACertificates !== undefined) return tls.getCACertificates(source)
+  if (source === "bundled") return tls.rootCertificates
+  const file = source === "extra" ? process.env["NODE_EXTRA_CA_CERTS"] ?? "" : ""
+  return existsSync(file) ? pemBlocks(readFileSync(file, "utf8"), "CERTIFICATE") : []
+}
 
 /**
  * One PEM text for each authority. A machine without authorities of its own, such as a small container, uses those that
@@ -11,8 +21,8 @@ let isDefault = false
  */
 export const systemAuthorities = (): Array<string> => {
   if (known === undefined) {
-    const system = getCACertificates("system")
-    known = [...new Set([...system.length > 0 ? system : getCACertificates("bundled"), ...getCACertificates("extra")])]
+    const system = authoritiesOf("system")
+    known = [...new Set([...system.length > 0 ? system : authoritiesOf("bundled"), ...authoritiesOf("extra")])]
   }
   return [...known]
 }
@@ -20,6 +30,7 @@ export const systemAuthorities = (): Array<string> => {
 /** If `sslmode` in its address asks for TLS, the client of PostgreSQL uses the default authorities of the process. */
 export const trustSystemForSslMode = (url: string): void => {
   if (isDefault || URL.parse(url)?.searchParams.has("sslmode") !== true) return
-  setDefaultCACertificates(systemAuthorities())
+  // Node.js before 22.19 cannot change them.
+  tls.setDefaultCACertificates?.(systemAuthorities())
   isDefault = true
 }

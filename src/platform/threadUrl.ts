@@ -1,7 +1,6 @@
 /**
- * Finds the module of a thread. From the source, the path `near` applies, relative to the module that starts the
- * thread. In a compiled binary, the path `fromSrc` applies. There, modules are bundled into one folder, but entry
- * points keep their path in src/. So each thread's module must be an entry point of the build.
+ * Finds the module of a thread, which stands beside the module that starts it. The executable and the npm package have
+ * all modules as JavaScript in one folder. So each thread must be listed in scripts/release/threads.ts.
  */
-export const threadUrl = (startedBy: string, near: string, fromSrc: string): URL =>
-  new URL(/\/(?:\$bunfs|(?:~|%7E)BUN)\//.test(startedBy) ? fromSrc : near, startedBy)
+export const threadUrl = (startedBy: string, file: `./${string}.ts`): URL =>
+  new URL(new URL(startedBy).pathname.endsWith(".ts") ? file : file.replace(/ts$/, "js"), startedBy)

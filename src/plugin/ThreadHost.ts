@@ -159,7 +159,7 @@ export class ThreadHost implements PluginHost {
 
   /** Finishes when the thread has loaded the plugin. */
   private startThread(): Effect.Effect<void, PluginFault> {
-    const url = threadUrl(import.meta.url, "./pluginThread.ts", "./plugin/pluginThread.ts")
+    const url = threadUrl(import.meta.url, "./pluginThread.ts")
     const workerData: ThreadData = { start: this.start(), progress: this.progress }
     return Effect.try({ try: () => new Worker(url, { workerData }), catch: PluginFault.of }).pipe(
       Effect.flatMap((thread) => Effect.callback<void, PluginFault>((resume) => this.follow(thread, resume))),

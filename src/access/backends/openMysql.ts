@@ -3,13 +3,13 @@
 import { Effect, type Scope } from "effect"
 import { type Connection, createConnection, type QueryError } from "mysql2"
 import { isIP } from "node:net"
-import { runtimeName } from "../../platform/runtimeName.ts"
+import { runtime } from "../../platform/runtimeName.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { SqlConnection, SqlRow } from "./SqlBackend.ts"
 import { limitedStream, type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
 
-/** If the library gives no server name, Deno checks the certificate against "localhost". */
-const onBun = runtimeName.startsWith("bun")
+/** If the library gives no server name, Deno and Node.js check the certificate against "localhost". */
+const onBun = runtime === "bun"
 
 /** A statement that is not kept cannot have parameters. */
 export type MysqlConnection = SqlConnection<string | Buffer | null>
@@ -26,7 +26,7 @@ export const openMysql = (
     const host = hostname.replace(/^\[(.*)\]$/, "$1")
     const ssl = settings.tls ? yield* tlsOptions(name, settings, socketPath === null ? host : undefined) : undefined
     if (ssl !== undefined && settings.tlsVerify && socketPath === null && isIP(host) !== 0 && !onBun) {
-      const message = `${name}: tls_verify needs the server's name in url on Deno, not its IP address`
+      const message = `${name}: tls_verify needs the server's name in url on Deno and Node.js, not its IP address`
       return yield* Effect.fail(backendFailure("away", message))
     }
     const limited = yield* limitedStream(name, settings)

@@ -29,7 +29,7 @@ export const collectorFetch = (
     const { host, hostname, href } = new URL(input instanceof Request ? input.url : input)
     const late = AbortSignal.timeout(timeoutMillis)
     try {
-      const answer = await fetch(input, {
+      const answer = await trusting.fetch(href, {
         ...init,
         // A collector on this machine or in the local network is reached without the proxy to the internet.
         ...trusting.optionsFor(href, isNearby(hostname)),

@@ -29,7 +29,7 @@ export const startWatchdog = Effect.fnUntraced(function* (
     limitMillis,
     isJson: settings.log.format === "json"
   }
-  const url = threadUrl(import.meta.url, "./watchdogThread.ts", "./app/watchdog/watchdogThread.ts")
+  const url = threadUrl(import.meta.url, "./watchdogThread.ts")
   const thread = new Worker(url, { workerData: watch })
   thread.unref()
   thread.on("error", (error) => log.error("the watchdog has failed", { reason: String(error) }))

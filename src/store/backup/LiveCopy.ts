@@ -47,7 +47,7 @@ export class LiveCopy {
 
   constructor(file: string, options: Pick<CopyJob, "files" | "hasSecrets">) {
     this.job = { file, to: `${file}.backup`, ...options }
-    const url = threadUrl(import.meta.url, "./copierThread.ts", "./store/backup/copierThread.ts")
+    const url = threadUrl(import.meta.url, "./copierThread.ts")
     this.thread = new Worker(url, { workerData: this.job })
     this.thread.on("message", (report: CopyReport) => this.hear(report))
     this.thread.on("error", (error) => this.finish(errorMessage(error)))

@@ -5,6 +5,7 @@ import { Effect } from "effect"
 import * as path from "node:path"
 import { Worker } from "node:worker_threads"
 import type { LogSink } from "../../metrics/EventLog.ts"
+import { missingSqlite } from "../../platform/missingSqlite.ts"
 import { threadUrl } from "../../platform/threadUrl.ts"
 import { invariant } from "../../otp/invariant.ts"
 import {
@@ -93,7 +94,7 @@ class Writer {
   }
 
   private start(): Worker {
-    const thread = new Worker(threadUrl(import.meta.url, "./writer.ts", "./store/sqlite/writer.ts"))
+    const thread = new Worker(threadUrl(import.meta.url, "./writer.ts"))
     thread.on("message", (message: FromWriter) => this.hear(message))
     thread.on("error", (error) => this.died(thread, error instanceof Error ? error.message : String(error)))
     thread.on("exit", (code) => this.died(thread, `exit code ${code}`))
@@ -153,6 +154,9 @@ class SqliteEngine extends PageReader implements Engine {
 /** When the scope ends, the database is closed, and SQLite moves its log into the database file. */
 export const openSqlite = (options: SqliteOptions): OpenEngine =>
   Effect.gen(function* () {
+    if (missingSqlite !== undefined) {
+      return yield* Effect.fail(storeFailure("other", `store ${options.file}: ${missingSqlite}`))
+    }
     const { limits = defaultLimits } = options
     const maxBytes = options.maxBytes || Infinity
     const open: OpenOptions = {

@@ -33,9 +33,7 @@ class BcryptThread {
   }
 
   private start(): Worker {
-    const thread = new Worker(
-      threadUrl(import.meta.url, "./bcryptThread.ts", "./access/authentication/passwords/bcryptThread.ts")
-    )
+    const thread = new Worker(threadUrl(import.meta.url, "./bcryptThread.ts"))
     thread.unref()
     thread.on("message", ({ id, right }: BcryptAnswer) => {
       const resume = this.asked.get(id)

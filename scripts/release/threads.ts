@@ -1,0 +1,8 @@
+/** Modules that run in their own thread need their own entry point in each bundle (see src/platform/threadUrl.ts). */
+export const threads = [
+  "src/store/sqlite/writer.ts",
+  "src/store/backup/copierThread.ts",
+  "src/app/watchdog/watchdogThread.ts",
+  "src/access/authentication/passwords/bcryptThread.ts",
+  "src/plugin/pluginThread.ts"
+]
