@@ -1,5 +1,5 @@
-// Writes etc/emqttd.toml and docs/defaults.md from the declarations in src/config/sections/. Run it with
-// `make settings`. test/config/defaults.test.ts fails if one of the files is stale.
+// Writes etc/emqttd.toml, docs/defaults.md and the library's types of the settings from the declarations in
+// src/config/sections/. Run it with `make settings`. test/config/defaults.test.ts fails if one of the files is stale.
 import { Schema } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
@@ -10,6 +10,7 @@ import { webSocketFields } from "../src/config/sections/webSocket.ts"
 import { choice, integer, type ValueShape } from "../src/config/settingCodecs.ts"
 import { sections } from "../src/config/Settings.ts"
 import { isLive, type Section, type Setting, setting } from "../src/config/table.ts"
+import { settingsTypes } from "./settingsTypes.ts"
 
 const introduction = `
   emqttd: all settings with their defaults. To change a setting, remove the "#" before its key. The other comments are
@@ -124,7 +125,8 @@ const defaultsPage = (): ReadonlyArray<string> => [
 /** The text of each file, by its path in the repository. */
 export const generatedFiles: ReadonlyMap<string, string> = new Map([
   ["etc/emqttd.toml", `${settingsFile().join("\n")}\n`],
-  ["docs/defaults.md", `${defaultsPage().join("\n")}\n`]
+  ["docs/defaults.md", `${defaultsPage().join("\n")}\n`],
+  ["src/library/BrokerSettings.ts", `${settingsTypes().join("\n")}\n`]
 ])
 
 if (import.meta.main) {

@@ -11,7 +11,7 @@ const floors: ReadonlyArray<ReadonlyArray<string>> = [
   ["listener", "connection", "consumer", "extension"],
   ["bridge", "messageRules", "plugin", "sys", "trace"],
   ["app", "manage", "web"],
-  ["cli", "dashboard"]
+  ["cli", "dashboard", "library"]
 ]
 const entryPoint = "main.ts" // stands above all floors
 

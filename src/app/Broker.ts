@@ -37,6 +37,7 @@ import { loadKeysFile } from "./http/loadKeysFile.ts"
 import { NodeHealth } from "./http/NodeHealth.ts"
 import { makeFoundation, withSettings } from "./makeFoundation.ts"
 import { makeListeners } from "./makeListeners.ts"
+import { ProgramParts } from "./ProgramParts.ts"
 import { hasHadStored } from "./settings/appliedFile.ts"
 import { loadStoredSettings, type StoredAtStart } from "./settings/loadStoredSettings.ts"
 import { NodeSettings } from "./settings/NodeSettings.ts"
@@ -120,6 +121,8 @@ export class Broker {
   readonly plugins: Extensions["plugins"]
   readonly messageRules: Extensions["messageRules"]
   readonly bridges: Extensions["bridges"]
+  /** The parts that follow the events of clients and messages. */
+  readonly followers: Extensions["followers"]
   /** The stored settings, and the same on the other nodes. */
   readonly nodeSettings: NodeSettings
   readonly settingsPeers: SettingsPeers
@@ -151,6 +154,7 @@ export class Broker {
     this.plugins = extensions.plugins
     this.messageRules = extensions.messageRules
     this.bridges = extensions.bridges
+    this.followers = extensions.followers
     this.builtIn = access.builtIn
     this.clusteredNode = clusteredNode
     this.engine = engine
@@ -262,7 +266,7 @@ export class Broker {
       if (http !== undefined) yield* http.serve(lazySite(site))
       health.closedBecause = () => broker.closedBecause
       health.finished("listeners")
-      yield* startTelemetry(broker)
+      if ((yield* ProgramParts).exportsTelemetry) yield* startTelemetry(broker)
       return broker
     },
     Effect.mapError(startFailed)

@@ -7,6 +7,7 @@ import type { OnState } from "../bridge/Lane.ts"
 import type { Settings } from "../config/Settings.ts"
 import { type ExtensionFailed, type ExtensionHost, LazyExtension } from "../extension/Extension.ts"
 import type { MessageRules } from "../messageRules/MessageRules.ts"
+import { EventFollowers } from "../metrics/EventFollowers.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { Supervisor } from "../otp/Supervisor.ts"
 import type { Plugins } from "../plugin/Plugins.ts"
@@ -18,6 +19,7 @@ import { bridgeFamilies } from "../manage/bridges/metrics.ts"
 import { messageRuleFamilies } from "../manage/messageRules/metrics.ts"
 import { pluginFamilies } from "../manage/plugins/metrics.ts"
 import { streamFamilies } from "../manage/streams/metrics.ts"
+import { ProgramParts } from "./ProgramParts.ts"
 import type { Core, CoreParts } from "./startCore.ts"
 
 /** If a reader of results or a connection to a peer crashes, it ends and its owner starts another one. */
@@ -30,9 +32,12 @@ export const listExtensions = Effect.fnUntraced(function* (
   { identity, root, ruleSessions, services, sessions }: Core,
   onState: OnState
 ) {
+  const followers = new EventFollowers(services.counters)
+  const { plugin } = yield* ProgramParts
   const host: ExtensionHost = {
     services,
     sessions,
+    followers,
     supervise: (name) =>
       Effect.tap(
         Supervisor.make({ name, intensity: crashes, onCrash }),
@@ -49,12 +54,12 @@ export const listExtensions = Effect.fnUntraced(function* (
   })
   const plugins = yield* LazyExtension.make<Plugins>({
     noun: "plugin",
-    isNeeded: ({ plugins }) => plugins.directory !== "",
+    isNeeded: ({ plugins }) => plugins.directory !== "" || plugin !== undefined,
     // If a plugin cannot be loaded, the broker does not know which topics it guards.
     isOptional: ({ plugins }) => plugins.onFailure === "pass",
     prepare: Effect.flatMap(
       Effect.promise(() => import("../plugin/Plugins.ts")),
-      ({ Plugins }) => Plugins.prepare(host)
+      ({ Plugins }) => Plugins.prepare(host, plugin)
     ),
     metrics: (plugins) => pluginFamilies(plugins.list())
   })
@@ -95,7 +100,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     if (made !== before) fork(bridges.renew)
   })
   const all: ReadonlyArray<LazyExtension> = [streams, plugins, messageRules, bridges]
-  return { all, plugins, messageRules, bridges }
+  return { all, plugins, messageRules, bridges, followers }
 })
 
 /** The first fault ends the start, unless its extension is optional. */

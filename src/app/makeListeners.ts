@@ -11,6 +11,7 @@ import { openFileLimit } from "../platform/openFileLimit.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import { leavingRefusal, prepareLeaving } from "./cluster/prepareLeaving.ts"
 import type { Foundation } from "./makeFoundation.ts"
+import { ProgramParts } from "./ProgramParts.ts"
 import type { Shutdown } from "./Shutdown.ts"
 import type { Core } from "./startCore.ts"
 
@@ -39,6 +40,7 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
     closedBecause,
     overload,
     onCrash,
+    transports: (yield* ProgramParts).transports,
     openFileLimit: openFileLimit(),
     filesForHttp: connectionsOverHttp(settings)
   })

@@ -60,23 +60,29 @@ export const prepareDataDirectory = (
   })
 
 /**
- * Returns the absolute path. Ends the process if the directory is unusable or unsafe, and logs a warning if other users
- * can change it. A worker skips the check of the owner, because its parent has done it.
+ * Returns the absolute path. Fails if the directory is unusable or unsafe, and logs a warning if other users can change
+ * it. A worker skips the check of the owner, because its parent has done it.
  */
-export const claimDataDirectory = Effect.fnUntraced(
+export const checkDataDirectory = Effect.fnUntraced(
   function* (directory: string, isWorker = false, here = processFacts()) {
     // If this fails, prepareDataDirectory reports the reason.
     if (isWorker) yield* Effect.ignore(Effect.try(() => createDataFolder(directory)))
     const { concern, path } = yield* prepareDataDirectory(directory, here).pipe(
-      Effect.catch((error) => exitWith(ExitCode.InputOutput, [`emqttd: ${error.message}`]))
+      Effect.mapError(({ message }) => ({ message, exitCode: ExitCode.InputOutput }))
     )
     if (concern === undefined || isWorker) return path
     if (concern.isDangerous) {
-      return yield* exitWith(ExitCode.Configuration, [
-        `emqttd: data directory ${path} is not safe: ${concern.reason}, or choose another directory with --data or node.data_dir`
-      ])
+      return yield* Effect.fail({
+        message:
+          `data directory ${path} is not safe: ${concern.reason}, or choose another directory with --data or node.data_dir`,
+        exitCode: ExitCode.Configuration
+      })
     }
     yield* Effect.logWarning("other users can change the data directory", { directory: path, reason: concern.reason })
     return path
   }
 )
+
+/** Like `checkDataDirectory`, but a failure ends the process. */
+export const claimDataDirectory = (...checked: Parameters<typeof checkDataDirectory>) =>
+  Effect.catch(checkDataDirectory(...checked), ({ exitCode, message }) => exitWith(exitCode, [`emqttd: ${message}`]))

@@ -4,6 +4,7 @@
 import { Data, Effect, Scope, Semaphore } from "effect"
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import type { EventFollowers } from "../metrics/EventFollowers.ts"
 import type { Family } from "../metrics/Family.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Sessions } from "../session/Sessions.ts"
@@ -26,6 +27,7 @@ export interface Extension {
 export interface ExtensionHost {
   readonly services: ConnectionServices
   readonly sessions: Sessions
+  readonly followers: EventFollowers
   /** Adds a supervisor with this name to the broker's tree. */
   readonly supervise: (name: string) => Effect.Effect<Supervisor, never, Scope.Scope>
   /** Reads the stored records of one kind. */

@@ -8,7 +8,7 @@ import type { Refusal } from "../connection/Refusal.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { CrashReport } from "../otp/ChildSpec.ts"
 import { Supervisor } from "../otp/Supervisor.ts"
-import type { TcpListener } from "../platform/Tcp.ts"
+import type { Tcp, TcpListener } from "../platform/Tcp.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { bind } from "./bind.ts"
@@ -17,7 +17,7 @@ import { Listener } from "./Listener.ts"
 import { dropRevoked } from "./dropRevoked.ts"
 import { shareOpenFiles, withinShares } from "./openFiles.ts"
 import type { Overload } from "./Overload.ts"
-import { ListenerFailed, type Transport, transportOf } from "./transport.ts"
+import { ListenerFailed, plainTransport, type Transport, transportOf } from "./transport.ts"
 import { sameAddress, sameSettings } from "./sameSettings.ts"
 
 export interface ListenersOptions {
@@ -29,6 +29,8 @@ export interface ListenersOptions {
   readonly closedBecause: () => Refusal | undefined
   readonly overload: Overload
   readonly onCrash: (report: CrashReport) => void
+  /** The listeners of these names open no port. They get their sockets from here. */
+  readonly transports?: ReadonlyMap<string, Tcp> | undefined
   /** The number of files that this process may have open. */
   readonly openFileLimit: number
   /** How many of them the HTTP API may use. */
@@ -261,7 +263,9 @@ export class Listeners {
   }
 
   private transportFor(settings: ListenerSettings): Effect.Effect<Transport, ListenerFailed> {
-    const { overload, services } = this.options
+    const { overload, services, transports } = this.options
+    const tcp = transports?.get(settings.name)
+    if (tcp !== undefined) return Effect.succeed({ ...plainTransport, tcp })
     return transportOf(settings, services, overload, () => this.settings.access)
   }
 

@@ -39,6 +39,7 @@ import { topicFiltersOf } from "./topicSources.ts"
 interface MessageRulesParts {
   readonly services: ConnectionServices
   readonly sessions: Sessions
+  readonly followers: ExtensionHost["followers"]
   readonly ruleSessions: RuleSessions
   readonly supervisor: Supervisor
   readonly run: RunWrite
@@ -98,7 +99,7 @@ export class MessageRules implements Extension {
   private limits: MessageLimits
 
   static readonly prepare = Effect.fnUntraced(function* (
-    { restore, services, sessions, supervise }: ExtensionHost,
+    { followers, restore, services, sessions, supervise }: ExtensionHost,
     ruleSessions: RuleSessions
   ) {
     const setAside = new SetAside(services.journal)
@@ -110,7 +111,7 @@ export class MessageRules implements Extension {
     const run: RunWrite = (write, done) =>
       fork(Effect.match(Effect.andThen(Effect.yieldNow, write), { onFailure: done, onSuccess: done }))
     const supervisor = yield* supervise("message rules")
-    const made = new MessageRules({ services, sessions, ruleSessions, supervisor, run }, setAside)
+    const made = new MessageRules({ services, sessions, followers, ruleSessions, supervisor, run }, setAside)
     yield* Effect.addFinalizer(() => Effect.forEach([...made.active.values()], (active) => made.end(active)))
     return made
   })
@@ -148,7 +149,7 @@ export class MessageRules implements Extension {
 
   /** Events cost nothing while no rule selects them. */
   private followEvents(): void {
-    const { services: { counters, scheduler, settings }, sessions } = this.parts
+    const { followers, services: { scheduler, settings }, sessions } = this.parts
     const byEvent = new Map<EventName, Array<Active>>()
     for (const active of this.active.values()) {
       if (!active.rule.settings.enabled || active.fault !== undefined) continue
@@ -161,7 +162,7 @@ export class MessageRules implements Extension {
     const [starts, ends] = [namesOf("client_connected"), namesOf("client_disconnected")]
     this.parts.services.pendingEnds.areRulesSplit = starts.size > 0 && ends.size > 0 && !isDeepStrictEqual(starts, ends)
     let ofMessage: JsonMemo | undefined
-    counters.follower = byEvent.size === 0 ? null : new RuleEvents({
+    const follower = byEvent.size === 0 ? null : new RuleEvents({
       wanted: new Set(byEvent.keys()),
       node: settings.node.name,
       columnsOf: (message) => {
@@ -190,6 +191,7 @@ export class MessageRules implements Extension {
         }
       }
     })
+    followers.set(this, follower)
   }
 
   /** A birth of Sparkplug B may be published on another node than its data. */

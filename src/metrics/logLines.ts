@@ -19,9 +19,12 @@ const escaped = (text: string): string =>
 const inQuotes = (text: string): string => escaped(JSON.stringify(text))
 const quoted = (text: string): string => /^[^\s"=\p{Cc}]+$/u.test(text) ? text : inQuotes(text)
 
-export const formatLogfmt = ({ at, fields, level, message }: LogRecord): string =>
-  `ts=${at} level=${level} msg=${inQuotes(message)}` +
+/** Each field begins with a blank. */
+export const fieldsText = (fields: ReadonlyArray<Field>): string =>
   fields.map(([name, value]) => ` ${name}=${quoted(textOf(value))}`).join("")
+
+export const formatLogfmt = ({ at, fields, level, message }: LogRecord): string =>
+  `ts=${at} level=${level} msg=${inQuotes(message)}${fieldsText(fields)}`
 
 export const formatJson = ({ at, fields, level, message }: LogRecord): string =>
   escaped(JSON.stringify(

@@ -5,6 +5,7 @@
  */
 import { Effect } from "effect"
 import { createServer, type Server, type Socket } from "node:net"
+import type { Duplex } from "node:stream"
 import { listenFailed } from "./listenFailed.ts"
 import { withPreface } from "./Preface.ts"
 import {
@@ -19,13 +20,15 @@ import {
 import { tuneListener } from "./tuneListener.ts"
 import { keepingOthersOut, onUnixPath } from "./unixSocket.ts"
 
-export class NodeSocket implements TcpSocket {
+type Stream = Duplex & Partial<Pick<Socket, "remoteAddress" | "remotePort">>
+
+export class NodeSocket<S extends Stream = Socket> implements TcpSocket {
   readonly remoteAddress: string
   readonly remotePort: number
-  protected readonly socket: Socket
+  protected readonly socket: S
 
   /** The address is read at once, because a socket forgets it after a reset. */
-  constructor(socket: Socket, remoteAddress = socket.remoteAddress ?? "", remotePort = socket.remotePort ?? 0) {
+  constructor(socket: S, remoteAddress = socket.remoteAddress ?? "", remotePort = socket.remotePort ?? 0) {
     this.socket = socket
     this.remoteAddress = remoteAddress
     this.remotePort = remotePort
@@ -73,7 +76,7 @@ const owned = (chunk: Buffer): Buffer =>
   chunk.length * 2 < chunk.buffer.byteLength ? Buffer.from(new Uint8Array(chunk).buffer) : chunk
 
 /** If one of our handlers throws, only its connection is closed. */
-const guarded = (socket: Socket, handle: () => void): void => {
+const guarded = (socket: Duplex, handle: () => void): void => {
   try {
     handle()
   } catch (defect) {
@@ -86,7 +89,7 @@ const guarded = (socket: Socket, handle: () => void): void => {
  * `close`.
  */
 export const accept = <S>(
-  socket: Socket,
+  socket: Duplex,
   seen: TcpSocket,
   handlers: TcpHandlers<S>,
   reasonOf: (error: Error) => string = ({ message }) => message

@@ -2,7 +2,6 @@
 // publisher, and goes on in the turn in which a plugin answers.
 // Invariants: each plugin gets the messages of a publisher in their order, because a batch goes to the next plugin only
 // when all of it is answered. Topics that no plugin wants cost only one read of a cached field.
-import { shownId } from "../config/sessionIds.ts"
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -10,7 +9,8 @@ import { isSystemTopic, matches } from "../mqtt/Topic.ts"
 import type { TopicName, TopicTable } from "../mqtt/TopicTable.ts"
 import type { Judged, Judgement, MessageHooks } from "../publish/MessageHooks.ts"
 import { type MessageLimits, sizeExcess, topicExcess } from "../publish/messageLimits.ts"
-import type { Change, MessageInput } from "./calls.ts"
+import type { Change } from "./calls.ts"
+import { inputOf } from "./HookMessage.ts"
 import type { HostedPlugin, Verdict } from "./HostedPlugin.ts"
 
 export interface MessageJudgeParts {
@@ -47,6 +47,10 @@ interface Waiting {
  * itself busy for ever. A client cannot pass for a plugin, because its origin is never a text.
  */
 const isOfPlugin = ({ origin }: Message): boolean => typeof origin === "string" && origin.startsWith("plugin:")
+
+/** Only the function of a program has no filters. It gets all topics that clients can publish to. */
+const isAmong = ({ isSystem, text }: TopicName, filters: ReadonlyArray<string>): boolean =>
+  filters.length === 0 ? !isSystem : filters.some((filter) => matches(filter, text))
 
 export class MessageJudge implements MessageHooks {
   batchSize = 1
@@ -120,7 +124,7 @@ export class MessageJudge implements MessageHooks {
   private hookedBy(topicName: TopicName): Hooked {
     const { hooked } = topicName
     if (hooked instanceof Hooked && hooked.all === this.all) return hooked
-    const plugins = this.all.filter(({ facts }) => facts.topics.some((filter) => matches(filter, topicName.text)))
+    const plugins = this.all.filter(({ facts }) => isAmong(topicName, facts.topics))
     return topicName.hooked = plugins.length === 0 ? this.none : new Hooked(this.all, plugins)
   }
 
@@ -138,7 +142,7 @@ export class MessageJudge implements MessageHooks {
     judgements.forEach((message, index) => {
       if (typeof message === "number" || !this.hookedBy(message.topicName).plugins.includes(plugin)) return
       open++
-      plugin.ask({ hook: "onMessage", input: this.inputOf(message) }, message.origin, (verdict) => {
+      plugin.ask({ hook: "onMessage", input: inputOf(message, this.parts.toSystemTime) }, message.origin, (verdict) => {
         judgements[index] = this.apply(plugin, message, verdict)
         answered()
       })
@@ -189,19 +193,5 @@ export class MessageJudge implements MessageHooks {
     if (large !== undefined) throw new ProtocolError(ReasonCode.PacketTooLarge, "", `after the change ${large}`)
     made.mark = message.mark
     return made
-  }
-
-  private inputOf(message: Message): MessageInput {
-    const { payload, properties, publisher, qos, receivedAt, retain, topic, userName } = message
-    return {
-      topic,
-      payload,
-      qos,
-      retain,
-      clientId: shownId(publisher),
-      userName,
-      receivedAt: Math.round(this.parts.toSystemTime(receivedAt)),
-      properties
-    }
   }
 }

@@ -3,61 +3,12 @@
 // Invariants: each question gets one answer, unless the hook keeps the thread busy for ever. An asynchronous hook gets
 // the next message of a publisher only when it has answered the last one, or is late.
 import { Buffer } from "node:buffer"
-import { JsonFault } from "../platform/json/readJson.ts"
-import { readRoundedJson } from "../platform/json/readRoundedJson.ts"
 import { type Deed, failed, late, type MessageInput, type Outcome, type PluginStart, type Question } from "./calls.ts"
+import { HookMessage } from "./HookMessage.ts"
 import { type LoadedPlugin, loadPlugin, reasonOf } from "./loadPlugin.ts"
-import type { Context, Message, NewMessage, Properties } from "./PluginApi.ts"
-import { isQoS, payloadOf, readOutcome, shown, topicFault } from "./readOutcome.ts"
+import type { Context, NewMessage } from "./PluginApi.ts"
+import { isPromise, isQoS, payloadOf, readOutcome, shown, topicFault } from "./readOutcome.ts"
 import { TimeLimit } from "./TimeLimit.ts"
-
-const noProperties: Properties = Object.freeze({})
-
-/** Real documents have far fewer levels, and a recursive function of a plugin still has room on the stack. */
-const deepestPayload = 1_000
-
-/** A message as a hook gets it. */
-class HookMessage implements Message {
-  readonly topic: string
-  readonly payload: Uint8Array
-  readonly qos: 0 | 1 | 2
-  readonly retain: boolean
-  readonly clientId: string
-  readonly userName: string | undefined
-  readonly receivedAt: number
-  readonly properties: Properties
-  /** A plugin may copy all fields of the message, so this one is private at run time too. */
-  readonly #log: Context["log"]
-
-  constructor(input: MessageInput, log: Context["log"]) {
-    this.#log = log
-    this.topic = input.topic
-    this.payload = input.payload
-    this.qos = input.qos
-    this.retain = input.retain
-    this.clientId = input.clientId
-    this.userName = input.userName
-    this.receivedAt = input.receivedAt
-    this.properties = input.properties ?? noProperties
-  }
-
-  text(): string {
-    const { buffer, byteLength, byteOffset } = this.payload
-    return Buffer.from(buffer, byteOffset, byteLength).toString("utf8")
-  }
-
-  json<A>(): A | undefined {
-    const value = readRoundedJson(this.text(), deepestPayload)
-    if (!(value instanceof JsonFault)) return value as A
-    if (value.isTooDeep) {
-      this.#log.warning(`json() returns undefined for ${shown(this.topic)}: more than ${deepestPayload} levels`)
-    }
-    return undefined
-  }
-}
-
-const isPromise = (value: unknown): value is PromiseLike<unknown> =>
-  typeof value === "object" && value !== null && "then" in value && typeof value.then === "function"
 
 interface Call {
   readonly question: Question
@@ -104,7 +55,7 @@ export class PluginRunner {
     let outcome: Outcome | undefined
     this.onRunning?.(id)
     try {
-      const argument = message === undefined ? input : new HookMessage(message, this.context.log)
+      const argument = message === undefined ? input : new HookMessage(message, this.context.log.warning)
       const result = this.hooks.get(hook)?.(argument, this.context)
       if (isPromise(result)) this.awaitResult(call, result, message)
       else outcome = readOutcome(hook, result, message)

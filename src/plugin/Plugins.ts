@@ -36,12 +36,17 @@ interface Entry {
 
 const publishCapacity = 10_000
 
+/** Plugins are asked in the order of their names, and this one comes before that of any file. */
+const programsName = "(onMessage)"
+
 export class Plugins implements Extension {
   private readonly services: ConnectionServices
   /** Each version of a plugin has a scope within this one. */
   private readonly scope: Scope.Scope
   private readonly states: PluginStates
   private readonly entries = new Map<string, Entry>()
+  /** It has no file, so it is neither listed, loaded again nor unloaded. */
+  private ofProgram: ReadonlyArray<HostedPlugin> = []
   private readonly judge: MessageJudge
   private readonly queue: PublishQueue
   private settings: Settings
@@ -51,8 +56,10 @@ export class Plugins implements Extension {
   private readonly inTurn = <A, E>(change: Effect.Effect<A, E>): Effect.Effect<A, E> =>
     Effect.flatMap(Effect.forkIn(this.turn.withPermit(change), this.scope), Fiber.join)
 
-  static readonly prepare = Effect.fnUntraced(function* ({ restore, services }: ExtensionHost) {
+  /** `ofProgram` is a function of the program around the library. */
+  static readonly prepare = Effect.fnUntraced(function* ({ restore, services }: ExtensionHost, ofProgram?: PluginHost) {
     const plugins = new Plugins(services, yield* Effect.scope)
+    if (ofProgram !== undefined) yield* plugins.addOfProgram(ofProgram)
     yield* plugins.states.restore(restore)
     return plugins
   })
@@ -120,6 +127,15 @@ export class Plugins implements Extension {
 
   list(): ReadonlyArray<PluginStatus> {
     return [...this.entries.values()].toSorted(byName).map((entry) => this.statusOf(entry))
+  }
+
+  private addOfProgram(host: PluginHost): Effect.Effect<void, never, Scope.Scope> {
+    return Effect.map(FiberSet.makeRuntime(), (fork) => {
+      const { services: { log }, settings } = this
+      const parts = { name: programsName, policies: settings.plugins, tally: newTally(), log, fork }
+      this.ofProgram = [new HostedPlugin(parts, host)]
+      this.arrange()
+    })
   }
 
   private statusOf({ current, fault, inProcess, name, tally }: Entry): PluginStatus {
@@ -202,7 +218,8 @@ export class Plugins implements Extension {
   /** Installs the plugins in the hooks of the broker. */
   private arrange(): void {
     const { clientHooks, log, publish } = this.services
-    const active = [...this.entries.values()].toSorted(byName).flatMap(({ current }) => current ?? [])
+    const ofFiles = [...this.entries.values()].toSorted(byName).flatMap(({ current }) => current ?? [])
+    const active = [...this.ofProgram, ...ofFiles]
     this.judge.use(active, this.settings.plugins.batchSize)
     publish.hooks.messages = this.judge.isWanted ? this.judge : null
     useForClients(

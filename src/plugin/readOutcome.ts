@@ -8,8 +8,11 @@ import type { Properties } from "./PluginApi.ts"
 
 type Fields = Readonly<Record<string, unknown>>
 
-const isFields = (value: unknown): value is Fields =>
+export const isFields = (value: unknown): value is Fields =>
   typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
+
+export const isPromise = (value: unknown): value is PromiseLike<unknown> =>
+  typeof value === "object" && value !== null && "then" in value && typeof value.then === "function"
 
 export const isQoS = (value: unknown): value is 0 | 1 | 2 => value === 0 || value === 1 || value === 2
 
@@ -17,6 +20,8 @@ export const isQoS = (value: unknown): value is 0 | 1 | 2 => value === 0 || valu
 export const payloadOf = (value: unknown): Uint8Array | undefined => {
   if (typeof value === "string") return Buffer.from(value)
   if (value instanceof Uint8Array) return value
+  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
+  if (value instanceof ArrayBuffer) return new Uint8Array(value)
   if (typeof value !== "object" || value === null) return undefined
   try {
     return Buffer.from(JSON.stringify(value))
@@ -101,7 +106,7 @@ const propertyChecks: { readonly [Name in keyof Properties]-?: (value: unknown) 
   userProperties: (value) => Array.isArray(value) && value.every(isPair)
 }
 
-const propertyFault = (properties: Fields): string | undefined => {
+export const propertyFault = (properties: Fields): string | undefined => {
   const checks = new Map<string, (value: unknown) => boolean>(Object.entries(propertyChecks))
   for (const [name, value] of Object.entries(properties)) {
     const check = checks.get(name)

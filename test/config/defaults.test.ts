@@ -17,7 +17,7 @@ const settingsOf = (text: string) => {
 }
 
 describe("the generated files", () => {
-  it.each(["etc/emqttd.toml", "docs/defaults.md"])("%s says what the settings declare", (file) => {
+  it.each([...generatedFiles.keys()])("%s says what the settings declare", (file) => {
     assert.strictEqual(read(file), generatedFiles.get(file), "run make settings")
   })
 })

@@ -18,6 +18,8 @@ export interface AuthenticatorParts {
   readonly users: Pick<UserDatabase, "find">
   /** All work on passwords that takes much CPU goes through this. */
   readonly passwords: PasswordChecks
+  /** An authenticator of the program around the library. It comes first in each chain. */
+  readonly first?: Authenticator | undefined
 }
 
 /** Each fault is one line: `auth_jwt.key_file: no such file`, `etc/passwd:7: no ":"`. */

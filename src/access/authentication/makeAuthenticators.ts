@@ -51,8 +51,14 @@ const makers: { readonly [Type in AuthenticatorType]: AuthenticatorFactory } = {
     )
 }
 
-const anonymousOf = (settings: Settings, chain: ReadonlyArray<AuthenticatorType>): Authenticator =>
-  anonymousAuthenticator(settings.access.anonymous, chain.length === 1, !checksUserNames(settings))
+const anonymousOf = (
+  settings: Settings,
+  chain: ReadonlyArray<AuthenticatorType>,
+  first?: Authenticator
+): Authenticator =>
+  first === undefined
+    ? anonymousAuthenticator(settings.access.anonymous, chain.length === 1, !checksUserNames(settings))
+    : anonymousAuthenticator(settings.access.anonymous, false)
 
 /**
  * Returns the listeners that do not use `authentication.links`. They include closed listeners, because `emqttd ctl` can
@@ -93,8 +99,11 @@ export const makeAllAuthenticators = Effect.fn("makeAllAuthenticators")(
       )
     }
     if (faults.length > 0) return yield* new AuthenticationInvalid({ faults })
-    const chain = (types: ReadonlyArray<AuthenticatorType>): ReadonlyArray<Authenticator> =>
-      types.flatMap((type) => type === "anonymous" ? anonymousOf(settings, types) : made.get(type) ?? [])
+    const { first } = parts
+    const chain = (types: ReadonlyArray<AuthenticatorType>): ReadonlyArray<Authenticator> => [
+      ...first === undefined ? [] : [first],
+      ...types.flatMap((type) => type === "anonymous" ? anonymousOf(settings, types, first) : made.get(type) ?? [])
+    ]
     const all: NodeAuthenticators = {
       common: chain(settings.authentication.links),
       byListener: new Map(own.map(({ authentication, name }) => [name, chain(authentication)]))

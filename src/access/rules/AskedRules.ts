@@ -22,6 +22,8 @@ export interface FetchedDecision {
 /** A source of rules that has to be asked. All clients share one. */
 export interface AskedSource {
   readonly file: string
+  /** For a source that may know the answer at once. If it returns `awaited`, `fetch` gets the same question object. */
+  answerNow?(subject: Subject, question: RuleQuestion): Decision | undefined
   /** Answers each question through `answered`, in any order, then calls `done`. Returns a function that stops it. */
   fetch(
     subject: Subject,
@@ -90,8 +92,10 @@ export class AskedRules {
     const kept = this.kept.get(key)
     if (kept !== undefined && kept.until > this.source.now()) return kept.decision
     if (this.taken.has(key)) return this.taken.get(key)
-    this.wanted.set(key, { action, topic, qos, retain })
-    return awaited
+    const question = { action, topic, qos, retain }
+    const answer = this.source.answerNow === undefined ? awaited : this.source.answerNow(this.subject, question)
+    if (answer === awaited) this.wanted.set(key, question)
+    return answer
   }
 
   private keep({ action, qos, retain, topic }: RuleQuestion, { decision, keeps }: FetchedDecision): void {

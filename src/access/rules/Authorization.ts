@@ -53,6 +53,11 @@ export class Authorization {
     return new Authorization(this.sets.map((set) => set.file === rules.file ? rules : set), this.options)
   }
 
+  /** Returns a copy that asks this source before all others, even before the client's own rules. */
+  behind(first: AskedSource): Authorization {
+    return new Authorization([first, ...this.sets.includes(ownRules) ? [] : [ownRules], ...this.sets], this.options)
+  }
+
   /** Says whether a source of this name is asked. */
   asks(file: string): boolean {
     return this.sets.some((set) => set.file === file)

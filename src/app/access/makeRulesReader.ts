@@ -9,6 +9,7 @@ import { forEachDatabase } from "../../config/sections/databases.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { Counters } from "../../metrics/Counters.ts"
 import { EventLog, type LogSink } from "../../metrics/EventLog.ts"
+import { ProgramParts } from "../ProgramParts.ts"
 
 export type ReadRules = (settings: Settings) => Effect.Effect<Authorization, RulesInvalid>
 
@@ -20,12 +21,14 @@ export const makeRulesReader = (parts: Omit<SourceParts, "fork">): Effect.Effect
       return () => fiber.interruptUnsafe()
     }
     const known = forEachDatabase(() => new WeakMap())
+    const { accessRules } = yield* ProgramParts
     let inForce = Scope.makeUnsafe()
     yield* Effect.addFinalizer((exit) => Scope.close(inForce, exit))
     return (settings) =>
       Effect.suspend(() => {
         const next = Scope.makeUnsafe()
         return loadRules(settings, { ...parts, fork }, known).pipe(
+          Effect.map((loaded) => accessRules === undefined ? loaded : loaded.behind(accessRules)),
           Effect.provide(NodeFileSystem.layer),
           Scope.provide(next),
           Effect.onExit((exit) => {

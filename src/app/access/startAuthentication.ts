@@ -15,6 +15,7 @@ import {
 import { PasswordChecks } from "../../access/authentication/passwords/PasswordChecks.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { ProgramParts } from "../ProgramParts.ts"
 
 export interface ReloadableAuthentication {
   readonly inForce: AuthenticationInForce
@@ -48,7 +49,7 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
   const passwords = new PasswordChecks(settings.authentication, services.counters)
   const guard = new FailureGuard(settings.authentication)
   const load = { waiting: 0 }
-  const parts: AuthenticatorParts = { ...services, passwords }
+  const parts: AuthenticatorParts = { ...services, passwords, first: (yield* ProgramParts).authenticator }
   const make = Effect.fnUntraced(function* (from: Settings): Effect.fn.Return<Made, AuthenticationInvalid> {
     const scope = yield* Scope.make()
     const close = Scope.close(scope, Exit.void)

@@ -14,7 +14,7 @@ import { findStores, keepsNothing, openReader } from "../../store/workers/worker
 import { ExitCode, exitWith } from "../Exit.ts"
 
 /** Returns the workers that have data afterwards. */
-export const fitStoresToWorkers = Effect.fnUntraced(
+export const fitStores = Effect.fnUntraced(
   function* (loaded: LoadedSettings) {
     const { settings } = loaded
     // If the database owns the sessions, the other members adopt the store of a missing worker.
@@ -34,11 +34,16 @@ export const fitStoresToWorkers = Effect.fnUntraced(
       yield* regroup(loaded, groupsOf(settings, stores, (worker) => worker <= workers))
     }
     return stores.map(({ worker }) => worker).filter((worker) => worker <= workers)
-  },
-  Effect.catch((failure) =>
-    exitWith("exitCode" in failure ? failure.exitCode : ExitCode.InputOutput, [`emqttd: ${failure.message}`])
-  )
+  }
 )
+
+/** Like `fitStores`, but a failure ends the process. */
+export const fitStoresToWorkers = (loaded: LoadedSettings) =>
+  Effect.catch(
+    fitStores(loaded),
+    (failure) =>
+      exitWith("exitCode" in failure ? failure.exitCode : ExitCode.InputOutput, [`emqttd: ${failure.message}`])
+  )
 
 /** The stores may have messages of stored bridges and message rules. */
 const regroup = Effect.fnUntraced(function* (base: LoadedSettings, groups: Regrouping) {

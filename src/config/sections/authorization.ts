@@ -6,7 +6,7 @@ import { databaseTypes } from "./databases.ts"
 
 const fileTypes = ["acl_config", "mosquitto", "dynamic_security", "toml"] as const
 const serviceTypes = ["built_in", "jwt", "http", ...databaseTypes] as const
-const sourceTypes = ["default", ...fileTypes, ...serviceTypes] as const
+export const sourceTypes = ["default", ...fileTypes, ...serviceTypes] as const
 
 /**
  * "default" has the original's default rules. "built_in" has the rules of `emqttd ctl acl` in the store. "jwt" has the

@@ -220,7 +220,7 @@ const foreignPage = (
 }
 
 /** The origin `null` does not match. It belongs to pages without a site, such as a file or a sandboxed frame. */
-const ofThisMachine = /^https?:\/\/(?:localhost|[\w.-]+\.localhost|127\.\d+\.\d+\.\d+|\[::1\])(?::\d+)?$/i
+export const ofThisMachine = /^https?:\/\/(?:localhost|[\w.-]+\.localhost|127\.\d+\.\d+\.\d+|\[::1\])(?::\d+)?$/i
 
 /** True if scheme, host and port are those of the request, which came over TLS. Browsers omit port 443. */
 const isOwnOrigin = (origin: string, host: string | undefined): boolean => {

@@ -1,0 +1,1184 @@
+// deno-fmt-ignore-file
+// The settings as types. Do not edit: `make settings` writes this file from src/config/sections/.
+
+/** Tables whose names you choose, such as `[listeners.NAME]`. */
+type Named<Table> = { readonly [name: string]: Table | undefined }
+
+/** The tables and keys of the settings file. docs/library.md lists the defaults that differ in the library. */
+export interface BrokerSettings {
+  readonly node?: {
+    /** The name of this node, name@host. Each node of a cluster needs a different name. */
+    readonly name?: string | undefined
+    /** The directory of all stored data. The broker creates it if it is missing, readable only for its own user. If it is full or not writable, the broker does not start (exit 74). Packages set this to /var/lib/emqttd. */
+    readonly data_dir?: string | undefined
+    /** After SIGTERM or SIGINT the broker disconnects its clients (MQTT 5: DISCONNECT 0x8B Server shutting down) and writes its state to disk. After this time the process ends anyway. "0s" to "10m". It must be shorter than the time limit of your service manager (systemd: TimeoutStopSec, 90 s; Docker: 10 s). */
+    readonly shutdown_timeout?: string | number | undefined
+    /** Time between SIGTERM and the end of the listeners. During this time /readyz already fails, but clients can still connect. So a load balancer can notice that this node stops. "0s" to "10m"; it comes before shutdown_timeout. */
+    readonly shutdown_delay?: string | number | undefined
+    /** If the event loop hangs for this time, the broker logs which actor was running and kills itself, so that its service manager starts it again. "1s" to "1h", or "never" for use with a debugger. */
+    readonly watchdog?: string | number | undefined
+    /** A share of the memory that this process may use: the container's limit, or the machine's memory. Above it new clients get CONNACK 0x89 Server busy (3.x: 3), and connected clients stay. 0 to 1; 0 = off. Lower it if other programs need memory on the same machine. */
+    readonly memory_high_watermark?: number | undefined
+    /** Number of processes that share the same ports, 1 to 256: one for each core that may serve clients. They are nodes of one cluster. They communicate over sockets in data_dir, or, if the cluster uses the network, over cluster.listen and the ports above it. The first uses data_dir itself, the others data_dir/worker-2 and so on. If one ends, it is started again. Each listener needs a fixed port, not 0. */
+    readonly workers?: number | undefined
+    /** The number of a worker process. The broker sets it; do not change it. */
+    readonly worker?: number | undefined
+  } | undefined
+  readonly admin?: {
+    /** The socket file through which `emqttd ctl` reaches this node. A relative path starts in data_dir. Only root and the user of the broker can open it. A second broker with the same data_dir does not start (exit 74), because this file is in use. "" = none: then there is no ctl, and nothing prevents a second broker. Not available on Windows. */
+    readonly socket?: string | undefined
+    /** Settings that the dashboard, the API and `emqttd ctl config` keep in the store. This file, the environment and flags always take precedence. "off": the node neither applies them nor takes changes. "ignore": it does not apply them, but takes changes, so that you can repair them. */
+    readonly stored_settings?: "on" | "off" | "ignore" | undefined
+  } | undefined
+  readonly http?: {
+    /** The HTTP API, with metrics for Prometheus and health checks. docs/http.md describes it. If port 18083 is in use and this file has no table [http], the broker logs a warning and starts without the API. */
+    readonly enabled?: boolean | undefined
+    /** By default only programs on this machine reach the API. "0.0.0.0" is every address. Every request needs a key or a password, except health checks and, from this machine, metrics. "unix:/run/emqttd-http.sock" is a Unix socket. */
+    readonly address?: string | undefined
+    /** 0 to 65,535; 0 = the system chooses. */
+    readonly port?: number | undefined
+    /** A prefix of all paths, for a proxy that passes it on, as in "/emqttd". "" = none. */
+    readonly path?: string | undefined
+    /** Networks whose clients may connect; empty = all. */
+    readonly allow?: ReadonlyArray<string> | undefined
+    /** Networks whose clients are disconnected at once. Takes precedence over `allow`. */
+    readonly deny?: ReadonlyArray<string> | undefined
+    /** True if each connection begins with a PROXY header, version 1 or 2. */
+    readonly proxy_protocol?: boolean | undefined
+    /** True if only a proxy reaches this port, and writes the address of its client at the end of X-Forwarded-For. The broker uses it for bans, metrics and the limit of wrong passwords. False: a client of a proxy on this machine has the address 0.0.0.0, so it does not count as local. */
+    readonly trust_forwarded_for?: boolean | undefined
+    /** With a certificate the API uses HTTPS. A PEM file, which is read again when it changes. */
+    readonly certificate?: string | undefined
+    /** The key of the certificate, a PEM file. */
+    readonly key?: string | undefined
+    /** "1.2" and "1.3". */
+    readonly tls_versions?: ReadonlyArray<string> | undefined
+    /** As a list for OpenSSL; "" = the runtime's default. */
+    readonly ciphers?: string | undefined
+    /** Origins of web pages that may use the API, such as "https://example.com". "*" = all. */
+    readonly origins?: ReadonlyArray<string> | undefined
+    /** Browsers reach the API over plain HTTP only by an IP address, by localhost, or by a host name in this list. HTTPS and other programs need no entry. */
+    readonly hosts?: ReadonlyArray<string> | undefined
+    /** A file with API keys, one a line, as key:secret or key:secret:role. The roles are administrator, viewer and publisher. A reload reads it again. `emqttd ctl keys` makes further keys. */
+    readonly keys_file?: string | undefined
+    /** MQTT users may publish and receive over HTTP as if they were clients of this listener: with its authenticators, access rules and mount point. "" = they may not. */
+    readonly users_of?: string | undefined
+    /** True if programs for older brokers may publish with /mqtt/publish, /api/v2/mqtt/publish and /api/v4/mqtt/publish. */
+    readonly legacy_publish?: boolean | undefined
+    /** The callers that may read /metrics without a key: "loopback" (this machine), "all" or "none". */
+    readonly open_metrics?: "loopback" | "all" | "none" | undefined
+    /** True if keys with the role viewer may read payloads: values of topics, retained messages, traces and refused results of message rules. */
+    readonly viewer_payloads?: boolean | undefined
+    /** Origins of pages that may show the dashboard in a frame, such as "https://example.com". "self" is the origin of the dashboard, which Home Assistant needs. Empty = no page may. */
+    readonly frame_ancestors?: ReadonlyArray<string> | undefined
+    /** Memory for the dashboard's topic tree and rates of clients, "64KiB" to "4GiB". The broker uses it only after the tree was opened. Above it new topics are left out, and the page says so. */
+    readonly topic_tree_memory?: string | number | undefined
+    /** This limit and the following ones apply to each HTTP listener. One caller may take half of the connections, requests, memory for bodies and streams that the others have left (docs/http.md). Connections at the same time, 1 to 100,000. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most an eighth of the files that the process may open (ulimit -n). */
+    readonly max_connections?: number | undefined
+    /** Requests that are answered at the same time, 1 to 100,000. Others get status 503. */
+    readonly max_requests?: number | undefined
+    /** Size of the head of a request, "1KiB" to "1MiB". A larger one gets 431. */
+    readonly max_header?: string | number | undefined
+    /** Size of the body of a request, "1KiB" to "256MiB". A larger one gets 413. */
+    readonly max_body?: string | number | undefined
+    /** Size of the bodies of all requests together, "1MiB" to "16GiB". Above it a request gets 503. */
+    readonly max_body_memory?: string | number | undefined
+    /** Messages in one request to publish a list, 1 to 100,000. A longer list gets 400. */
+    readonly max_publish_list?: number | undefined
+    /** Messages that one API key may publish in a second, 0 to 10,000,000; 0 = no limit. Above it a request gets 429. MQTT users have the rates of [limits]. */
+    readonly max_publish_rate?: number | undefined
+    /** Event streams (GET /api/v1/messages) at the same time, 0 to 100,000. Others get status 503. The same limit applies to open dashboards. */
+    readonly max_streams?: number | undefined
+    /** Messages that wait for the reader of one event stream, "16KiB" to "1GiB". If there are more, new messages are dropped, and the stream says how many. */
+    readonly stream_buffer?: string | number | undefined
+    /** A client has this time to send a request, "100ms" to "10m". Then it gets 408. */
+    readonly request_timeout?: string | number | undefined
+    /** A connection without requests is closed after this time, "1s" to "1h". */
+    readonly idle_timeout?: string | number | undefined
+  } | undefined
+  /** A table [http_listeners.NAME] opens the API on another address. It has the keys of [http] from `enabled` to `ciphers`, with the same defaults. */
+  readonly http_listeners?: Named<{
+    /** The HTTP API, with metrics for Prometheus and health checks. docs/http.md describes it. If port 18083 is in use and this file has no table [http], the broker logs a warning and starts without the API. */
+    readonly enabled?: boolean | undefined
+    /** By default only programs on this machine reach the API. "0.0.0.0" is every address. Every request needs a key or a password, except health checks and, from this machine, metrics. "unix:/run/emqttd-http.sock" is a Unix socket. */
+    readonly address?: string | undefined
+    /** 0 to 65,535; 0 = the system chooses. */
+    readonly port?: number | undefined
+    /** A prefix of all paths, for a proxy that passes it on, as in "/emqttd". "" = none. */
+    readonly path?: string | undefined
+    /** Networks whose clients may connect; empty = all. */
+    readonly allow?: ReadonlyArray<string> | undefined
+    /** Networks whose clients are disconnected at once. Takes precedence over `allow`. */
+    readonly deny?: ReadonlyArray<string> | undefined
+    /** True if each connection begins with a PROXY header, version 1 or 2. */
+    readonly proxy_protocol?: boolean | undefined
+    /** True if only a proxy reaches this port, and writes the address of its client at the end of X-Forwarded-For. The broker uses it for bans, metrics and the limit of wrong passwords. False: a client of a proxy on this machine has the address 0.0.0.0, so it does not count as local. */
+    readonly trust_forwarded_for?: boolean | undefined
+    /** With a certificate the API uses HTTPS. A PEM file, which is read again when it changes. */
+    readonly certificate?: string | undefined
+    /** The key of the certificate, a PEM file. */
+    readonly key?: string | undefined
+    /** "1.2" and "1.3". */
+    readonly tls_versions?: ReadonlyArray<string> | undefined
+    /** As a list for OpenSSL; "" = the runtime's default. */
+    readonly ciphers?: string | undefined
+  }> | undefined
+  readonly log?: {
+    /** trace, debug, info, warning or error. Less important messages are not logged. "debug" includes a line for every connection. A reload changes this setting. */
+    readonly level?: "trace" | "debug" | "info" | "warning" | "error" | undefined
+    /** auto, pretty, logfmt or json. The log always goes to stderr. "auto" is pretty on a terminal and logfmt otherwise. Use json for Loki, Vector or jq. */
+    readonly format?: "auto" | "pretty" | "logfmt" | "json" | undefined
+    /** The log has at most one line about the same limit in this time, with the number of events since the last line. "0s" to "1h". "0s" logs every event, and then a client in a loop can fill the disk. */
+    readonly repeat_interval?: string | number | undefined
+  } | undefined
+  /** The broker keeps the latest events of each client in memory: why it was refused or disconnected, what it subscribed to, what was denied or dropped. `emqttd ctl events ID` shows them. A restart forgets them. Beyond each of these limits the oldest events go first. */
+  readonly history?: {
+    /** Clients whose events are kept, and as many addresses that have sent no client id. 0 to 10,000,000. 0 keeps no events. */
+    readonly clients?: number | undefined
+    /** Events of one client, 1 to 1,000. */
+    readonly events?: number | undefined
+    /** Memory for all events, "64KiB" to "64GiB". */
+    readonly max_memory?: string | number | undefined
+  } | undefined
+  /** Each table [listeners.<name>] opens one address. The listener `tcp` exists by default. The listener `ws` exists as long as neither this file nor the environment nor a flag mentions a listener. Tables with the name or type tls, ws or wss use the default port of that type. To close a listener, set enabled = false. Names have lower-case letters, digits, - and _. After SIGHUP the broker reads this file and the certificates again. It starts, stops and changes the listeners that differ. Other listeners and their clients are not affected. Clients of a removed listener get 0x98 Administrative action. */
+  readonly listeners?: Named<{
+    /** The protocol: "tcp" (MQTT over TCP), "tls" (over TLS), "ws" (over WebSocket) or "wss" (over WebSocket and TLS). Default: the name of the listener if it is one of these, otherwise "tcp". */
+    readonly type?: "tcp" | "tls" | "ws" | "wss" | undefined
+    /** "0.0.0.0" means all IPv4 interfaces, and also ::1 if the machine has IPv6, because "localhost" often means that address. "::" means all IPv6 and IPv4 interfaces, "127.0.0.1" only this machine, and "unix:/run/emqttd/mqtt.sock" a Unix socket. The broker replaces a socket file that no process uses. Clients of a Unix socket count as local. */
+    readonly address?: string | undefined
+    /** 0 to 65,535; 0 = the system chooses a port, and the log shows it. If the port is in use, or needs a privilege (below 1024), the broker exits with code 69. Default: 1883 for tcp, 8883 for tls, 8083 for ws, 8084 for wss. */
+    readonly port?: number | undefined
+    /** Permissions of a Unix socket's file, in octal. "0666" allows every user of the machine to connect. */
+    readonly unix_mode?: string | undefined
+    /** Connections at the same time, 1 to 10,000,000. A further client gets CONNACK 0x97 Quota exceeded (3.x: 3). Each connection needs an open file, so all listeners together stay below the system's limit (ulimit -n). At the start the log has a warning if that limit allows fewer than 4,096 clients. */
+    readonly max_connections?: number | undefined
+    /** New connections per second, 0 to 1,000,000; 0 = no limit. Above it: CONNACK 0x9F Connection rate exceeded (3.x: 3). Lower it if services behind the broker cannot handle all clients that reconnect at once. */
+    readonly max_connection_rate?: number | undefined
+    /** Connections that may arrive at once after a pause, 0 to 1,000,000. 0 = those of one second. */
+    readonly max_connection_burst?: number | undefined
+    /** Connections that the kernel holds until the broker accepts them, 1 to 65,535, but at most net.core.somaxconn. Further clients have to wait. */
+    readonly backlog?: number | undefined
+    /** TCP keep alive. After this time without traffic the kernel checks whether the client's host still answers. If there is no answer for the same time again, the connection is closed. "10s" to "2h"; "0s" = never. This finds clients that have vanished and use a long MQTT keep alive or none. Raise it for devices that sleep longer and keep their connection. */
+    readonly tcp_keep_alive?: string | number | undefined
+    /** false: this listener stays closed. */
+    readonly enabled?: boolean | undefined
+    /** Time limit from the accepted socket to a complete CONNECT, "100ms" to "10m". After it the socket is closed. "0s" = connection.connect_timeout. */
+    readonly connect_timeout?: string | number | undefined
+    /** Networks whose clients may connect, such as ["10.0.0.0/8", "fd00::/8"]. Others are disconnected at once. Empty = all may connect. */
+    readonly allow?: ReadonlyArray<string> | undefined
+    /** Networks whose clients are disconnected at once. It takes precedence over allow. */
+    readonly deny?: ReadonlyArray<string> | undefined
+    /** A prefix for all topics of these clients. The broker adds it to the topics that they send and removes it from those that they receive. So several groups of clients can share a broker without seeing each other's messages. %c is the client id, %u the user name; a "/" must follow, as in "users/%u/". A client is rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #. The same holds if the name begins with $ and the mount point begins with the name. */
+    readonly mountpoint?: string | undefined
+    /** The zone whose limits apply to these clients, see [zones]. */
+    readonly zone?: string | undefined
+    /** How these clients authenticate: a list as in authentication.links. ["password_file"] requires a password on this listener, whatever other listeners do. Empty = authentication.links. SCRAM is offered if the list has "users" or is empty. */
+    readonly authentication?: ReadonlyArray<"client_id_file" | "password_file" | "dynamic_security" | "users" | "jwt" | "http" | "postgres" | "mysql" | "redis" | "ldap" | "certificate" | "anonymous"> | undefined
+    /** true: a proxy in front of this listener sends a PROXY header, version 1 or 2, before all other bytes, also before TLS. The broker then uses the client address in that header. A connection with a missing or invalid header is closed. */
+    readonly proxy_protocol?: boolean | undefined
+    /** Time limit for the PROXY header, "100ms" to "10m". After it the connection is closed. */
+    readonly proxy_protocol_timeout?: string | number | undefined
+    /** For tls and wss: a PEM file with the certificate, followed by its chain. The broker reads it and the files below again after SIGHUP and whenever they change. If the new pair is invalid, the old one stays in force, and the log says why. If it is unreadable or invalid at the start, the broker exits with code 78. */
+    readonly certificate?: string | undefined
+    /** A PEM file with the private key of the certificate. */
+    readonly key?: string | undefined
+    /** Other certificates for clients that request another server name (SNI), as "name=certificate:key": ["*.example.org=/etc/emqttd/org.pem:/etc/emqttd/org.key"]. */
+    readonly sni_certificates?: ReadonlyArray<string> | undefined
+    /** A PEM file with the authorities that sign client certificates. */
+    readonly ca?: string | undefined
+    /** A PEM file with revocation lists. It needs one for each authority in ca: if a list is missing or expired, the broker rejects all clients of that authority. The log and `emqttd check` warn seven days before a list expires. Only for Bun: with Deno the broker does not start. When the lists are read again, connected clients with a revoked certificate are disconnected (MQTT 5: DISCONNECT 0x87 Not authorized), unless authentication.when_revoked = "keep". */
+    readonly crl?: string | undefined
+    /** Whether clients need a certificate: "off", "optional" (a client may have none, but an invalid one is rejected) or "required". */
+    readonly client_certificate?: "off" | "optional" | "required" | undefined
+    /** Uses the certificate's name as "user_name_cn", "user_name_dn", "client_id_cn" or "client_id_dn"; CN is the common name, DN the whole name. It takes precedence over the name in CONNECT. "none" = the name is not used. */
+    readonly certificate_as?: "none" | "user_name_cn" | "user_name_dn" | "client_id_cn" | "client_id_dn" | undefined
+    /** The accepted TLS versions, "1.2" and "1.3". */
+    readonly tls_versions?: ReadonlyArray<string> | undefined
+    /** The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default. */
+    readonly ciphers?: string | undefined
+    /** Time limit for a TLS handshake, "100ms" to "10m". After it the connection is closed. */
+    readonly handshake_timeout?: string | number | undefined
+    /** TLS handshakes at the same time, or connections that wait for their PROXY header, 1 to 1,000,000. A further connection is closed, so that connected clients keep their service. */
+    readonly max_handshakes?: number | undefined
+    /** The path of the URL, as in ws://host:8083/mqtt, or a list of paths. MQTT.js asks for "/" if its URL has no path. A request for another path gets HTTP 404, and a request without WebSocket gets 426. Both answers explain what this port is. */
+    readonly path?: string | ReadonlyArray<string> | undefined
+    /** true: clients must offer the subprotocol "mqtt" ("mqttv3.1.1" and "mqttv3.1" also count), as MQTT requires. Others get HTTP 400. false: a client may offer none, but one that offers only unknown ones still gets HTTP 400. */
+    readonly ws_require_subprotocol?: boolean | undefined
+    /** Only web pages of these origins may connect, such as ["https://example.com"]. Others get HTTP 403. "null" is the origin of local files. Empty = all pages may connect, with two exceptions, because any web page can make a browser connect. First, with a client certificate, only pages of the same origin may connect (https, same host and port). Second, on the broker's own machine only pages of http://localhost and similar origins may connect, as long as access.anonymous = "loopback" admits local clients without a user name. Clients other than browsers send no origin and are not affected. */
+    readonly ws_allowed_origins?: ReadonlyArray<string> | undefined
+    /** Size of one WebSocket message, in one frame or in fragments, "1KiB" to "1GiB". A larger one closes the connection with code 1009. Its content is MQTT packets, for which connection.max_packet_size applies. A high value needs no memory, because the broker does not collect frames. */
+    readonly ws_max_frame_size?: string | number | undefined
+    /** Size of the HTTP request that opens a WebSocket, cookies included, 512 bytes to "64KiB". A larger one gets HTTP 431. The request must be complete within connect_timeout. */
+    readonly ws_max_header_size?: string | number | undefined
+    /** The broker sends a WebSocket ping after this time without sending anything, "1s" to "1h"; "0s" = never. Proxies close silent connections, nginx after 60 s. */
+    readonly ws_ping_interval?: string | number | undefined
+    /** true: a proxy in front of this listener writes the client's address at the end of X-Forwarded-For. The broker uses it for access.anonymous, access rules and the log; allow and deny still apply to the proxy. A request without such an address gets HTTP 400. false: the client counts as having the proxy's address. If the proxy runs on this machine and names a remote client (X-Forwarded-For, X-Real-IP or Forwarded), the client's address is 0.0.0.0, so it does not count as local. */
+    readonly trust_forwarded_for?: boolean | undefined
+  }> | undefined
+  /** Zones have other limits for the clients of some listeners: those with zone = "<name>". The tables [zones.<name>.connection], [zones.<name>.session], [zones.<name>.queue] and [zones.<name>.limits] have the keys of [connection], [session] (except max_sessions), [queue] (except max_memory) and [limits] (except those of addresses). A session keeps the limits under which it was created. For example: [zones.field.connection] max_packet_size = "4KiB" */
+  readonly zones?: Named<{
+    readonly limits?: {
+      /** PUBLISH packets per second of one connection, 0 to 10,000,000; 0 = no limit. when_exceeded says what happens above it. */
+      readonly message_rate?: number | undefined
+      /** Packets that a client may send at once after a pause, 0 to 10,000,000. 0 = those of one second. The broker always allows at least a fifth of message_rate. */
+      readonly message_burst?: number | undefined
+      /** Bytes of PUBLISH packets per second of one connection, "0B" to "1GiB"; "0B" = no limit. A single packet may be larger, but then the client has to wait longer before the next one. */
+      readonly byte_rate?: string | number | undefined
+      /** Bytes that a client may send at once after a pause, "0B" to "1GiB". "0B" = those of one second. */
+      readonly byte_burst?: string | number | undefined
+      /** "slow": the broker stops reading from the client until the client is within its rate again. TCP slows the client down, no message is lost, and its keep alive does not expire. "refuse": the broker drops messages above the rate: it neither delivers nor retains them. MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 and 2. 3.x clients cannot be told, so with QoS 1 and 2 they are disconnected. "disconnect": DISCONNECT 0x97 (3.x: closed). */
+      readonly when_exceeded?: "slow" | "refuse" | "disconnect" | undefined
+    } | undefined
+    readonly connection?: {
+      /** Time limit from the accepted socket to a complete CONNECT, "100ms" to "10m". After it the socket is closed. Raise it for satellite links. */
+      readonly connect_timeout?: string | number | undefined
+      /** The largest packet that a client may send, 128 bytes to 268,435,460 bytes (MQTT's own limit). MQTT 5 clients are told this value. A larger packet gets DISCONNECT 0x95 Packet too large (3.x: closed) as soon as its header is read. One client can make the broker hold this amount of memory. In a cluster and with workers the default is 256 KiB less than cluster.max_frame, which must be larger. */
+      readonly max_packet_size?: string | number | undefined
+      /** The largest CONNECT, 128 bytes to 268,435,460 bytes, and at most max_packet_size. While authentication is slow, unknown clients can use this amount of memory times overload.max_handshakes. A client with a larger CONNECT is disconnected as soon as its header is read, and the log has a line. Raise it if wills and passwords of 64 KiB each are needed. */
+      readonly max_connect_size?: string | number | undefined
+      /** Length of a client id in bytes, 23 to 65,535. A longer one gets CONNACK 0x85 Client Identifier not valid (3.x: 2). */
+      readonly max_client_id_length?: number | undefined
+      /** After this number of keep alives without a packet, a client gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed), and its will is published. 1 to 10; MQTT specifies 1.5. */
+      readonly keep_alive_multiplier?: number | undefined
+      /** The longest Keep Alive in seconds, 0 to 65,535; 0 = any. It replaces a longer or missing Keep Alive. MQTT 5 clients are told (Server Keep Alive); 3.x clients cannot be told, but the value applies to them too: they are disconnected if they are silent for longer than it allows. Set it to find dead connections behind NAT sooner. */
+      readonly max_keep_alive?: number | undefined
+      /** Levels of a topic name or filter, 1 to 1,024; "a/b/c" has three. A deeper one gets DISCONNECT 0x90 Topic Name invalid for a PUBLISH, or SUBACK 0x8F Topic Filter invalid (3.1.1: 0x80) for a subscription. */
+      readonly max_topic_levels?: number | undefined
+      /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same answers as with max_topic_levels. */
+      readonly max_topic_length?: number | undefined
+      /** Topic aliases that an MQTT 5 client may set, 0 to 65,535. The client is told this value. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
+      readonly topic_alias_maximum?: number | undefined
+      /** Topic aliases that the broker uses for messages to a client, 0 to 65,535, but never more than the client allows. 0 = none. */
+      readonly outgoing_topic_alias_maximum?: number | undefined
+      /** Unfinished QoS 1 and 2 messages that an MQTT 5 client may have sent, 1 to 65,535, and at most session.max_awaiting_pubrel. The client is told this value. A client that sends more gets DISCONNECT 0x93 Receive Maximum exceeded. Raise both settings for bridges that publish with QoS 2 over slow links. */
+      readonly receive_maximum?: number | undefined
+      /** Bytes that may wait in the socket of a slow client, "4KiB" to "1GiB". Above it QoS 0 messages for this client are dropped and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. */
+      readonly write_high_watermark?: string | number | undefined
+      /** Bytes received from a client and not yet handled, "1KiB" to "16MiB". At this limit, the broker stops reading from the client, which then has to wait. One read may bring 512 KiB at once. */
+      readonly mailbox_size?: string | number | undefined
+      /** Another server, "host:port", for MQTT 5 clients. They get it when this node shuts down (Server Reference of DISCONNECT) or is overloaded (of CONNACK, see overload.redirect). "" = none. */
+      readonly server_reference?: string | undefined
+      /** The start of the reply topics for MQTT 5 clients that request Response Information. "" = none. */
+      readonly response_information?: string | undefined
+      /** false: no retained messages. MQTT 5 clients are told. A retained PUBLISH or will gets 0x9A Retain not supported (3.x: closed). */
+      readonly retain_available?: boolean | undefined
+      /** false: no "+" and "#" in subscriptions. MQTT 5 clients are told. Such a filter gets SUBACK 0xA2 Wildcard Subscriptions not supported (3.1.1: 0x80). */
+      readonly wildcard_available?: boolean | undefined
+      /** false: no "$share/group/filter". MQTT 5 clients are told. Such a filter gets SUBACK 0x9E Shared Subscriptions not supported (3.1.1: 0x80). */
+      readonly shared_available?: boolean | undefined
+      /** The highest QoS: 0, 1 or 2. MQTT 5 clients are told. A PUBLISH or will above it gets 0x9B QoS not supported (3.x: closed). Subscriptions are granted at most this QoS. */
+      readonly maximum_qos?: 0 | 1 | 2 | undefined
+    } | undefined
+    readonly session?: {
+      /** How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, "1s" to "3650d" or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time themselves. */
+      readonly persistent_expiry?: string | number | undefined
+      /** The longest Session Expiry Interval for an MQTT 5 client, "0s" to "3650d" or "never" (any). A client that requests more gets this value. */
+      readonly max_expiry?: string | number | undefined
+      /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 1 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. */
+      readonly max_inflight?: number | undefined
+      /** QoS 2 messages of one client between PUBREC and PUBREL, 1 to 65,535. MQTT 3.x has no such limit, so the default allows all. With a lower value, a client that exceeds it is disconnected. MQTT 5 clients must respect connection.receive_maximum, which cannot be higher than this: DISCONNECT 0x93 Receive Maximum exceeded. */
+      readonly max_awaiting_pubrel?: number | undefined
+      /** When a client has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that reconnect late. */
+      readonly await_pubrel_timeout?: string | number | undefined
+      /** "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. "1s" to "1h": 3.1 and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose messages. */
+      readonly retry_interval?: string | number | undefined
+      /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
+      readonly max_subscriptions?: number | undefined
+      /** Messages that were passed to a session and not yet handled, 512 to 1,048,576. At this number the session runs before any further sender. At twice this number new messages are dropped and counted. That happens only if all of them arrive within one turn of the event loop. Raise the limit if the counter increases. */
+      readonly mailbox_capacity?: number | undefined
+    } | undefined
+    readonly queue?: {
+      /** Messages that wait for one offline or slow client, 1 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. */
+      readonly capacity?: number | undefined
+      /** Bytes of the packets that wait for one session, in memory or on disk, "64KiB" to "1TiB". At this limit, when_full decides which message is dropped. Every drop is counted. A single message always fits. */
+      readonly max_bytes?: string | number | undefined
+      /** "drop_oldest_qos0_first": drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest": drops the oldest message of any QoS. "drop_newest": drops the new message, for clients that need the start of a history. */
+      readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
+      /** false: the broker drops QoS 0 messages for offline clients. MQTT allows both. */
+      readonly store_qos0?: boolean | undefined
+    } | undefined
+  }> | undefined
+  /** A stream keeps the messages of its topic filters, whether anybody subscribes or not. Every client can read them later (docs/history.md). Each table [streams.NAME] is one stream. NAME has 1 to 64 letters, digits, - and _. A reload applies changes. */
+  readonly streams?: Named<{
+    /** The topic filters of the messages that the stream keeps. Required. */
+    readonly filters?: ReadonlyArray<string> | undefined
+    /** Older messages are deleted, "1s" to "3650d". "never" = only max_bytes applies. */
+    readonly max_age?: string | number | undefined
+    /** The size of the stream on each node, "1MiB" to "16TiB". Above it, the oldest messages are deleted. Each worker of a node gets an equal part. */
+    readonly max_bytes?: string | number | undefined
+    /** Subscriptions that read the stream on one node or worker at the same time, 1 to 10,000,000. One user, or one address without a user name, gets half of what the others have left. Further ones are refused with 0x97. */
+    readonly max_readers?: number | undefined
+  }> | undefined
+  /** A message rule picks messages and events with SQL, and writes the results to a sink or publishes them again (docs/rules.md). Each table [message_rules.NAME] is one rule. NAME has letters, digits, - and _. A reload applies changes. */
+  readonly message_rules?: Named<{
+    /** false: the rule does nothing. Results that wait for its sink stay. */
+    readonly enabled?: boolean | undefined
+    /** The rule, as in 'SELECT payload.temp AS temp FROM "sensors/#" WHERE payload.temp > 30'. Required. */
+    readonly sql?: string | undefined
+    /** The name of a table [sinks.NAME], which gets the results. "" = they are published again. */
+    readonly sink?: string | undefined
+    /** The text for the sink, with placeholders such as ${temp}: a database statement, a command of Redis, a line of InfluxDB, the body of a request, or the payload of a new message. "" = JSON. */
+    readonly template?: string | undefined
+    /** Bytes that are not UTF-8: "raw" keeps them where the target can hold bytes, "base64" encodes them. "auto": a new message keeps them, a sink gets base64, and the rule logs once when it encodes. */
+    readonly bytes?: "auto" | "raw" | "base64" | undefined
+    /** Without a sink: the topic of the new message. It may have placeholders. */
+    readonly publish_topic?: string | undefined
+    /** Without a sink: the QoS of the new message, 0, 1, 2 or a placeholder such as "${qos}". A result without that field gets QoS 0. */
+    readonly publish_qos?: 0 | 1 | 2 | string | undefined
+    /** Without a sink: true = the new message is retained. It may be a placeholder such as "${flags.retain}"; a result without that field is not retained. */
+    readonly publish_retain?: boolean | string | undefined
+    /** true: messages with QoS 1 and 2 that match are stored before their publisher gets the acknowledgement, and stay until the sink has them. false: they may be lost when the broker stops. */
+    readonly keep?: boolean | undefined
+    /** true: only results that differ from the last one of the same topic. */
+    readonly on_change?: boolean | undefined
+    /** At most one result for each topic in this time, "10ms" to "30d". "0s" = all results. */
+    readonly every?: string | number | undefined
+    /** Messages that may wait for the sink, 1 to 100,000,000. Then when_full applies. */
+    readonly queue_messages?: number | undefined
+    /** The size of the messages that may wait, "64KiB" to "16TiB". Then when_full applies. */
+    readonly queue_bytes?: string | number | undefined
+    /** "drop_oldest", "drop_newest", or "drop_oldest_qos0_first". Dropped messages are counted. */
+    readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
+    /** A message that has waited longer is dropped, "1s" to "3650d". "never" = it is kept. */
+    readonly max_age?: string | number | undefined
+    /** The longest list that FOREACH takes, 1 to 100,000. A message with a longer list has no results and counts as too_large. */
+    readonly max_elements?: number | undefined
+    /** The size of all results of one message, "1KiB" to "128MiB". Above it, the rule drops them and counts one too_large. */
+    readonly max_result_bytes?: string | number | undefined
+    /** Results that the sink has refused and that the rule keeps, 1 to 100,000. Then it drops the oldest and counts it as discarded. */
+    readonly set_aside_messages?: number | undefined
+    /** The same limit for their size, "1KiB" to "1GiB". They are in memory and on disk. */
+    readonly set_aside_bytes?: string | number | undefined
+  }> | undefined
+  /** Message rules write to sinks. Each table [sinks.NAME] is one database, web service or file, and several rules can use it. */
+  readonly sinks?: Named<{
+    /** "postgres" (also Timescale), "mysql" (also MariaDB), "influx" (also other databases that read its line protocol), "redis", "http" or "file". Required. */
+    readonly type?: "postgres" | "mysql" | "influx" | "redis" | "http" | "file" | undefined
+    /** The address, without a password: "postgres://user@host/database", "mysql://user@host/database", "redis://host", "http://host:8086/api/v2/write?org=o&bucket=b" for InfluxDB, or the address of a web service. */
+    readonly url?: string | undefined
+    /** The password of a database, or the token of InfluxDB. "file://PATH" = a file with it. */
+    readonly password?: string | undefined
+    /** For "http" and "influx": headers, as in ["X-Key: secret"]. Logs and dumps do not show the values. */
+    readonly headers?: ReadonlyArray<string> | undefined
+    /** For "http": "post" or "put". */
+    readonly method?: "post" | "put" | undefined
+    /** For "http": "single" = a request for each result. "list" = one request with a list of results in JSON. "lines" = one request with a line for each result. */
+    readonly body?: "single" | "list" | "lines" | undefined
+    /** For databases: true = connect with TLS. https:// addresses always use it. */
+    readonly tls?: boolean | undefined
+    /** false: any certificate of the server is accepted. Deno always checks those of https:// addresses. */
+    readonly tls_verify?: boolean | undefined
+    /** A PEM file with the authorities that may sign the server's certificate. "" = those of the system. */
+    readonly ca?: string | undefined
+    /** A PEM file with a certificate for this broker. "" = none. */
+    readonly certificate?: string | undefined
+    /** A PEM file with the private key of the certificate. */
+    readonly key?: string | undefined
+    /** For "file": the path, relative to the data directory. Each result is one line of JSON. */
+    readonly path?: string | undefined
+    /** For "file": "csv" = values are escaped as cells, and a rule without a template writes its fields as columns. "text" = lines of JSON or of the template. "auto" = a template is CSV if the path ends with .csv or .tsv, or if the template looks like "${a},${b}". */
+    readonly format?: "auto" | "text" | "csv" | undefined
+    /** For "file": a new file begins at this size, "64KiB" to "1TiB", and each day. The old file gets the date in its name. */
+    readonly max_file_size?: string | number | undefined
+    /** For "file": how many files stay, 1 to 10,000. The oldest one is deleted. */
+    readonly max_files?: number | undefined
+    /** Results in one request, 1 to 10,000. */
+    readonly batch_size?: number | undefined
+    /** The size of the results in one request, "1KiB" to "64MiB". A larger result goes alone. */
+    readonly batch_bytes?: string | number | undefined
+    /** How long a result waits for others to make a batch, "1ms" to "1m". "0s" = not at all. */
+    readonly batch_time?: string | number | undefined
+    /** Time limit for one request, "100ms" to "10m". */
+    readonly timeout?: string | number | undefined
+    /** Connections at the same time, 1 to 64. */
+    readonly pool_size?: number | undefined
+    /** The first pause after a failure, "100ms" to "1h". It grows with each further failure. */
+    readonly retry_min?: string | number | undefined
+    /** The longest pause between two attempts, "100ms" to "1d". */
+    readonly retry_max?: string | number | undefined
+  }> | undefined
+  /** Plugins are files in TypeScript or JavaScript that change, drop or refuse messages, clients and subscriptions (docs/plugins.md). A reload loads all of them again. */
+  readonly plugins?: {
+    /** The directory of the plugins. "" = there are none. The broker runs each file in it that ends with .ts, .js or .mjs, so nobody else may write there. */
+    readonly directory?: string | undefined
+    /** Time limit for each call of a hook, "1ms" to "1m". */
+    readonly time_limit?: string | number | undefined
+    /** How many messages of one client go to a plugin in a thread together, 1 to 1,000. Further messages wait for the next batch. With a slow plugin, a smaller number lets other clients wait less. */
+    readonly batch_size?: number | undefined
+    /** The policy if a call takes longer. "pass": the message goes on as it is. "drop": nobody gets it, but it is acknowledged. "refuse": its publisher gets an error. "pass" lets clients and subscriptions in, and the other two refuse them. */
+    readonly on_timeout?: "pass" | "drop" | "refuse" | undefined
+    /** The same for a plugin that throws, ends, returns an invalid value, or is switched off. With "pass" the log warns of each plugin that checks clients or subscriptions. */
+    readonly on_failure?: "pass" | "drop" | "refuse" | undefined
+    /** A hook that fails or is late for this many different users or addresses in a row (at least two) is switched off, 1 to 1,000,000. The log has an error then. The hook comes on again by itself, after a second at first and a minute at most. */
+    readonly max_failures?: number | undefined
+    /** The limit for the values that one plugin keeps in context.state, "1KiB" to "16MiB". */
+    readonly max_state?: string | number | undefined
+  } | undefined
+  /** Settings of one plugin. NAME in [plugin_settings.NAME] is the name of its file without the ending. All further keys are for the plugin, which reads them as context.settings. */
+  readonly plugin_settings?: Named<{
+    /** true: the plugin runs in the broker itself. It is faster, but an endless loop stops the broker. */
+    readonly in_process?: boolean | undefined
+    readonly [key: string]: unknown
+  }> | undefined
+  /** Bridges connect this broker to others and carry messages between them (docs/bridges.md). Each table [bridges.NAME] is one bridge. NAME has 1 to 64 letters, digits, - and _. Messages for the other broker, the peer, are on disk before their publisher gets its acknowledgement. They wait there while the peer cannot be reached. A reload starts, stops and changes the bridges that differ, and keeps their messages. For a bridge, remove the "#" before these two headers too. */
+  readonly bridges?: Named<{
+    /** "automatic": always connected. "lazy": connected only while messages wait for the peer, so it receives nothing in between. "manual": connected after `emqttd ctl bridges start`. */
+    readonly start?: "automatic" | "lazy" | "manual" | undefined
+    /** Where the peer is, as in ["mqtts://broker.example"]: mqtt:// (port 1883), mqtts:// (with TLS, port 8883), ws:// or wss:// (WebSocket, ports 80 and 443, path /mqtt), a host, and a port if it is another one. Required. If there are several, the bridge prefers the first one and uses the next when it does not answer. */
+    readonly addresses?: ReadonlyArray<string> | undefined
+    /** false: while the bridge uses another address, it returns to the first one as soon as that answers. true: it stays where it is until the connection ends. */
+    readonly round_robin?: boolean | undefined
+    /** A cloud service: "aws" (AWS IoT Core), "azure-iot-hub", "event-grid" (Azure Event Grid) or "hivemq-cloud". The bridge then respects its limits, and the broker refuses settings that cannot work there. "" = any broker. Default: the service whose host name is in addresses. */
+    readonly peer?: "" | "aws" | "azure-iot-hub" | "event-grid" | "hivemq-cloud" | undefined
+    /** "5" and "3.1.1" are versions of MQTT. "auto" = 5, or 3.1.1 if the peer refuses 5. */
+    readonly protocol?: "auto" | "5" | "3.1.1" | undefined
+    /** With MQTT 3.1.1, the bridge tells the peer that it is a bridge. false: it connects as an ordinary client. The peer then also sends the bridge its own messages, and RETAIN only with stored ones. */
+    readonly bridge_bit?: boolean | undefined
+    /** The client id at the peer. No other client there may have it. "" = a name that stays the same for this bridge of this cluster. */
+    readonly client_id?: string | undefined
+    /** The user name at the peer. */
+    readonly username?: string | undefined
+    /** The password at the peer, or "file://PATH" for a file with it. Logs and dumps do not show it. */
+    readonly password?: string | undefined
+    /** A program and its arguments, as in ["/usr/local/bin/sas-token", "plant-1"]. The bridge runs it before each connection and uses its output as the password, for tokens that expire. */
+    readonly password_command?: ReadonlyArray<string> | undefined
+    /** For mqtts and wss: a PEM file with the authorities that may sign the peer's certificate. "" = those of the system. */
+    readonly ca?: string | undefined
+    /** A PEM file with the certificate of this bridge, followed by its chain. "" = none. */
+    readonly certificate?: string | undefined
+    /** A PEM file with the private key of the certificate. */
+    readonly key?: string | undefined
+    /** The name that the peer's certificate must have, and that the bridge asks for in the TLS handshake. "" = the host in the address. */
+    readonly server_name?: string | undefined
+    /** Protocol names for ALPN. Some services need one on port 443. */
+    readonly alpn?: ReadonlyArray<string> | undefined
+    /** false: accepts a certificate for another name. Its authority is still checked. */
+    readonly verify_name?: boolean | undefined
+    /** The bridge sends something at least this often, "5s" to "18h". If the peer does not answer, the bridge connects again. */
+    readonly keep_alive?: string | number | undefined
+    /** Time limit for each step of connecting: name, TCP, TLS, answer to CONNECT. "100ms" to "10m". */
+    readonly connect_timeout?: string | number | undefined
+    /** The peer has this time to acknowledge a message, "1s" to "1h". After it, the bridge connects again and repeats the message. */
+    readonly answer_timeout?: string | number | undefined
+    /** The pause before the second attempt to connect, "100ms" to "1h". Later pauses are longer, up to retry_max, and vary at random, so that not all bridges come back at once. */
+    readonly retry_min?: string | number | undefined
+    /** The longest pause between two attempts, "100ms" to "1d". */
+    readonly retry_max?: string | number | undefined
+    /** true: the peer keeps no messages for the bridge while it is not connected. Messages for the peer wait here in any case. */
+    readonly clean_start?: boolean | undefined
+    /** How long an MQTT 5 peer keeps messages for the disconnected bridge, "0s" to "3650d" or "never" (for ever). Some services keep them for a shorter time. */
+    readonly session_expiry?: string | number | undefined
+    /** With start = "lazy": connects when this many messages wait, 1 to 10,000,000. */
+    readonly lazy_messages?: number | undefined
+    /** With start = "lazy": disconnects after this time without a message, "1s" to "1d". */
+    readonly lazy_idle?: string | number | undefined
+    /** The local user whose access rules apply to the messages that the bridge publishes and receives here. "" = it may use all topics of its table. */
+    readonly user?: string | undefined
+    /** Connections to the peer, 1 to 64, each with its own client id. The messages of one publisher stay on one connection and in order. Raise it if one connection is too slow. */
+    readonly connections?: number | undefined
+    /** Bridges that a message may cross, 1 to 100. It ends loops of three and more brokers. MQTT 5 only. */
+    readonly max_hops?: number | undefined
+    /** false: messages and the status go to the peer without RETAIN, for brokers that refuse it. */
+    readonly outgoing_retain?: boolean | undefined
+    /** A topic here that shows whether this bridge is connected: "1" or "0", retained. "" = none. */
+    readonly local_status_topic?: string | undefined
+    /** A status topic at the peer, where "0" is the will of the bridge. "" = none. */
+    readonly remote_status_topic?: string | undefined
+    /** Messages that may wait for each connection, 1 to 100,000,000. At this limit, when_full decides which message is dropped. Every drop is counted, and the log warns before. */
+    readonly queue_messages?: number | undefined
+    /** Bytes of these messages on disk, "64KiB" to "16TiB". */
+    readonly queue_bytes?: string | number | undefined
+    /** "drop_oldest", "drop_newest" or "drop_oldest_qos0_first", as in [queue]. */
+    readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
+    /** The topics of the bridge, one table for each entry, at most 1,000. The part that the filter matches follows local_prefix here, and remote_prefix at the peer. */
+    readonly topics?: ReadonlyArray<{
+      /** The topics, as in "sensors/#". Required. With "" both prefixes are whole topics, and the bridge maps one to the other. */
+      readonly filter?: string | undefined
+      /** "out": from here to the peer. "in": from the peer to here. "both": each way. */
+      readonly direction?: "out" | "in" | "both" | undefined
+      /** The highest QoS of these messages: 0, 1 or 2. With 0, messages are lost when the connection ends. */
+      readonly qos?: 0 | 1 | 2 | undefined
+      /** The beginning of the topic here, as in "cloud/". It usually ends with "/". */
+      readonly local_prefix?: string | undefined
+      /** The beginning of the topic at the peer, as in "plant-1/". */
+      readonly remote_prefix?: string | undefined
+      /** A message that has waited longer for the peer is dropped, "1s" to "3650d". "never" = it is kept. Set it for commands that are dangerous when they are late. Not for "in": see session_expiry. */
+      readonly max_age?: string | number | undefined
+    }> | undefined
+  }> | undefined
+  /** Limits for the connections that somebody sets up or tests through the API, the dashboard or `emqttd ctl`: bridges, sinks, and the services for users and access rules (docs/security.md). The broker checks the address after it has resolved the name. Addresses in this file have no limits. */
+  readonly outbound?: {
+    /** Networks to which the broker may connect, such as ["10.0.0.0/8"]. Empty = all. */
+    readonly allow?: ReadonlyArray<string> | undefined
+    /** Networks to which it may not connect, such as ["127.0.0.0/8", "::1"]. It takes precedence over allow. */
+    readonly deny?: ReadonlyArray<string> | undefined
+    /** true: it may connect to link-local addresses (169.254.0.0/16 and fe80::/10), and to the other addresses at which clouds give out the credentials of a machine. */
+    readonly link_local?: boolean | undefined
+    /** true: it may connect to Unix sockets. Databases often trust their clients there without a password. */
+    readonly unix_sockets?: boolean | undefined
+    /** true: it may connect to its own ports for the HTTP API and for the cluster. */
+    readonly management_ports?: boolean | undefined
+  } | undefined
+  readonly access?: {
+    /** Which clients may connect without a user name, if authentication.links has "anonymous": "loopback" (clients on this machine), "anywhere" or "nowhere". Others get CONNACK 0x87 Not authorized (3.x: 5), and the log says so. If this node does not check user names at all, it accepts any name that a client sends (docs/authentication.md). On a network that you do not control, "anywhere" lets everybody use the broker. */
+    readonly anonymous?: "loopback" | "anywhere" | "nowhere" | undefined
+    /** Topic filters to which no client may subscribe. They are compared as text: ["#"] rejects "#" but not "a/#". The answer is SUBACK 0x80 in all versions. */
+    readonly refused_subscriptions?: ReadonlyArray<string> | undefined
+  } | undefined
+  /** Limits above which new clients are rejected, so that connected clients keep their service. Similar limits are listeners.*.max_connections, listeners.*.max_connection_rate and node.memory_high_watermark. The log gets one line when a limit is reached and one when the overload ends. `emqttd ctl status` shows the limits that are currently reached. */
+  readonly overload?: {
+    /** Connections of all listeners together, 0 to 10,000,000; 0 = only the listeners' own limits. A further client gets CONNACK 0x97 Quota exceeded (3.x: 3). */
+    readonly max_connections?: number | undefined
+    /** Connections whose CONNECT has no answer yet, 1 to 1,000,000, including TLS handshakes. A further client gets CONNACK 0x97 Quota exceeded (3.x: 3), or is disconnected if its TLS handshake has not begun. Raise it if many distant clients reconnect at once. */
+    readonly max_handshakes?: number | undefined
+    /** The same limit for one address (IPv6: for one /64 network), 0 to 1,000,000; 0 = no limit. Keep it below max_handshakes, so that one address cannot keep out all others. A load balancer without PROXY protocol counts as one address. */
+    readonly max_handshakes_per_address?: number | undefined
+    /** Delay of the event loop, averaged over about 400 ms: "10ms" to "1m"; "0s" = off. Above it: CONNACK 0x89 Server busy (3.x: 3). */
+    readonly max_event_loop_lag?: string | number | undefined
+    /** The code that MQTT 5 clients get instead of 0x97 and 0x89 if connection.server_reference names another node: "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember). "none" = the original code, with the reference if MQTT allows it. A client that exceeds a connection rate or the limit of its address is not redirected. */
+    readonly redirect?: "use_another_server" | "server_moved" | "none" | undefined
+  } | undefined
+  /** How clients prove their identity. The authenticators are asked in their order until one allows or denies. If no authenticator knows the client, it is rejected: CONNACK 0x86 with a user name, otherwise 0x87 (3.x: 4 and 5). See docs/authentication.md. */
+  readonly authentication?: {
+    /** "client_id_file", "password_file", "dynamic_security", "users", "jwt", "http", "postgres", "mysql", "redis", "ldap", "certificate", "anonymous", each at most once. Each authenticator has its own table of settings. "anonymous" follows access.anonymous; together with other authenticators it admits only clients without a user name. */
+    readonly links?: ReadonlyArray<"client_id_file" | "password_file" | "dynamic_security" | "users" | "jwt" | "http" | "postgres" | "mysql" | "redis" | "ldap" | "certificate" | "anonymous"> | undefined
+    /** If an authenticator fails or does not answer in time: "deny" (CONNACK 0x88 Server unavailable, 3.x: 3) or "ignore" (the next authenticator is asked; if none allows the client, it is rejected). */
+    readonly on_failure?: "deny" | "ignore" | undefined
+    /** For connected clients that could no longer connect after a reload: "disconnect" (MQTT 5: DISCONNECT 0x87 Not authorized) or "keep" (they stay until they disconnect). This concerns clients whose authenticator was removed or no longer knows them, as far as the broker can tell without their password. It also concerns clients whose address their listener no longer allows. */
+    readonly when_revoked?: "disconnect" | "keep" | undefined
+    /** Time limit for the answer of one authenticator, "100ms" to "5m". listeners.*.connect_timeout limits all authenticators together. */
+    readonly timeout?: string | number | undefined
+    /** Clients that may wait for an answer at the same time, 1 to 1,000,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
+    readonly max_waiting?: number | undefined
+    /** Passwords checked at the same time, 1 to 64, each on its own thread. Password hashes are slow by design, so this limits how much of the machine they use. */
+    readonly hashes_at_a_time?: number | undefined
+    /** Passwords that may wait for a check, 0 to 100,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
+    readonly hashes_waiting?: number | undefined
+    /** The same limit for one address (IPv6: for one /64 network), 0 to 100,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. When hashes_waiting is reached, the address with the most waiting passwords loses one to another address. */
+    readonly hashes_waiting_per_address?: number | undefined
+    /** Clients whose correct password is remembered, 0 to 1,000,000 (0 = none), about 300 bytes each. If such a client reconnects with the same password from the same address, the broker needs neither a hash nor a database. It stores only a keyed hash of the password, and forgets it at a reload. */
+    readonly cache_size?: number | undefined
+    /** How long a correct password is remembered, "1s" to "1d", or "0s" (not at all). For this time a user that was removed in a database can still connect. */
+    readonly cache_ttl?: string | number | undefined
+    /** How long the broker rejects the same wrong password without checking it again, "1s" to "1m", or "0s" (not at all). A password that was corrected in a database works after this time. */
+    readonly refusal_ttl?: string | number | undefined
+    /** Protection against guessing. This number of different wrong passwords is allowed within failure_window from one address (IPv6: one /64 network), 0 to 10,000; 0 = any number. After that, its clients get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one line. Clients whose correct password is remembered can still connect. Set 0 if all clients have the same address, as behind a proxy without proxy_protocol. */
+    readonly failures_per_address?: number | undefined
+    /** The same for one client id, from any address, 0 to 10,000. */
+    readonly failures_per_client_id?: number | undefined
+    /** The time in which wrong passwords are counted, "1s" to "1d". */
+    readonly failure_window?: string | number | undefined
+    /** How long further attempts are rejected, "1s" to "1d". */
+    readonly failure_pause?: string | number | undefined
+    /** Addresses with wrong passwords to remember, and the same number of client ids, 100 to 1,000,000. Above it the oldest are forgotten. */
+    readonly failures_remembered?: number | undefined
+    /** The clients that may take over an existing session, with or without a connected client. "anyone": every client that may connect with this client id, as the standard says. "same_user": only clients with the same user name as the session's client (or without one, if it had none). Others get CONNACK 0x85 Client Identifier not valid (3.x: 2), and the session does not change. */
+    readonly takeover?: "anyone" | "same_user" | undefined
+  } | undefined
+  /** The authenticator "jwt": a client may connect with a valid token that was signed with a known key. */
+  readonly auth_jwt?: {
+    /** The field of CONNECT with the token: "password" or "user_name". */
+    readonly from?: "password" | "user_name" | undefined
+    /** The secret for HS256, HS384 and HS512: at least 32 bytes, or file://PATH. Everybody who knows it can create tokens. */
+    readonly secret?: string | undefined
+    /** A file with the secret. It takes precedence over secret. */
+    readonly secret_file?: string | undefined
+    /** true: the secret is written in base64. */
+    readonly secret_base64?: boolean | undefined
+    /** For all other algorithms, set one of these three. This one is a PEM file with a public key or a certificate. */
+    readonly public_key_file?: string | undefined
+    /** A file with a JWKS, which has several keys with a "kid" each. */
+    readonly jwks_file?: string | undefined
+    /** The URL of a JWKS. If a token has an unknown key, the broker downloads the JWKS again at once. */
+    readonly jwks_url?: string | undefined
+    /** A PEM file with the authorities for jwks_url. "" = those of the system. */
+    readonly jwks_ca?: string | undefined
+    /** Time between two downloads of jwks_url, "1s" to "1d". The old keys are used in the meantime. */
+    readonly jwks_refresh?: string | number | undefined
+    /** The shortest time between two downloads, whatever tokens arrive, "1s" to "1h". */
+    readonly jwks_cooldown?: string | number | undefined
+    /** If the keys could not be downloaded for this time, they are no longer trusted. "1m" to "30d", or "never". */
+    readonly jwks_max_age?: string | number | undefined
+    /** Time limit for one download, "100ms" to "1m". */
+    readonly jwks_timeout?: string | number | undefined
+    /** The accepted algorithms: HS256, HS384, HS512, RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA, Ed25519. Empty = all for which there is a secret or a key. "none" is never accepted. */
+    readonly algorithms?: ReadonlyArray<string> | undefined
+    /** The token's "iss" must be one of these. Empty = any. */
+    readonly issuer?: ReadonlyArray<string> | undefined
+    /** The token's "aud" must have one of these. Empty = any. */
+    readonly audience?: ReadonlyArray<string> | undefined
+    /** Tolerance for "exp" and "nbf", because clocks differ: "0s" to "10m". */
+    readonly leeway?: string | number | undefined
+    /** true: a token needs "exp". The connection ends when the token expires (MQTT 5: DISCONNECT 0xA0). */
+    readonly require_exp?: boolean | undefined
+    /** Limit of a token's length in bytes, 256 to 65,535. A longer one is rejected without being read. */
+    readonly max_token_length?: number | undefined
+    /** The claim with the client id, as a name or a path such as "/realm/acl"; "" = none. The client must use this id, or gets it if it sends none. */
+    readonly claim_client_id?: string | undefined
+    /** The claim with the user name. It replaces the name that the client sends. "" = the client has no user name, because nothing has checked the one that it sends. */
+    readonly claim_user_name?: string | undefined
+    /** The claim that is true for superusers. */
+    readonly claim_superuser?: string | undefined
+    /** The claim with access rules for this client. They are asked before all other rules (docs/authorization.md). If they are invalid, the token is rejected. */
+    readonly claim_acl?: string | undefined
+  } | undefined
+  /** The authenticator and the rule source "http" ask an HTTP service. Parameters, paths and header values may have these placeholders: %u user name, %c client id, %P password, %a address, %l listener, %C common name and %d subject of the certificate. acl_req has %t topic, %A (1 subscribe, 2 publish), %q QoS and %r RETAIN, but not %P. %% is a percent sign. Values are escaped as their place requires. */
+  readonly auth_http?: {
+    /** The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next authenticator. The answer may also be JSON with a "result": {"result": "allow", "deny" or "ignore", "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. */
+    readonly auth_req?: string | undefined
+    /** "post" (as a form), "get" (in the URL) or "json" (as a JSON body). */
+    readonly auth_req_method?: "post" | "get" | "json" | undefined
+    /** The names and values of the parameters. */
+    readonly auth_req_params?: string | undefined
+    /** Sent after an "allow". 200 = the client is a superuser, 4xx = it is not. "" = no request. */
+    readonly super_req?: string | undefined
+    /** As above. */
+    readonly super_req_method?: "post" | "get" | "json" | undefined
+    /** As above. */
+    readonly super_req_params?: string | undefined
+    /** For { type = "http" } in authorization.sources. 200 allows, 4xx denies, and "ignore" asks the next source. */
+    readonly acl_req?: string | undefined
+    /** As above. */
+    readonly acl_req_method?: "post" | "get" | "json" | undefined
+    /** As above. */
+    readonly acl_req_params?: string | undefined
+    /** Headers for every request, each as "name: value". The values are secret. */
+    readonly headers?: ReadonlyArray<string> | undefined
+    /** A PEM file with the authorities that signed the service's certificate. "" = those of the system. */
+    readonly ca?: string | undefined
+    /** false: requests to a service on this machine or in the local network never use the proxy in HTTP_PROXY, because they contain passwords. Such a service has a loopback or private address, a name without a dot, or a name that ends in .local, .lan or .internal. true: they use the proxy, unless NO_PROXY names the service. */
+    readonly proxy_nearby?: boolean | undefined
+    /** Time limit for one answer, "100ms" to "1m". */
+    readonly timeout?: string | number | undefined
+    /** Requests at the same time, 1 to 1,000. The authenticator and the rule source have this number each. */
+    readonly pool_size?: number | undefined
+    /** Requests that may wait, 0 to 1,000,000. A further request fails. */
+    readonly max_waiting?: number | undefined
+    /** Largest answer, "1KiB" to "1MiB". */
+    readonly max_answer?: string | number | undefined
+    /** After this number of failures in a row, the broker sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
+    readonly breaker_failures?: number | undefined
+    /** Length of that pause, "100ms" to "10m". */
+    readonly breaker_rest?: string | number | undefined
+    /** If the rule source gets no answer: "deny" or "ignore" (the next source is asked). */
+    readonly acl_on_failure?: "deny" | "ignore" | undefined
+  } | undefined
+  /** The authenticator "certificate": a client may connect from any address with a certificate that the listener has verified (listeners.*.ca, client_certificate). Its user name is the common name, or the subject if the listener has certificate_as = "user_name_dn". */
+  readonly auth_certificate?: {
+    /** Names of listeners. Empty = all that verify client certificates. */
+    readonly listeners?: ReadonlyArray<string> | undefined
+    /** The whole common name must match this expression. "" = any. */
+    readonly common_name_regex?: string | undefined
+  } | undefined
+  /** The users in the node's own store, which `emqttd ctl users` manages. They are used if authentication.links has "users", and for enhanced authentication. */
+  readonly auth_users?: {
+    /** The field that identifies a user: "user_name" or "client_id". */
+    readonly key?: "user_name" | "client_id" | undefined
+    /** Limit for `emqttd ctl users add`, 0 to 10,000,000. Each user needs about 1 KB of memory. */
+    readonly max_users?: number | undefined
+  } | undefined
+  /** Enhanced authentication of MQTT 5 (RFC 5802, RFC 7677). A client proves that it knows the password of a user of [auth_users] without sending it. It can do so again while it is connected. */
+  readonly auth_scram?: {
+    /** "SCRAM-SHA-1", "SCRAM-SHA-256" and "SCRAM-SHA-512". Empty = a CONNECT with an authentication method gets 0x8C Bad authentication method. A user can only use the methods that were in this list when the password was set. In the environment: "SCRAM-SHA-256, SCRAM-SHA-512". */
+    readonly mechanisms?: ReadonlyArray<"SCRAM-SHA-1" | "SCRAM-SHA-256" | "SCRAM-SHA-512"> | undefined
+    /** Rounds of the hash for new passwords, 4,096 to 1,000,000. Each client must compute them. So must an attacker with a copy of the store, for each guess. */
+    readonly iterations?: number | undefined
+  } | undefined
+  /** The original's etc/clients.config: one client id a line, optionally with the address or network from which the client must connect: "sensor1", "sensor2 10.0.0.0/8". From another address it gets CONNACK 0x87 Not authorized (3.x: 5). SIGHUP reads the file again. */
+  readonly auth_client_id_file?: {
+    /** The path of the file; "" = none. */
+    readonly path?: string | undefined
+    /** For a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny", as in the original. */
+    readonly unknown?: "ignore" | "deny" | undefined
+  } | undefined
+  /** Users and password hashes, one a line, as `emqttd passwd` and mosquitto_passwd write them: "user:hash". ":superuser" at the end marks a superuser, to whom no access rule applies. Hashes: PBKDF2 (SHA-256 and SHA-512), scrypt, argon2id (if the runtime supports it), bcrypt, Mosquitto's $6$ and $7$. A wrong password gets CONNACK 0x86 (3.x: 4). If the user is not in the file, the next authenticator is asked. SIGHUP reads the file again; if it has an error, the old users stay. */
+  readonly auth_password_file?: {
+    /** The path of the file; "" = none. */
+    readonly path?: string | undefined
+  } | undefined
+  /** The clients in dynamic-security.json of Mosquitto, with their password hashes. A disabled client gets CONNACK 0x87 (3.x: 5), and so does one that is bound to another client id. The roles in the file apply if authorization.sources names it too. SIGHUP reads the file again; if it has an error, the old users stay. */
+  readonly auth_dynamic_security?: {
+    /** The path of the file; "" = none. */
+    readonly path?: string | undefined
+  } | undefined
+  /** The authenticator and the rule source "postgres": users and rules in a PostgreSQL database, in the original's tables mqtt_user and mqtt_acl. The queries may have these placeholders, with or without quotes: %u user name, %c client id, %a address, %P password, %C common name and %d subject of the certificate. acl_query does not have %P and %d. Each is a parameter of the statement. %% is a percent sign. */
+  readonly auth_postgres?: {
+    /** "postgres://user@host:5432/database", or "…?host=/run/postgresql" for a socket file. */
+    readonly url?: string | undefined
+    /** The password of the user in url, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
+    readonly password?: string | undefined
+    /** true: the connection must use TLS. */
+    readonly tls?: boolean | undefined
+    /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
+    readonly tls_verify?: boolean | undefined
+    /** PEM files: the authorities that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    readonly ca?: string | undefined
+    /** As above. */
+    readonly certificate?: string | undefined
+    /** As above. */
+    readonly key?: string | undefined
+    /** Time limit from a request to its answer, including waiting and connecting, "100ms" to "1m". */
+    readonly timeout?: string | number | undefined
+    /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
+    readonly pool_size?: number | undefined
+    /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
+    readonly max_waiting?: number | undefined
+    /** After this number of failures in a row, the broker sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
+    readonly breaker_failures?: number | undefined
+    /** Length of that pause, "100ms" to "10m". */
+    readonly breaker_rest?: string | number | undefined
+    /** Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
+    readonly auth_query?: string | undefined
+    /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (as `emqttd passwd` writes it) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
+    readonly password_hash?: string | undefined
+    /** Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
+    readonly super_query?: string | undefined
+    /** For { type = "postgres" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = the original's query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
+    readonly acl_query?: string | undefined
+    /** Rules of one client, 1 to 100,000. If a client has more, acl_on_failure applies. */
+    readonly max_rules?: number | undefined
+    /** If a client's rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
+    readonly acl_on_failure?: "deny" | "ignore" | undefined
+    /** After this time the rules of a connected client are read again with its next packet, "1s" to "30d", or "never". SIGHUP does this too. If it fails, the old rules stay in force. */
+    readonly acl_refresh?: string | number | undefined
+  } | undefined
+  /** The authenticator and the rule source "mysql": the same as [auth_postgres], for MySQL and MariaDB. */
+  readonly auth_mysql?: {
+    /** "mysql://user@host:3306/database", or "…?socket=/run/mysqld/mysqld.sock" for a socket file. */
+    readonly url?: string | undefined
+    /** The password of the user in url, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
+    readonly password?: string | undefined
+    /** true: the connection must use TLS. */
+    readonly tls?: boolean | undefined
+    /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
+    readonly tls_verify?: boolean | undefined
+    /** PEM files: the authorities that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    readonly ca?: string | undefined
+    /** As above. */
+    readonly certificate?: string | undefined
+    /** As above. */
+    readonly key?: string | undefined
+    /** Time limit from a request to its answer, including waiting and connecting, "100ms" to "1m". */
+    readonly timeout?: string | number | undefined
+    /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
+    readonly pool_size?: number | undefined
+    /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
+    readonly max_waiting?: number | undefined
+    /** After this number of failures in a row, the broker sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
+    readonly breaker_failures?: number | undefined
+    /** Length of that pause, "100ms" to "10m". */
+    readonly breaker_rest?: string | number | undefined
+    /** Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
+    readonly auth_query?: string | undefined
+    /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (as `emqttd passwd` writes it) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
+    readonly password_hash?: string | undefined
+    /** Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
+    readonly super_query?: string | undefined
+    /** For { type = "mysql" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = the original's query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
+    readonly acl_query?: string | undefined
+    /** Rules of one client, 1 to 100,000. If a client has more, acl_on_failure applies. */
+    readonly max_rules?: number | undefined
+    /** If a client's rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
+    readonly acl_on_failure?: "deny" | "ignore" | undefined
+    /** After this time the rules of a connected client are read again with its next packet, "1s" to "30d", or "never". SIGHUP does this too. If it fails, the old rules stay in force. */
+    readonly acl_refresh?: string | number | undefined
+  } | undefined
+  /** The authenticator and the rule source "redis": users and rules in Redis or Valkey, under the original's keys. The commands may have %u, %c, %a, %C and %d as in [auth_postgres]. Each is one argument. */
+  readonly auth_redis?: {
+    /** "redis://user@host:6379/0", "rediss://…" with TLS, or "…?socket=/run/redis.sock" for a socket file. */
+    readonly url?: string | undefined
+    /** The password of the user in url, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
+    readonly password?: string | undefined
+    /** true: the connection must use TLS. */
+    readonly tls?: boolean | undefined
+    /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
+    readonly tls_verify?: boolean | undefined
+    /** PEM files: the authorities that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    readonly ca?: string | undefined
+    /** As above. */
+    readonly certificate?: string | undefined
+    /** As above. */
+    readonly key?: string | undefined
+    /** Time limit from a request to its answer, including waiting and connecting, "100ms" to "1m". */
+    readonly timeout?: string | number | undefined
+    /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
+    readonly pool_size?: number | undefined
+    /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
+    readonly max_waiting?: number | undefined
+    /** After this number of failures in a row, the broker sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
+    readonly breaker_failures?: number | undefined
+    /** Length of that pause, "100ms" to "10m". */
+    readonly breaker_rest?: string | number | undefined
+    /** Returns the password, or a list with password and salt. If the answer is empty, the next authenticator is asked. */
+    readonly auth_cmd?: string | undefined
+    /** As in [auth_postgres]. For "salt,sha256" and similar formats use "HMGET mqtt_user:%u password salt". */
+    readonly password_hash?: string | undefined
+    /** Sent after the correct password. 1 = the client is a superuser. "" = no request. */
+    readonly super_cmd?: string | undefined
+    /** For { type = "redis" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns a hash of topics, each with 1 (subscribe), 2 (publish) or 3 (both). */
+    readonly acl_cmd?: string | undefined
+    /** Rules of one client, 1 to 100,000. If a client has more, acl_on_failure applies. */
+    readonly max_rules?: number | undefined
+    /** If a client's rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
+    readonly acl_on_failure?: "deny" | "ignore" | undefined
+    /** After this time the rules of a connected client are read again with its next packet, "1s" to "30d", or "never". SIGHUP does this too. If it fails, the old rules stay in force. */
+    readonly acl_refresh?: string | number | undefined
+  } | undefined
+  /** The authenticator "ldap": the broker checks a password by logging in to the directory with it. dn and search_filter may have %u, %c, %a, %C and %d. Each is escaped, so it can only be a value. */
+  readonly auth_ldap?: {
+    /** "ldap://host:389", "ldaps://host:636", or "ldapi://%2Frun%2Fslapd%2Fldapi" for a socket file. */
+    readonly url?: string | undefined
+    /** The password of bind_dn, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
+    readonly password?: string | undefined
+    /** true: the connection must use TLS (StartTLS) on ldap:// and ldapi://. */
+    readonly start_tls?: boolean | undefined
+    /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
+    readonly tls_verify?: boolean | undefined
+    /** PEM files: the authorities that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    readonly ca?: string | undefined
+    /** As above. */
+    readonly certificate?: string | undefined
+    /** As above. */
+    readonly key?: string | undefined
+    /** Time limit from a request to its answer, including waiting and connecting, "100ms" to "1m". */
+    readonly timeout?: string | number | undefined
+    /** Number of connections, 1 to 256. */
+    readonly pool_size?: number | undefined
+    /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
+    readonly max_waiting?: number | undefined
+    /** After this number of failures in a row, the broker sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
+    readonly breaker_failures?: number | undefined
+    /** Length of that pause, "100ms" to "10m". */
+    readonly breaker_rest?: string | number | undefined
+    /** The entry whose password is checked, such as "uid=%u,ou=people,dc=example,dc=org". "" = the broker searches for the entry. If dn is set, the broker cannot distinguish an unknown name from a wrong password, so it asks no further authenticator. */
+    readonly dn?: string | undefined
+    /** The search begins at this entry and includes all entries below it. */
+    readonly search_base?: string | undefined
+    /** The filter for the client's entry. If no entry matches, the next authenticator is asked. If two match, the client is rejected. */
+    readonly search_filter?: string | undefined
+    /** The entry that the broker uses to search; "" = it searches anonymously. */
+    readonly bind_dn?: string | undefined
+    /** The attribute of the found entry that becomes the user name. The directory may accept "BOB" for "bob", but access rules do not. "" = the attribute that search_filter compares with %u. */
+    readonly user_name_attribute?: string | undefined
+    /** The entry of a group (member, uniqueMember) whose members are superusers. "" = none. */
+    readonly super_group?: string | undefined
+  } | undefined
+  readonly authorization?: {
+    /** Sources of access rules, asked in this order. The first source with a matching rule decides. Types: "default" (the rules of etc/acl.config, built in: clients on other machines may not read $SYS, everything else is allowed), "acl_config" (the original's acl.config), "mosquitto" (its acl_file), "dynamic_security" (the roles in its dynamic-security.json), "toml" (docs/authorization.md), "built_in" (the rules of `emqttd ctl acl` in the store), "jwt" (rules from a token or from the answer of an HTTP service; asked first if it is not in the list), "http", "postgres", "mysql" and "redis" (see their tables). Files need a path. The packages have a file with the default rules as a start: sources = [{ type = "acl_config", path = "/etc/emqttd/acl.config" }] In the environment: "acl_config:/etc/emqttd/acl.config". If a file has errors, the broker lists all of them with their lines and exits with code 78. SIGHUP reads the files again. New rules apply from the next packet on, also for connected clients. If the new file has errors, the old rules stay in force. Topics in rules do not include the mount point of a listener. */
+    readonly sources?: ReadonlyArray<{ readonly type: "default" | "acl_config" | "mosquitto" | "dynamic_security" | "toml" | "built_in" | "jwt" | "http" | "postgres" | "mysql" | "redis"; readonly path?: string }> | undefined
+    /** The decision if no rule matches: "allow" or "deny". */
+    readonly no_match?: "allow" | "deny" | undefined
+    /** The reaction to a denied PUBLISH. "ignore": the message is neither delivered nor retained. MQTT 5 clients get PUBACK or PUBREC 0x87 Not authorized with QoS 1 and 2, and 3.x clients get their usual acknowledgement. "disconnect": the client is disconnected (MQTT 5: DISCONNECT 0x87). A denied SUBSCRIBE gets 0x87 (3.1.1: 0x80) for that filter. A denied will is not published. */
+    readonly deny_action?: "ignore" | "disconnect" | undefined
+    /** When rules change, the broker checks the subscriptions of connected clients again. "unsubscribe": the client loses the denied subscriptions without a notification, because MQTT has none. "disconnect": it is also disconnected (MQTT 5: DISCONNECT 0x87 Not authorized). The log has a line for each. */
+    readonly when_revoked?: "unsubscribe" | "disconnect" | undefined
+    /** true: if a client may not read a topic, it may not subscribe to any filter that matches it. If "a/b" is denied, "a/+" and "#" are denied too. false: only the filters that the original denies, so a client can still read the topic through a wider filter. */
+    readonly deny_covers?: boolean | undefined
+    /** Limit of rules for `emqttd ctl acl add`, 0 to 1,000,000. */
+    readonly max_built_in_rules?: number | undefined
+    /** Topics for which a connection remembers the decision, 0 to 65,536. About 100 bytes each. */
+    readonly cache_size?: number | undefined
+    /** How long a connection keeps an answer of the source "http", "0s" to "1d". A reload deletes these answers. */
+    readonly cache_ttl?: string | number | undefined
+  } | undefined
+  /** How fast clients may connect and publish. SIGHUP also changes these limits for connected clients. */
+  readonly limits?: {
+    /** PUBLISH packets per second of one connection, 0 to 10,000,000; 0 = no limit. when_exceeded says what happens above it. */
+    readonly message_rate?: number | undefined
+    /** Packets that a client may send at once after a pause, 0 to 10,000,000. 0 = those of one second. The broker always allows at least a fifth of message_rate. */
+    readonly message_burst?: number | undefined
+    /** Bytes of PUBLISH packets per second of one connection, "0B" to "1GiB"; "0B" = no limit. A single packet may be larger, but then the client has to wait longer before the next one. */
+    readonly byte_rate?: string | number | undefined
+    /** Bytes that a client may send at once after a pause, "0B" to "1GiB". "0B" = those of one second. */
+    readonly byte_burst?: string | number | undefined
+    /** "slow": the broker stops reading from the client until the client is within its rate again. TCP slows the client down, no message is lost, and its keep alive does not expire. "refuse": the broker drops messages above the rate: it neither delivers nor retains them. MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 and 2. 3.x clients cannot be told, so with QoS 1 and 2 they are disconnected. "disconnect": DISCONNECT 0x97 (3.x: closed). */
+    readonly when_exceeded?: "slow" | "refuse" | "disconnect" | undefined
+    /** New connections per second from one address (IPv6: from one /64 network) on all listeners together, 0 to 1,000,000; 0 = no limit. Above it: CONNACK 0x9F Connection rate exceeded (3.x: 3). With TLS the connection is closed before the handshake. A load balancer without PROXY protocol counts as one address. */
+    readonly connection_rate_per_address?: number | undefined
+    /** Connections that an address may open at once after a pause, 0 to 1,000,000. 0 = those of one second. */
+    readonly connection_burst_per_address?: number | undefined
+    /** Addresses whose rate is remembered, 16 to 10,000,000, about 200 bytes each. Above it the address that was inactive longest is forgotten. */
+    readonly tracked_addresses?: number | undefined
+  } | undefined
+  /** Banned clients: `emqttd ctl bans add|remove|list`. Bans are kept in the store. */
+  readonly bans?: {
+    /** Limit of bans, 0 to 10,000,000, about 500 bytes each. Above it a new ban is rejected. */
+    readonly max_bans?: number | undefined
+    /** true: a new ban also disconnects connected clients (MQTT 5: DISCONNECT 0x98 Administrative action). false: it applies from their next CONNECT, which gets 0x8A Banned (3.x: 5). */
+    readonly drop_connected?: boolean | undefined
+    /** A client id is banned for flapping_ban after this number of disconnects within flapping_window, 0 to 100,000; 0 = off. 15 is a good value unless many clients reconnect all the time. The ban applies to every client that uses the same client id. */
+    readonly flapping_disconnects?: number | undefined
+    /** The time in which disconnects are counted, "1s" to "1d". */
+    readonly flapping_window?: string | number | undefined
+    /** Length of the ban, "1s" to "3650d". */
+    readonly flapping_ban?: string | number | undefined
+    /** Client ids whose disconnects are counted, 16 to 10,000,000, about 200 bytes each. Above it the one with the oldest disconnect is forgotten. */
+    readonly flapping_tracked?: number | undefined
+  } | undefined
+  readonly connection?: {
+    /** Time limit from the accepted socket to a complete CONNECT, "100ms" to "10m". After it the socket is closed. Raise it for satellite links. */
+    readonly connect_timeout?: string | number | undefined
+    /** The largest packet that a client may send, 128 bytes to 268,435,460 bytes (MQTT's own limit). MQTT 5 clients are told this value. A larger packet gets DISCONNECT 0x95 Packet too large (3.x: closed) as soon as its header is read. One client can make the broker hold this amount of memory. In a cluster and with workers the default is 256 KiB less than cluster.max_frame, which must be larger. */
+    readonly max_packet_size?: string | number | undefined
+    /** The largest CONNECT, 128 bytes to 268,435,460 bytes, and at most max_packet_size. While authentication is slow, unknown clients can use this amount of memory times overload.max_handshakes. A client with a larger CONNECT is disconnected as soon as its header is read, and the log has a line. Raise it if wills and passwords of 64 KiB each are needed. */
+    readonly max_connect_size?: string | number | undefined
+    /** Length of a client id in bytes, 23 to 65,535. A longer one gets CONNACK 0x85 Client Identifier not valid (3.x: 2). */
+    readonly max_client_id_length?: number | undefined
+    /** After this number of keep alives without a packet, a client gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed), and its will is published. 1 to 10; MQTT specifies 1.5. */
+    readonly keep_alive_multiplier?: number | undefined
+    /** The longest Keep Alive in seconds, 0 to 65,535; 0 = any. It replaces a longer or missing Keep Alive. MQTT 5 clients are told (Server Keep Alive); 3.x clients cannot be told, but the value applies to them too: they are disconnected if they are silent for longer than it allows. Set it to find dead connections behind NAT sooner. */
+    readonly max_keep_alive?: number | undefined
+    /** Levels of a topic name or filter, 1 to 1,024; "a/b/c" has three. A deeper one gets DISCONNECT 0x90 Topic Name invalid for a PUBLISH, or SUBACK 0x8F Topic Filter invalid (3.1.1: 0x80) for a subscription. */
+    readonly max_topic_levels?: number | undefined
+    /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same answers as with max_topic_levels. */
+    readonly max_topic_length?: number | undefined
+    /** Topic aliases that an MQTT 5 client may set, 0 to 65,535. The client is told this value. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
+    readonly topic_alias_maximum?: number | undefined
+    /** Topic aliases that the broker uses for messages to a client, 0 to 65,535, but never more than the client allows. 0 = none. */
+    readonly outgoing_topic_alias_maximum?: number | undefined
+    /** Unfinished QoS 1 and 2 messages that an MQTT 5 client may have sent, 1 to 65,535, and at most session.max_awaiting_pubrel. The client is told this value. A client that sends more gets DISCONNECT 0x93 Receive Maximum exceeded. Raise both settings for bridges that publish with QoS 2 over slow links. */
+    readonly receive_maximum?: number | undefined
+    /** Bytes that may wait in the socket of a slow client, "4KiB" to "1GiB". Above it QoS 0 messages for this client are dropped and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. */
+    readonly write_high_watermark?: string | number | undefined
+    /** Bytes received from a client and not yet handled, "1KiB" to "16MiB". At this limit, the broker stops reading from the client, which then has to wait. One read may bring 512 KiB at once. */
+    readonly mailbox_size?: string | number | undefined
+    /** Another server, "host:port", for MQTT 5 clients. They get it when this node shuts down (Server Reference of DISCONNECT) or is overloaded (of CONNACK, see overload.redirect). "" = none. */
+    readonly server_reference?: string | undefined
+    /** The start of the reply topics for MQTT 5 clients that request Response Information. "" = none. */
+    readonly response_information?: string | undefined
+    /** false: no retained messages. MQTT 5 clients are told. A retained PUBLISH or will gets 0x9A Retain not supported (3.x: closed). */
+    readonly retain_available?: boolean | undefined
+    /** false: no "+" and "#" in subscriptions. MQTT 5 clients are told. Such a filter gets SUBACK 0xA2 Wildcard Subscriptions not supported (3.1.1: 0x80). */
+    readonly wildcard_available?: boolean | undefined
+    /** false: no "$share/group/filter". MQTT 5 clients are told. Such a filter gets SUBACK 0x9E Shared Subscriptions not supported (3.1.1: 0x80). */
+    readonly shared_available?: boolean | undefined
+    /** The highest QoS: 0, 1 or 2. MQTT 5 clients are told. A PUBLISH or will above it gets 0x9B QoS not supported (3.x: closed). Subscriptions are granted at most this QoS. */
+    readonly maximum_qos?: 0 | 1 | 2 | undefined
+  } | undefined
+  readonly session?: {
+    /** How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, "1s" to "3650d" or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time themselves. */
+    readonly persistent_expiry?: string | number | undefined
+    /** The longest Session Expiry Interval for an MQTT 5 client, "0s" to "3650d" or "never" (any). A client that requests more gets this value. */
+    readonly max_expiry?: string | number | undefined
+    /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 1 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. */
+    readonly max_inflight?: number | undefined
+    /** QoS 2 messages of one client between PUBREC and PUBREL, 1 to 65,535. MQTT 3.x has no such limit, so the default allows all. With a lower value, a client that exceeds it is disconnected. MQTT 5 clients must respect connection.receive_maximum, which cannot be higher than this: DISCONNECT 0x93 Receive Maximum exceeded. */
+    readonly max_awaiting_pubrel?: number | undefined
+    /** When a client has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that reconnect late. */
+    readonly await_pubrel_timeout?: string | number | undefined
+    /** "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. "1s" to "1h": 3.1 and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose messages. */
+    readonly retry_interval?: string | number | undefined
+    /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
+    readonly max_subscriptions?: number | undefined
+    /** Sessions of this node, with and without a connected client, 1 to 100,000,000. At this limit, a client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). */
+    readonly max_sessions?: number | undefined
+    /** Messages that were passed to a session and not yet handled, 512 to 1,048,576. At this number the session runs before any further sender. At twice this number new messages are dropped and counted. That happens only if all of them arrive within one turn of the event loop. Raise the limit if the counter increases. */
+    readonly mailbox_capacity?: number | undefined
+  } | undefined
+  readonly queue?: {
+    /** Messages that wait for one offline or slow client, 1 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. */
+    readonly capacity?: number | undefined
+    /** Bytes of the packets that wait for one session, in memory or on disk, "64KiB" to "1TiB". At this limit, when_full decides which message is dropped. Every drop is counted. A single message always fits. */
+    readonly max_bytes?: string | number | undefined
+    /** "drop_oldest_qos0_first": drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest": drops the oldest message of any QoS. "drop_newest": drops the new message, for clients that need the start of a history. */
+    readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
+    /** false: the broker drops QoS 0 messages for offline clients. MQTT allows both. */
+    readonly store_qos0?: boolean | undefined
+    /** Memory for the waiting messages of all sessions together, "0B" to "1TiB". "0B" = a third of the memory that node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for each of them. At this limit, the sessions with the most messages leave them on disk. Sessions that are not stored drop messages according to when_full, and every drop is counted. Large packets have two more limits, each half as high: one for packets that clients have not read yet, and one for packets that have not arrived completely (docs/limits.md). */
+    readonly max_memory?: string | number | undefined
+  } | undefined
+  readonly shared?: {
+    /** How the broker chooses the member of a shared subscription for a message: "round_robin", "random", "sticky" (the same member as long as it is connected), "hash_clientid" (by publisher), "hash_topic" (by topic, which keeps the messages of a topic in order) or "local" (members on this node first). */
+    readonly strategy?: "random" | "round_robin" | "sticky" | "hash_clientid" | "hash_topic" | "local" | undefined
+  } | undefined
+  readonly router?: {
+    /** Subscriptions of all sessions together, 0 to 1,000,000,000. 0 = as many as fit into half of the memory that node.memory_high_watermark allows, with 1 KiB each. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
+    readonly max_subscriptions?: number | undefined
+    /** Topics whose subscribers are cached, 256 to 16,777,216 (rounded up to a power of two), about 300 bytes each. Other topics also work, but each message needs a new search. */
+    readonly topic_cache?: number | undefined
+    /** SUBSCRIBE and UNSUBSCRIBE requests of all clients that may wait, 16 to 1,048,576. Above it a SUBSCRIBE gets SUBACK 0x83 (3.1.1: 0x80). An UNSUBSCRIBE is always accepted. */
+    readonly mailbox_capacity?: number | undefined
+    /** Messages of bridges that are remembered to recognise copies, 1,024 to 1,000,000,000, four bytes each. Above it, a copy of the oldest message counts as new. */
+    readonly bridged_messages?: number | undefined
+  } | undefined
+  readonly retain?: {
+    /** Retained messages of this node, 0 to 100,000,000. At this limit, a message for a new topic is rejected: MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 or 2. If the client cannot be told, the message is delivered but not retained, and counted. Existing retained messages can still be replaced and deleted. */
+    readonly max_messages?: number | undefined
+    /** Bytes of one payload, "0B" to "256MiB". Larger messages are treated as with max_messages. */
+    readonly max_payload?: string | number | undefined
+    /** Bytes of all retained messages together, with topics and properties, "0B" to "1TiB", but at most half of the memory that node.memory_high_watermark allows. Above it messages are treated as with max_messages. */
+    readonly max_total?: string | number | undefined
+    /** How long a message without a Message Expiry Interval is retained, "1s" to "3650d" or "never" (for ever). A change applies to the messages that come after it, and to all after a restart. */
+    readonly expiry?: string | number | undefined
+    /** Retained messages that may wait to be handled, 16 to 1,048,576. Above it messages are treated as with max_messages. */
+    readonly mailbox_capacity?: number | undefined
+  } | undefined
+  readonly will?: {
+    /** The longest Will Delay Interval, "0s" to "3650d" or "never" (any). A longer one is reduced to it. */
+    readonly max_delay?: string | number | undefined
+  } | undefined
+  /** The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/topics.md). The messages wait in memory and on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3 client is disconnected. The limits hold for each node, or for each of its workers. */
+  readonly delayed?: {
+    /** false: topics that begin with $delayed/ are ordinary topics. Messages that wait already are still published. */
+    readonly enabled?: boolean | undefined
+    /** Messages that may wait, 1 to 10,000,000. Each takes about 1 KiB of memory beside its size. */
+    readonly max_messages?: number | undefined
+    /** The size of the messages that may wait, "1KiB" to "64GiB". */
+    readonly max_bytes?: string | number | undefined
+    /** Messages of one publisher that may wait, 1 to 10,000,000. All clients with the same user name are one publisher. Without a user name the client id counts. */
+    readonly max_messages_per_publisher?: number | undefined
+    /** The size of the messages of one publisher, "1KiB" to "64GiB". */
+    readonly max_bytes_per_publisher?: string | number | undefined
+  } | undefined
+  /** Topic rewrite lets devices keep topics that the rest of a system does not use any more (docs/topics.md). The access rules must allow both the topic that a client writes and the new one. A reload applies to connected clients too. */
+  readonly rewrite?: {
+    /** One table for each rewrite rule. The first filter that matches a topic decides. The rules with this filter are tried in their order, and the first one whose pattern matches gives the new topic. */
+    readonly rules?: ReadonlyArray<{
+      /** "publish" rewrites messages, "subscribe" the filters of SUBSCRIBE and UNSUBSCRIBE, and "all" both. */
+      readonly action?: "all" | "publish" | "subscribe" | undefined
+      /** A topic filter, as in "old/#". Required. */
+      readonly filter?: string | undefined
+      /** A regular expression that the topic must match too, as in '^old/(.+)$'. "" = every topic of the filter. */
+      readonly pattern?: string | undefined
+      /** The new topic, as in "new/$1". Required. $1 to $9 stand for the groups of the pattern. ${clientid}, ${username} and ${host} stand for the client id, the user name and the address. */
+      readonly to?: string | undefined
+    }> | undefined
+  } | undefined
+  /** The broker subscribes each client to these filters when it connects, as if it had sent a SUBSCRIBE (docs/topics.md). A reload applies to clients that connect afterwards. */
+  readonly auto_subscribe?: {
+    /** One table for each subscription. */
+    readonly topics?: ReadonlyArray<{
+      /** A topic filter, as in "commands/${clientid}/#". Required. ${clientid}, ${username} and ${host} stand for the client id, the user name and the address. */
+      readonly filter?: string | undefined
+      /** The highest QoS with which the client gets the messages: 0, 1 or 2. */
+      readonly qos?: 0 | 1 | 2 | undefined
+      /** true: the client does not get its own messages. */
+      readonly no_local?: boolean | undefined
+      /** true: messages keep the RETAIN flag of their publisher. */
+      readonly retain_as_published?: boolean | undefined
+      /** The client gets the retained messages at each connect (0), only if its session lacks the subscription (1), or never (2). */
+      readonly retain_handling?: 0 | 1 | 2 | undefined
+    }> | undefined
+  } | undefined
+  /** A birth of Sparkplug B gives the metrics of a node or device their names and types. The broker remembers the last birth of each, for the dashboard and for message rules (docs/sparkplug.md). */
+  readonly sparkplug?: {
+    /** Memory for births, "64KiB" to "4GiB". Above it the broker forgets those that were not used for the longest time (sparkplug_births_forgotten_total). Their metrics then have only aliases. */
+    readonly births_memory?: string | number | undefined
+    /** true: the broker retains a copy of each birth under "$sparkplug/certificates/" and its topic. So clients that have missed a birth get it, such as "emqttd sub --sparkplug". Access rules judge the copy by its own topic. */
+    readonly retain_births?: boolean | undefined
+  } | undefined
+  readonly store?: {
+    /** The store for durable state: "sqlite" (a file in node.data_dir), "postgres" (see url), or "memory" (nothing survives the process). */
+    readonly engine?: "sqlite" | "postgres" | "memory" | undefined
+    /** Acknowledged data survives a power failure with "fsync", and a kill -9 of the broker with "process". With "memory" the broker writes nothing to disk. */
+    readonly durability?: "fsync" | "process" | "memory" | undefined
+    /** For postgres: "postgres://user:password@host:5432/database?schema=emqttd". Each node needs its own schema in the database (letters, digits, _; default "emqttd"). The broker creates it at the first start, unless an administrator has created it (docs/store.md). With "one:5432,two:5432" as the host, the broker uses the one that is the primary. With cluster.ownership = "database", all nodes use one address without a schema. This setting does not appear in logs or dumps. */
+    readonly url?: string | undefined
+    /** A PEM file with the authority that signed the certificate of that server. The connection must then be encrypted. "" = the authorities of the system, and TLS only with "sslmode=require" in url. */
+    readonly ca?: string | undefined
+    /** If the store hangs, is locked or cannot be reached, clients that need it wait for this time, "1s" to "10m". Then they are refused, and /readyz fails. Choose more than a restart or a failover of your database takes. */
+    readonly refuse_after?: string | number | undefined
+    /** If the store cannot save changes (full disk, unreachable database), the broker tries again after this time, "100ms" to "10m". Until it succeeds, QoS 1 and 2 messages that must be stored are rejected. */
+    readonly retry_interval?: string | number | undefined
+    /** For sqlite: the largest size of the database, "0B" to "1TiB"; "0B" = no limit but the disk. When it is reached, the broker rejects messages that must be stored (0x97 Quota exceeded; MQTT 3 clients are disconnected) until clients have received enough stored messages (store_quota_reached_total). */
+    readonly max_size?: string | number | undefined
+    /** Spares a memory card: retained messages with QoS 0 gather for this time, "0s" to "10m", and only the last value of each topic is written. Other changes that nobody waits for gather too, for 10 s at most. A power cut or a crash loses the gathered changes, but no acknowledged message (docs/durability.md). */
+    readonly gather?: string | number | undefined
+    /** Changes that wait in memory while the previous batch is written, "1MiB" to "1GiB". That batch may need the same amount again, and 8 MiB block the event loop for about 10 ms. At this limit, the broker stops reading from clients that publish retained messages, or QoS 1 and 2 messages for durable sessions, until the next commit. If the store fails, retained messages with QoS 0 are delivered but not retained (retained_rejected_total). */
+    readonly max_pending?: string | number | undefined
+    /** Acknowledgements to one client that may wait for the store, and acknowledgements from it that may wait until its session is loaded, 1 to 65,535. At this number the broker stops reading from the client, and its keep alive does not expire (connections_held_total). */
+    readonly max_held_answers?: number | undefined
+  } | undefined
+  /** Several nodes that work as one broker. While listen, peers and discovery are empty, there is no cluster. Each node needs a different node.name. */
+  readonly cluster?: {
+    /** The name of the cluster, 1 to 255 characters. Nodes with another cluster name are rejected. */
+    readonly name?: string | undefined
+    /** The address at which other nodes reach this one: "host:port", "host" for port 4370, or "unix:/path". "" = port 4370, on all addresses if there is a secret, otherwise on 127.0.0.1. */
+    readonly listen?: string | undefined
+    /** The address that other nodes are given, if it differs from listen: "host:port". "" = listen, or, if that is all addresses, the first address of this machine that is not loopback. */
+    readonly advertise?: string | undefined
+    /** Some members of the cluster to join; they tell this node about the others. "host:port", or "host" for port 4370. This node may be in the list. Addresses other than loopback need a secret. */
+    readonly peers?: ReadonlyArray<string> | undefined
+    /** A DNS name whose addresses are members, queried regularly: "name:port" for A and AAAA records (such as a headless service of Kubernetes), or "_emqttd._tcp.name" for SRV records. "" = none. */
+    readonly discovery?: string | undefined
+    /** Time between two queries of discovery, and between two attempts to reach peers that are not members. "1s" to "1h". */
+    readonly discovery_interval?: string | number | undefined
+    /** A secret that all members know, at most 1,024 characters. Nodes prove that they know it without sending it. Without a secret, only nodes of the same user on this machine can be members. Use secret_file if others can read this file. */
+    readonly secret?: string | undefined
+    /** A file with the secret in its first line, instead of secret. A second line of at least 16 characters is another accepted secret, to change the secret node by node (docs/cluster-security.md). SIGHUP reads the file again. */
+    readonly secret_file?: string | undefined
+    /** For a rolling upgrade from release 0.1.0: accepts nodes of that release. An attacker on the network path to such a node can change its messages, so remove this setting when all nodes are upgraded. */
+    readonly allow_protocol_1?: boolean | undefined
+    /** TLS between the nodes. It must be the same on all of them. Each node presents a certificate, and the other one checks it with ca. SIGHUP reads the files again, for new links. */
+    readonly tls?: boolean | undefined
+    /** A PEM file with this node's certificate and its chain. */
+    readonly certificate?: string | undefined
+    /** A PEM file with the private key of the certificate. */
+    readonly key?: string | undefined
+    /** A PEM file with the authorities that sign the certificates of nodes. */
+    readonly ca?: string | undefined
+    /** While this node can reach no more than half of the members: "serve" (it continues, and synchronises later) or "refuse" (it accepts no new clients). */
+    readonly minority?: "serve" | "refuse" | undefined
+    /** How long a dead member is remembered, with the messages that wait for it. "1m" to "3650d". */
+    readonly forget_after?: string | number | undefined
+    /** Who decides which node has a session. "gossip": the nodes agree among themselves. "database": PostgreSQL decides, so a client keeps its session when its node is lost. All nodes then use the same store.url (docs/failures.md). */
+    readonly ownership?: "gossip" | "database" | undefined
+    /** With store.engine = "postgres": when a member has been dead for this time, another member takes over its sessions and messages. The stores must be schemas of one database (docs/failures.md). "0s" to "3650d", or "never". Keep it below forget_after. With ownership = "database", the lease decides instead of this time, and only "never" has an effect. */
+    readonly adopt_after?: string | number | undefined
+    /** Limit of members, dead ones included, 2 to 10,000. A further node is rejected. */
+    readonly max_members?: number | undefined
+    /** Time between two probes: each time the node checks whether one other member is alive. "100ms" to "1m". */
+    readonly probe_interval?: string | number | undefined
+    /** If a probe has no answer after this time, other members probe the same member. "50ms" to "1m". */
+    readonly probe_timeout?: string | number | undefined
+    /** If no member gets an answer, the probed member is suspected. It counts as dead if it does not answer within this time, "500ms" to "10m". In large clusters the time is longer automatically. */
+    readonly suspicion_timeout?: string | number | undefined
+    /** Time between two heartbeats on a link without other traffic, "500ms" to "1m". A link that is silent for five times as long is closed. */
+    readonly heartbeat_interval?: string | number | undefined
+    /** Time limit for connecting to a node, including the handshake. "500ms" to "1m". */
+    readonly connect_timeout?: string | number | undefined
+    /** Unauthenticated connections allowed from one address (IPv6: from one /64 network), 8 to 512. For a further one the broker closes the oldest, but not before half a second. */
+    readonly max_handshakes_per_address?: number | undefined
+    /** The longest pause between two attempts to reach a member. "100ms" to "1h". */
+    readonly max_backoff?: string | number | undefined
+    /** When a client connects, the node first asks the other nodes, because one of them may have its session. If there is no answer within this time, the node serves the client without it. "100ms" to "1m". */
+    readonly claim_timeout?: string | number | undefined
+    /** A session moves to the node to which its client connects. If a step of this move takes longer than this time, the client continues without the old session and gets the messages from it later. "1s" to "10m". */
+    readonly takeover_timeout?: string | number | undefined
+    /** After SIGTERM and the end of its connections, a node stays in the cluster for at most this time. So its sessions can move to the nodes to which their clients reconnect. It ends earlier if all have moved. "0s" to "5m". */
+    readonly drain_timeout?: string | number | undefined
+    /** While a node is stopped, a client whose session is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. "0s" to "1d"; "0s" = a new session at once. Only with ownership = "gossip". */
+    readonly restart_timeout?: string | number | undefined
+    /** Clients also wait for a node that has crashed or is cut off, up to restart_timeout. Nobody knows the sessions of such a node, so new clients without a clean start wait too. false = a new session at once. */
+    readonly wait_after_crash?: boolean | undefined
+    /** The largest frame accepted from another node, "256KiB" to "512MiB". A larger one closes the link. It must be larger than connection.max_packet_size. */
+    readonly max_frame?: string | number | undefined
+    /** Bytes that may wait for one node, "1MiB" to "4GiB". At this limit, QoS 0 messages for this node are dropped and counted. QoS 1 and 2 messages wait, and so do their publishers. */
+    readonly max_send_queue?: string | number | undefined
+    /** A publisher gets its acknowledgement for a QoS 1 or 2 message when all nodes with subscribers have the message. If a node does not confirm it within this time, the message is stored for the durable sessions of that node, and the publisher gets its acknowledgement. If the connection to the node is broken, this happens after 0.2 s, and if the node acknowledges nothing, after 0.3 s. "100ms" to "10m". */
+    readonly forward_timeout?: string | number | undefined
+    /** While a member is absent, each node keeps one fact about each client that connects anywhere (docs/cluster.md). Above this number it drops the oldest facts, and old wills and ended sessions can come back. 1 to 10,000,000. */
+    readonly max_facts?: number | undefined
+    /** Blocks of receipts, which record the messages that sessions of this node have received. Above this number the node drops old blocks, and a merge of two sessions can repeat messages. 1 to 10,000,000. */
+    readonly max_receipt_blocks?: number | undefined
+    /** Messages stored for one node that does not answer, 1 to 10,000,000. They also need memory. */
+    readonly outbox_messages?: number | undefined
+    /** Bytes of these messages, "1MiB" to "64GiB". */
+    readonly outbox_size?: string | number | undefined
+    /** The message to drop when one of these limits is reached: "drop_oldest" or "drop_newest". It is taken from the subscription that has the most. Drops are counted and logged. */
+    readonly outbox_when_full?: "drop_oldest" | "drop_newest" | undefined
+  } | undefined
+  /** The broker publishes information about itself under "$SYS/brokers" (docs/sys.md). No client can publish there. Access rules decide who may read it. Without a rule file, these are clients on this machine and the user "dashboard". */
+  readonly sys?: {
+    /** Time between two reports of statistics and counters, "1s" to "1d". "0s" = only the messages about clients. */
+    readonly interval?: string | number | undefined
+    /** Time between two messages with "uptime" and "datetime", "1s" to "1h". They are sent only while a client subscribes to "$SYS". */
+    readonly heartbeat?: string | number | undefined
+    /** true: a message tells when a client has connected or disconnected (clients/ID/connected and clients/ID/disconnected). Without subscribers no such message is created. */
+    readonly presence?: boolean | undefined
+    /** The QoS of those messages: 0, 1 or 2. */
+    readonly presence_qos?: 0 | 1 | 2 | undefined
+    /** true: the topics of Mosquitto, "$SYS/broker/…", are published too, for this node only. */
+    readonly mosquitto?: boolean | undefined
+  } | undefined
+}

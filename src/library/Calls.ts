@@ -1,0 +1,101 @@
+// Calls the functions of the program that has made the broker, and reports failures to it.
+// Invariants: nothing that such a function does reaches the broker as an exception, or the process as an unhandled
+// rejection. No failure is silent.
+import { EventLog } from "../metrics/EventLog.ts"
+import { errorMessage } from "../platform/errors.ts"
+import { isPromise } from "../plugin/readOutcome.ts"
+import { brokerError } from "./brokerError.ts"
+import type { BrokerError, BrokerFunctions } from "./LibraryApi.ts"
+
+/** Clients can make a function fail again and again. So the process gets only a few warnings in this time. */
+const warningWindowMillis = 10_000
+
+/** A function whose answer the broker waits for. */
+export interface Question<A> {
+  readonly name: string
+  readonly call: () => unknown
+  /** Throws if the result has no meaning. */
+  readonly read: (result: unknown) => A
+  /** The answer if the function fails or is late. */
+  readonly otherwise: A
+}
+
+export class Calls {
+  private readonly onError: BrokerFunctions["onError"]
+  private readonly limitMillis: number
+  private readonly timers = new Set<ReturnType<typeof setTimeout>>()
+  private readonly warnings = new EventLog(
+    (_level, code, { detail, text }) => process.emitWarning(`${text}`, { type: "emqttd", code, detail: `${detail}` }),
+    () => performance.now(),
+    warningWindowMillis
+  )
+
+  constructor(onError: BrokerFunctions["onError"], limitMillis: number) {
+    this.onError = onError
+    this.limitMillis = limitMillis
+  }
+
+  /** Answers at once if the function does. The promise never rejects. */
+  ask<A>({ call, name, otherwise, read }: Question<A>): A | Promise<A> {
+    const failed = (cause: unknown): A => {
+      this.report(functionFailed(name, cause))
+      return otherwise
+    }
+    try {
+      const result = call()
+      return isPromise(result) ? this.inTime(result).then(read).catch(failed) : read(result)
+    } catch (cause) {
+      return failed(cause)
+    }
+  }
+
+  /** Calls a function whose result nobody needs. */
+  tell<A>(name: string, listener: (value: A) => unknown, value: A): void {
+    guarded(listener, value, (cause) => this.report(functionFailed(name, cause)))
+  }
+
+  report(error: BrokerError): void {
+    if (this.onError === undefined) return this.warn(error)
+    guarded(this.onError, error, (cause) => {
+      this.warn(error)
+      this.warn(functionFailed("onError", cause))
+    })
+  }
+
+  /** Stops the time limits, so that a function that never answers does not keep the process alive. */
+  close(): void {
+    for (const timer of this.timers) clearTimeout(timer)
+    this.timers.clear()
+  }
+
+  private inTime(result: PromiseLike<unknown>): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => {
+        this.timers.delete(timer)
+        reject(new Error(`no answer within authentication.timeout (${this.limitMillis} ms)`))
+      }, this.limitMillis)
+      this.timers.add(timer)
+      void Promise.resolve(result).then(resolve, reject).finally(() => {
+        clearTimeout(timer)
+        this.timers.delete(timer)
+      })
+    })
+  }
+
+  private warn({ cause, code, message }: BrokerError): void {
+    const stack = cause instanceof Error && cause.stack !== undefined ? `${cause.stack}\n` : ""
+    this.warnings.warning(code, { text: message, detail: `${stack}Give createBroker an onError to get these errors.` })
+  }
+}
+
+const functionFailed = (name: string, cause: unknown): BrokerError =>
+  brokerError("function_failed", `${name} has failed: ${errorMessage(cause)}`, { cause })
+
+const guarded = <A>(listener: (value: A) => unknown, value: A, failed: (cause: unknown) => void): void => {
+  try {
+    const result = listener(value)
+    if (isPromise(result)) result.then(undefined, failed)
+  } catch (cause) {
+    failed(cause)
+  }
+}

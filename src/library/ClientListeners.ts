@@ -1,0 +1,82 @@
+// Tells the caller's listeners about the events of clients. Bridges and message rules are no clients.
+// Invariants: the listeners run after the turn of the broker, in the order of the events. A broker without listeners has
+// no follower, so its events cost nothing.
+import { isOfClient, shownId } from "../config/sessionIds.ts"
+import type { EventFollower, FollowedClientFacts } from "../metrics/EventFollower.ts"
+import type { EventFollowers } from "../metrics/EventFollowers.ts"
+import { shown } from "../plugin/readOutcome.ts"
+import type { Calls } from "./Calls.ts"
+import type { BrokerEvents, ConnectedClient } from "./LibraryApi.ts"
+
+type EventName = keyof BrokerEvents
+type Listener<Name extends EventName> = (event: BrokerEvents[Name]) => unknown
+
+const clientOf = ({ clientId, peer, userName }: FollowedClientFacts): ConnectedClient => ({
+  clientId,
+  userName,
+  address: peer.slice(0, peer.lastIndexOf(":"))
+})
+
+export class ClientListeners implements EventFollower {
+  private readonly followers: EventFollowers
+  private readonly calls: Calls
+  /** Each call of `on` has an entry of its own, even for the same function. */
+  private readonly listeners: { readonly [Name in EventName]: Set<{ readonly listener: Listener<Name> }> } = {
+    connected: new Set(),
+    disconnected: new Set(),
+    subscribed: new Set(),
+    unsubscribed: new Set()
+  }
+
+  constructor(followers: EventFollowers, calls: Calls) {
+    this.followers = followers
+    this.calls = calls
+  }
+
+  on<Name extends EventName>(name: Name, listener: Listener<Name>): () => void {
+    if (!Object.hasOwn(this.listeners, name)) {
+      throw new TypeError(`on: there is no event ${shown(name)}, only ${Object.keys(this.listeners).join(", ")}`)
+    }
+    if (typeof listener !== "function") throw new TypeError("on: the listener is not a function")
+    const entry = { listener }
+    this.listeners[name].add(entry)
+    this.follow()
+    return () => {
+      this.listeners[name].delete(entry)
+      this.follow()
+    }
+  }
+
+  connected(client: FollowedClientFacts): void {
+    this.emit("connected", clientOf(client))
+  }
+
+  disconnected(client: FollowedClientFacts, reason: string): void {
+    this.emit("disconnected", { ...clientOf(client), reason })
+  }
+
+  subscribed(sessionId: string, topicFilter: string, qos: number): void {
+    if (isOfClient(sessionId)) this.emit("subscribed", { clientId: shownId(sessionId), topicFilter, qos })
+  }
+
+  unsubscribed(sessionId: string, topicFilter: string): void {
+    if (isOfClient(sessionId)) this.emit("unsubscribed", { clientId: shownId(sessionId), topicFilter })
+  }
+
+  delivered(): void {}
+  acknowledged(): void {}
+  deliveryDropped(): void {}
+  withoutReceiver(): void {}
+
+  private follow(): void {
+    this.followers.set(this, Object.values(this.listeners).some(({ size }) => size > 0) ? this : null)
+  }
+
+  private emit<Name extends EventName>(name: Name, event: BrokerEvents[Name]): void {
+    const entries = this.listeners[name]
+    if (entries.size === 0) return
+    queueMicrotask(() => {
+      for (const { listener } of [...entries]) this.calls.tell(`a listener of "${name}"`, listener, event)
+    })
+  }
+}

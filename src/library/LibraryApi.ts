@@ -1,0 +1,127 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+// The types of the library. docs/library.md describes them.
+// Invariant: they name no type of Effect, of Node.js or of the broker's own parts.
+import type { Client, Message, MessageResult, Properties, Result } from "../plugin/PluginApi.ts"
+import type { BrokerSettings } from "./BrokerSettings.ts"
+
+/** The tables of the settings file, and functions of your program. */
+export interface BrokerOptions extends BrokerSettings, BrokerFunctions {}
+
+/** If one of the first three throws or is late, the broker refuses what it has asked about, and calls `onError`. */
+export interface BrokerFunctions {
+  /** Decides whether a client may connect. Undefined leaves the decision to `authentication.links`. */
+  readonly authenticate?: ((credentials: Credentials) => Result<Admission>) | undefined
+  /** Decides whether a client may publish or subscribe. The access rules of the settings have to allow it too. */
+  readonly authorize?: ((request: AccessRequest) => Result<boolean>) | undefined
+  /** Changes, drops or refuses a message before anybody gets it. It does not get the messages of `publish`. */
+  readonly onMessage?: ((message: Message) => Result<MessageResult>) | undefined
+  /** Gets the failures of your functions and of the broker. Without it they become warnings of the process. */
+  readonly onError?: ((error: BrokerError) => void) | undefined
+  /** Gets the lines of the log, from `log.level` on. */
+  readonly onLog?: ((line: LogLine) => void) | undefined
+}
+
+/** The claims of a client that connects. */
+export interface Credentials {
+  readonly clientId: string
+  readonly userName: string | undefined
+  /** The password as UTF-8 text. "" if the client has sent none. */
+  readonly password: string
+  readonly passwordBytes: Uint8Array | undefined
+  readonly address: string
+  /** The name in `listeners`. */
+  readonly listener: string
+  /** The common name in a certificate that the listener has verified. */
+  readonly certificateName: string | undefined
+}
+
+/** True lets the client in under the user name that it has given. A superuser skips `authorize` and all access rules. */
+export type Admission = boolean | undefined | { readonly userName: string; readonly superuser?: boolean }
+
+export interface AccessRequest extends Client {
+  readonly action: "publish" | "subscribe"
+  /** For "subscribe" this is a topic filter, which may have wildcards. `$share/GROUP/` is removed. */
+  readonly topic: string
+  readonly qos: number
+  readonly retain: boolean
+}
+
+export interface LogLine {
+  readonly level: string
+  readonly message: string
+  readonly fields: Readonly<Record<string, unknown>>
+}
+
+export interface BrokerError extends Error {
+  readonly code:
+    | "settings_invalid"
+    | "start_failed"
+    | "refused"
+    | "closed"
+    | "function_failed"
+    | "broker_error"
+    | "crashed"
+  /** For "refused": the code that an MQTT 5 client would get. */
+  readonly reasonCode?: number
+}
+
+export interface Broker {
+  /** The URL of the first listener, such as "mqtt://127.0.0.1:40123". "" if only `handle` takes clients. */
+  readonly url: string
+  /** The port in `url`. 0 if there is none. */
+  readonly port: number
+  /** The URL of each listener, by its name. */
+  readonly urls: Readonly<Record<string, string>>
+  /** The URL of the dashboard and the HTTP API. Undefined without the table `http`. */
+  readonly httpUrl: string | undefined
+  /** Resolves when a client would get its acknowledgement. Text becomes UTF-8, and other objects than bytes JSON. */
+  publish(topic: string, payload: string | Uint8Array | object, options?: PublishOptions): Promise<void>
+  /** The handler gets the retained messages, then each new one. Returns a function that ends the subscription. */
+  subscribe(topicFilter: string, handler: (message: Message) => unknown): () => void
+  /** Returns a function that removes the listener. */
+  on<Name extends keyof BrokerEvents>(name: Name, listener: (event: BrokerEvents[Name]) => unknown): () => void
+  /**
+   * Serves a connection of your own server. `from` is the request that has opened a WebSocket, or the address of the
+   * client. A TCP socket needs neither.
+   */
+  handle(stream: ByteStream, from?: UpgradeRequest | string): void
+  /** Disconnects the clients, writes the store, and frees all ports and files. */
+  close(): Promise<void>
+  /** Resolves after `close`. Rejects if the broker has crashed and closed itself. */
+  readonly closed: Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+export interface PublishOptions {
+  /** Default 0. */
+  readonly qos?: 0 | 1 | 2 | undefined
+  readonly retain?: boolean | undefined
+  readonly properties?: Properties | undefined
+}
+
+export interface BrokerEvents {
+  readonly connected: ConnectedClient
+  /** `reason` is one word, such as normal, closed, keepalive_timeout, conflict or kick. */
+  readonly disconnected: ConnectedClient & { readonly reason: string }
+  readonly subscribed: { readonly clientId: string; readonly topicFilter: string; readonly qos: number }
+  readonly unsubscribed: { readonly clientId: string; readonly topicFilter: string }
+}
+
+export interface ConnectedClient {
+  readonly clientId: string
+  readonly userName: string | undefined
+  readonly address: string
+}
+
+/** A `Duplex` of `node:stream` that carries the bytes of MQTT, such as a `net.Socket`. */
+export interface ByteStream {
+  on(event: "data", listener: (chunk: Uint8Array) => void): unknown
+  write(chunk: Uint8Array): boolean
+  destroy(): unknown
+}
+
+/** An `IncomingMessage` of `node:http`. */
+export interface UpgradeRequest {
+  readonly socket: { readonly remoteAddress?: string | undefined }
+  readonly headers: Readonly<Record<string, string | ReadonlyArray<string> | undefined>>
+}

@@ -1,0 +1,127 @@
+// Publishes the messages of the caller's program, as the broker itself. No access rule applies to them.
+// Invariants: messages are published in the order of the calls. Each promise settles, at the latest when the broker has
+// closed.
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import { Message } from "../mqtt/Message.ts"
+import { ProtocolError } from "../mqtt/ProtocolError.ts"
+import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
+import type { Task } from "../otp/Scheduler.ts"
+import { isFields, isQoS, payloadOf, propertyFault, shown, topicFault } from "../plugin/readOutcome.ts"
+import { type MessageLimits, sizeExcess, topicExcess } from "../publish/messageLimits.ts"
+import { publishAcknowledged } from "../publish/publishAcknowledged.ts"
+import { PublishQueue } from "../publish/PublishQueue.ts"
+import { Answer, brokerSource } from "../publish/Source.ts"
+import { brokerClosed, brokerError } from "./brokerError.ts"
+import type { BrokerError, PublishOptions } from "./LibraryApi.ts"
+
+/** Cost for `Scheduler.spend`, 1 to 3 µs. */
+const stepsPerMessage = 32
+
+interface Publication {
+  readonly message: Message
+  readonly resolve: () => void
+  readonly reject: (error: BrokerError) => void
+}
+
+export class OwnPublisher implements Task {
+  private readonly services: ConnectionServices
+  private readonly limits: () => MessageLimits
+  private readonly queue: PublishQueue
+  /** The messages that wait for a turn, from `taken` on. */
+  private waiting: Array<Publication> = []
+  private taken = 0
+  private readonly unanswered = new Set<Publication>()
+  private onAllAnswered: (() => void) | undefined
+
+  constructor(services: ConnectionServices, limits: () => MessageLimits) {
+    this.services = services
+    this.limits = limits
+    // The queue needs no limit, because only the program can make it grow.
+    this.queue = new PublishQueue(services, { ...brokerSource, answer: Answer.ReasonCode }, Infinity)
+  }
+
+  publish(topic: string, payload: unknown, options: PublishOptions): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const publication = { message: this.messageOf(topic, payload, options), resolve, reject }
+      this.unanswered.add(publication)
+      if (this.waiting.push(publication) === 1) this.services.scheduler.enqueue(this)
+    })
+  }
+
+  run(): void {
+    const { queue, services } = this
+    try {
+      for (let next = this.waiting[this.taken]; next !== undefined; next = this.waiting[this.taken]) {
+        const publication = next
+        this.taken++
+        try {
+          publishAcknowledged(services, queue, next.message, ({ reasonCode }) => this.answer(publication, reasonCode))
+        } catch (defect) {
+          this.answer(publication, ReasonCode.UnspecifiedError)
+          throw defect
+        }
+        if (services.scheduler.spend(stepsPerMessage)) return
+      }
+    } finally {
+      this.goOn()
+    }
+  }
+
+  /** Resolves when all messages have their answers. */
+  finish(): Promise<void> {
+    return new Promise((resolve) => this.unanswered.size === 0 ? resolve() : this.onAllAnswered = resolve)
+  }
+
+  close(): void {
+    for (const { reject } of this.unanswered) reject(brokerClosed())
+    this.unanswered.clear()
+  }
+
+  private goOn(): void {
+    if (this.taken * 2 >= this.waiting.length) {
+      this.waiting = this.waiting.slice(this.taken)
+      this.taken = 0
+    }
+    if (this.waiting.length > 0) this.services.scheduler.enqueue(this)
+  }
+
+  private answer(publication: Publication, reasonCode: number): void {
+    this.unanswered.delete(publication)
+    if (reasonCode < 0x80) publication.resolve()
+    else publication.reject(refused(publication.message, reasonCode, reasonName(reasonCode)))
+    if (this.unanswered.size === 0) this.onAllAnswered?.()
+  }
+
+  private messageOf(topic: string, given: unknown, options: PublishOptions): Message {
+    const payload = payloadOf(given)
+    const fault = topicFault(topic) ?? optionFault(options)
+    if (fault !== undefined) throw new TypeError(`publish: ${fault}`)
+    if (payload === undefined) throw new TypeError("publish: payload is neither text, bytes nor JSON")
+    const { scheduler, topics } = this.services
+    const { properties = null, qos = 0, retain = false } = options
+    try {
+      const now = scheduler.refresh()
+      const message = Message.make({ topic: topics.of(topic), payload, qos, retain, publisher: "", properties, now })
+      const limits = this.limits()
+      const [deep, large] = [topicExcess(message, limits), sizeExcess(message, limits)]
+      if (deep !== undefined) throw refused(message, ReasonCode.TopicNameInvalid, deep)
+      if (large !== undefined) throw refused(message, ReasonCode.PacketTooLarge, large)
+      return message
+    } catch (error) {
+      throw error instanceof ProtocolError ? refused({ topic }, error.reasonCode, error.message) : error
+    }
+  }
+}
+
+const refused = ({ topic }: { readonly topic: string }, reasonCode: number, reason: string): BrokerError =>
+  brokerError("refused", `the broker has refused the message to ${shown(topic)}: ${reason}`, { reasonCode })
+
+const optionFault = (options: unknown): string | undefined => {
+  if (!isFields(options)) return `the options are ${shown(options)}`
+  const { properties = {}, qos = 0, retain = false, ...others } = options
+  const [unknown] = Object.keys(others)
+  if (unknown !== undefined) return `there is no option ${shown(unknown)}`
+  if (!isQoS(qos)) return `qos is ${shown(qos)}`
+  if (typeof retain !== "boolean") return `retain is ${shown(retain)}`
+  return isFields(properties) ? propertyFault(properties) : `properties is ${shown(properties)}`
+}

@@ -1,0 +1,67 @@
+// Makes the caller's function `authenticate` the first authenticator of each chain.
+// Invariant: only true, or an object with a user name and no unknown key, lets a client in.
+import { Effect, Predicate } from "effect"
+import { Buffer } from "node:buffer"
+import {
+  allow,
+  type Answer,
+  type Authenticator,
+  type Credentials as Claims,
+  type Deny,
+  ignore
+} from "../access/authentication/Authenticator.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { shown } from "../plugin/readOutcome.ts"
+import type { Calls } from "./Calls.ts"
+import type { Credentials } from "./LibraryApi.ts"
+
+const name = "authenticate"
+
+export const functionAuthenticator = (
+  authenticate: (credentials: Credentials) => unknown,
+  calls: Calls
+): Authenticator => ({
+  name,
+  cacheable: false,
+  check: (claims) => {
+    const answer = calls.ask({
+      name,
+      call: () => authenticate(credentialsOf(claims)),
+      read: (result) => answerOf(result, claims),
+      otherwise: deny(ReasonCode.ServerUnavailable, "authenticate has failed")
+    })
+    return answer instanceof Promise ? Effect.promise(() => answer) : answer
+  }
+})
+
+const deny = (reasonCode: number, reason: string): Deny => ({ _tag: "Deny", reasonCode, reason })
+
+const credentialsOf = ({ address, certificateName, clientId, listener, password, userName }: Claims): Credentials => {
+  const passwordBytes = password === undefined ? undefined : Buffer.from(password)
+  return {
+    clientId,
+    userName,
+    // Without a text here, `password === passwords.get(userName)` would be true for an unknown user without one.
+    password: passwordBytes?.toString() ?? "",
+    passwordBytes,
+    address,
+    listener,
+    certificateName
+  }
+}
+
+const answerOf = (result: unknown, claims: Claims): Answer => {
+  if (result === undefined) return ignore
+  if (result === true) return { ...allow, userName: claims.userName }
+  if (result === false) {
+    const reasonCode = claims.userName === undefined ? ReasonCode.NotAuthorized : ReasonCode.BadUserNameOrPassword
+    return deny(reasonCode, "authenticate has returned false")
+  }
+  const { superuser = false, userName, ...others } = Predicate.isObject(result) ? result : {}
+  if (typeof userName === "string" && typeof superuser === "boolean" && Object.keys(others).length === 0) {
+    return { ...allow, userName, superuser }
+  }
+  // A text could be the password, as after `return isKnown && password`.
+  const got = typeof result === "string" ? "a text" : shown(result)
+  throw new TypeError(`it has returned ${got} instead of true, false, undefined or { userName, superuser }`)
+}

@@ -1,0 +1,105 @@
+// Reads the options of `createBroker`. The functions are checked here, and all other keys go through the decoder of the
+// settings file, on top of the defaults of the library.
+// Invariant: neither a file nor the environment has a say.
+import { Result } from "effect"
+import { randomUUID } from "node:crypto"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { bridgeWarnings } from "../config/bridgeWarnings.ts"
+import { decodeSettings, formatFault, type SettingFault } from "../config/decodeSettings.ts"
+import type { LoadedSettings } from "../config/loadSettings.ts"
+import type { Settings } from "../config/Settings.ts"
+import { fileSource, isTree, mergeTrees, type Tree, valueAt } from "../config/SettingsSource.ts"
+import { brokerError } from "./brokerError.ts"
+import { handleListener } from "./HandedStreams.ts"
+import type { BrokerFunctions, BrokerOptions } from "./LibraryApi.ts"
+
+/** Errors name this where they would name a file and its line. */
+const origin = "createBroker"
+
+export interface ReadOptions {
+  readonly loaded: LoadedSettings
+  readonly functions: BrokerFunctions
+  /** True if the caller wants no files. The data directory is then one that nobody else uses, and it does not last. */
+  readonly isTemporary: boolean
+  /** True if the caller has written the table `log`. */
+  readonly wantsLog: boolean
+}
+
+/** Throws a BrokerError with all faults. */
+export const readOptions = (options: BrokerOptions): ReadOptions => {
+  if (!isTree(options)) throw invalid([{ origin, path: "", message: "expected an object with settings" }])
+  const { authenticate, authorize, onError, onLog, onMessage, ...tables }: BrokerOptions = options
+  const functions = { authenticate, authorize, onError, onLog, onMessage }
+  const given = withoutUndefined(tables)
+  const isTemporary = !wantsFiles(given)
+  const source = fileSource(origin, mergeTrees(defaultsFor(given, functions, isTemporary), given), new Map())
+  const decoded = decodeSettings([source])
+  const faults = [...functionFaults(functions), ...Result.merge(Result.map(decoded, unsupported))]
+  if (Result.isFailure(decoded) || faults.length > 0) throw invalid(faults)
+  const loaded = {
+    settings: decoded.success,
+    sources: [source],
+    file: undefined,
+    hasContent: true,
+    originOf: source.originOf,
+    warnings: bridgeWarnings(decoded.success)
+  }
+  return { loaded, functions, isTemporary, wantsLog: "log" in given }
+}
+
+const invalid = (faults: ReadonlyArray<SettingFault>) =>
+  brokerError("settings_invalid", faults.map(formatFault).join("\n"))
+
+/** A program writes undefined where a file leaves a key out. */
+const withoutUndefined = (tree: object): Tree =>
+  Object.fromEntries(
+    Object.entries(tree).filter(([, value]) => value !== undefined).map(([key, value]) => [key, pruned(value)])
+  )
+
+const pruned = (value: unknown): unknown =>
+  Array.isArray(value) ? value.map(pruned) : isTree(value) ? withoutUndefined(value) : value
+
+const namesIn = (tables: unknown): ReadonlyArray<string> => isTree(tables) ? Object.keys(tables) : []
+
+const wantsStore = (given: Tree): boolean =>
+  ("store" in given || valueAt(given, ["node", "data_dir"]) !== undefined) &&
+  !["engine", "durability"].some((key) => valueAt(given, ["store", key]) === "memory")
+
+const wantsFiles = (given: Tree): boolean =>
+  wantsStore(given) || Boolean(valueAt(given, ["node", "data_dir"])) || Boolean(valueAt(given, ["admin", "socket"])) ||
+  namesIn(given["sinks"]).some((name) => valueAt(given, ["sinks", name, "type"]) === "file")
+
+const freeLocalPort = { address: "127.0.0.1", port: 0 }
+
+const onFreeLocalPorts = (names: ReadonlyArray<string>): Tree =>
+  Object.fromEntries(names.map((name) => [name, freeLocalPort]))
+
+/** The defaults that differ from those of the file. docs/library.md lists them. */
+const defaultsFor = (given: Tree, { authenticate }: BrokerFunctions, isTemporary: boolean): Tree => ({
+  node: { watchdog: "never", ...isTemporary ? { data_dir: join(tmpdir(), `emqttd-${randomUUID()}`) } : {} },
+  admin: { socket: "" },
+  store: wantsStore(given) ? {} : { engine: "memory" },
+  listeners: onFreeLocalPorts(["tcp", ...namesIn(given["listeners"]), handleListener]),
+  http: "http" in given ? freeLocalPort : { enabled: false },
+  http_listeners: onFreeLocalPorts(namesIn(given["http_listeners"])),
+  // A function that forgets to answer must let nobody in.
+  access: authenticate === undefined ? {} : { anonymous: "nowhere" }
+})
+
+const functionFaults = (functions: BrokerFunctions): ReadonlyArray<SettingFault> =>
+  Object.entries(functions)
+    .filter(([, value]) => value !== undefined && typeof value !== "function")
+    .map(([path]) => ({ origin, path, message: "expected a function" }))
+
+/** Finds the settings that only the command `emqttd` can follow. */
+const unsupported = ({ listeners, node }: Settings): ReadonlyArray<SettingFault> => {
+  const faults: Array<SettingFault> = []
+  const fault = (path: string, message: string) => faults.push({ origin, path, message })
+  if (node.workers > 1 || node.worker > 0) fault("node.workers", "expected 1: the library starts no processes")
+  if (node.watchdogMillis !== Infinity) fault("node.watchdog", `expected "never": the library never ends the process`)
+  if (listeners.some(({ name, type }) => name === handleListener && type !== "tcp")) {
+    fault(`listeners.${handleListener}.type`, `expected "tcp": your own server speaks TLS and WebSocket for it`)
+  }
+  return faults
+}

@@ -1,0 +1,139 @@
+// Starts a broker inside the caller's program, and gives the caller the object that stands for it. It is to the library
+// what cli/start.ts is to the command.
+// Invariants: each broker has its own scope, log and functions. Whether the start fails, the broker crashes or the
+// caller closes it, the scope ends, and then nothing keeps the process alive. Nothing here ends the process.
+import { Cause, Effect, Exit, Layer, Scope } from "effect"
+import { rm } from "node:fs/promises"
+import type { Broker as Node } from "../app/Broker.ts"
+import { ProgramParts } from "../app/ProgramParts.ts"
+import { startNode } from "../app/startNode.ts"
+import { checkDataDirectory } from "../cli/dataDirectory.ts"
+import { ExitCode } from "../cli/Exit.ts"
+import { fitStores } from "../cli/workers/fitStoresToWorkers.ts"
+import { enabledHttpListeners } from "../config/httpListeners.ts"
+import { isClustered } from "../config/sections/cluster.ts"
+import type { Settings } from "../config/Settings.ts"
+import { errorMessage } from "../platform/errors.ts"
+import { messageLimitsOf } from "../publish/messageLimits.ts"
+import { brokerClosed, brokerError } from "./brokerError.ts"
+import { Calls } from "./Calls.ts"
+import { ClientListeners } from "./ClientListeners.ts"
+import { EmbeddedLog } from "./EmbeddedLog.ts"
+import { functionAuthenticator } from "./functionAuthenticator.ts"
+import { functionPlugin } from "./functionPlugin.ts"
+import { FunctionRules } from "./FunctionRules.ts"
+import { HandedStreams, handleListener } from "./HandedStreams.ts"
+import type { Broker, BrokerError, BrokerOptions } from "./LibraryApi.ts"
+import { listenerUrls } from "./listenerUrls.ts"
+import { OwnPublisher } from "./OwnPublisher.ts"
+import { type ReadOptions, readOptions } from "./readOptions.ts"
+import { subscribeOwn } from "./subscribeOwn.ts"
+
+export const startEmbedded = async (given: BrokerOptions): Promise<Broker> => {
+  const options = readOptions(given)
+  const { authenticate, authorize, onError, onMessage } = options.functions
+  const calls = new Calls(onError, options.loaded.settings.authentication.timeoutMillis)
+  const log = new EmbeddedLog(options, calls)
+  const streams = new HandedStreams()
+  const parts = Layer.succeed(ProgramParts, {
+    authenticator: authenticate && functionAuthenticator(authenticate, calls),
+    accessRules: authorize && new FunctionRules(authorize, calls),
+    plugin: onMessage && functionPlugin(onMessage, calls),
+    transports: new Map([[handleListener, streams]]),
+    exportsTelemetry: false
+  })
+  const scope = Scope.makeUnsafe()
+  const run = <A, E>(effect: Effect.Effect<A, E, Scope.Scope>) =>
+    Effect.runPromiseExit(effect.pipe(Scope.provide(scope), Effect.provide(Layer.mergeAll(log.layer, parts))))
+  const free = async (): Promise<void> => {
+    const freed = await run(Scope.close(scope, Exit.void))
+    calls.close()
+    if (Exit.isFailure(freed)) calls.report(failure("broker_error", "the broker has not closed cleanly", freed.cause))
+  }
+
+  const started = await run(start(options, log))
+  if (Exit.isFailure(started)) {
+    await free()
+    throw startFailure(started.cause)
+  }
+  const node = started.value
+  const publisher = new OwnPublisher(node.services, () => messageLimitsOf(node.currentSettings))
+  const listeners = new ClientListeners(node.followers, calls)
+
+  let isClosing = false
+  let askToClose = () => {}
+  const asked = new Promise<void>((resolve) => askToClose = resolve)
+  const closed = run(live(node, asked, publisher)).then(async (end) => {
+    isClosing = true
+    publisher.close()
+    await free()
+    if (Exit.isSuccess(end)) return
+    const error = failure("crashed", "the broker cannot continue and has closed", end.cause)
+    calls.report(error)
+    throw error
+  })
+  // A crash is reported above. It must not end the process as an unhandled rejection.
+  const over = closed.catch(() => {})
+  const close = (): Promise<void> => {
+    isClosing = true
+    askToClose()
+    return over
+  }
+
+  return {
+    ...listenerUrls(node),
+    publish: (topic, payload, options = {}) =>
+      isClosing ? Promise.reject(brokerClosed()) : publisher.publish(topic, payload, options),
+    subscribe: (topicFilter, handler) => {
+      if (isClosing) throw brokerClosed()
+      return subscribeOwn(node.services, calls, topicFilter, handler)
+    },
+    on: (name, listener) => listeners.on(name, listener),
+    handle: (stream, from) => streams.handle(stream, from),
+    close,
+    closed,
+    [Symbol.asyncDispose]: close
+  }
+}
+
+const start = Effect.fnUntraced(function* ({ isTemporary, loaded }: ReadOptions, log: EmbeddedLog) {
+  const { settings, warnings } = loaded
+  for (const warning of warnings) yield* Effect.logWarning(warning)
+  if (!isTemporary || mayWriteFiles(settings)) {
+    const directory = yield* checkDataDirectory(settings.node.dataDir)
+    if (isTemporary) {
+      yield* Effect.addFinalizer(() => Effect.promise(() => rm(directory, { recursive: true, force: true })))
+    }
+    yield* fitStores(loaded)
+  }
+  const node = yield* startNode(loaded, () => {})
+  log.level = node.currentSettings.log.level
+  node.program = { ...node.program, logTail: log.tail, changeLogLevel: (level) => log.level = level }
+  return node
+})
+
+/** These parts have small files even if the store has none. The HTTP API can add a bridge. */
+const mayWriteFiles = (settings: Settings): boolean =>
+  isClustered(settings.cluster) || settings.bridges.length > 0 || enabledHttpListeners(settings).length > 0
+
+/** Runs until the caller asks for the end, and then shuts the broker down. Fails if the broker cannot continue. */
+const live = Effect.fnUntraced(function* (node: Node, asked: Promise<void>, publisher: OwnPublisher) {
+  // A broker that has lost its store has outdated sessions in its memory.
+  yield* Effect.raceAllFirst([Effect.promise(() => asked), node.run, node.engine?.whenLost ?? Effect.never])
+  const { shutdownDelayMillis, shutdownTimeoutMillis } = node.currentSettings.node
+  yield* Effect.timeoutOption(Effect.promise(() => publisher.finish()), shutdownTimeoutMillis)
+  const done = yield* Effect.timeoutOption(node.shutdown, shutdownDelayMillis + shutdownTimeoutMillis)
+  if (done._tag === "None") {
+    yield* Effect.logWarning("stopped before the shutdown was complete: node.shutdown_timeout is over")
+  }
+})
+
+const failure = (code: BrokerError["code"], what: string, cause: Cause.Cause<unknown>): BrokerError =>
+  brokerError(code, `${what}: ${errorMessage(Cause.squash(cause))}`)
+
+const startFailure = (cause: Cause.Cause<{ readonly message: string; readonly exitCode?: number }>): BrokerError => {
+  const found = Cause.findErrorOption(cause)
+  if (found._tag === "None") return failure("start_failed", "the broker cannot start", cause)
+  const { exitCode, message } = found.value
+  return brokerError(exitCode === ExitCode.Configuration ? "settings_invalid" : "start_failed", message)
+}
