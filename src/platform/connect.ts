@@ -9,7 +9,7 @@ import type { Dialling } from "../config/sections/outbound.ts"
 import { DialRefused, limitedTo } from "./limitedTo.ts"
 import { acceptOnBun } from "./TcpBun.ts"
 import { accept, NodeSocket, UnixNodeSocket } from "./TcpNode.ts"
-import { type TcpHandlers, unixPath } from "./Tcp.ts"
+import { type TcpHandlers, type TcpSocket, unixPath } from "./Tcp.ts"
 
 /** PEM texts. Both sides send a certificate. */
 export interface ClientTls {
@@ -67,7 +67,12 @@ export const whenOpen = (
 }
 
 /** Connects a socket that this node has opened to the handlers, in the cheapest way that the runtime has. */
-export const acceptOpened: typeof accept = (socket, seen, handlers, reasonOf) => {
+export const acceptOpened = <S>(
+  socket: Socket,
+  seen: TcpSocket,
+  handlers: TcpHandlers<S>,
+  reasonOf?: (error: Error) => string
+): void => {
   if (!acceptOnBun(socket, seen, handlers, reasonOf)) accept(socket, seen, handlers, reasonOf)
 }
 
