@@ -23,12 +23,12 @@ WHAT ?= brokers
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-long test-deno test-deno-all test-crash test-cluster test-failover simulate test-overload build test-binary release packages check $(CHECKS) bench profile interop settings fmt clean
+.PHONY: help run run-deno test test-long test-deno test-deno-all test-crash test-cluster test-failover simulate test-overload build test-binary smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
 	@echo
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 	@echo
 	@echo 'examples:'
 	@echo '  make run ARGS="--port 1884 --log-level debug"'
@@ -75,6 +75,18 @@ build: $(READY) ## build the executable dist/emqttd, its manual pages and its li
 
 test-binary: build ## run the end-to-end tests on dist/emqttd
 	@EMQTTD_BINARY=dist/emqttd $(MAKE) --no-print-directory test ARGS="test/e2e test/cli test/release $(ARGS)"
+
+smoke: build dist/smoke.js ## try dist/emqttd: start, a durable message through a kill, ctl, dashboard, a plugin, clean stop
+	@BUN_BE_BUN=1 dist/emqttd dist/smoke.js
+
+smoke-arm64: dist/smoke.js ## run the smoke test for Linux arm64 under qemu-user
+	@$(BUN) scripts/smoke/foreign.ts linux-arm64
+
+smoke-windows: dist/smoke.js ## run the smoke test for Windows under Wine
+	@$(BUN) scripts/smoke/foreign.ts windows-x64
+
+dist/smoke.js: $(READY)
+	@$(BUN) build scripts/smoke/smoke.ts --target=bun --outfile=$@ >/dev/null
 
 release: $(READY) ## build archives for all platforms into dist/release; ARGS="linux-x64 macos-arm64" for some
 	@$(BUN) scripts/release/release.ts $(ARGS)

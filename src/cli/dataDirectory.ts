@@ -8,6 +8,7 @@ import { processFacts } from "../config/processFacts.ts"
 import { createDataFolder } from "../platform/dataFiles.ts"
 import { type DirectoryConcern, directoryConcern, directoryFacts } from "../platform/directoryOwner.ts"
 import { errorCode } from "../platform/errors.ts"
+import { keepPrivate } from "../platform/windows/accessLists.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
 import { fileErrorReason } from "./fileErrorReason.ts"
 
@@ -23,6 +24,18 @@ export class DataDirectoryUnusable extends Data.TaggedError("DataDirectoryUnusab
 /** mkdir reports EEXIST if the path is a file. */
 const reasonOf = (error: unknown): string =>
   errorCode(error) === "EEXIST" ? "it is not a directory" : fileErrorReason(error)
+
+/** Only this user and its group may read the clients' data, as with the packages. */
+const createIfMissing = (directory: string): void => {
+  if (fs.mkdirSync(directory, { recursive: true, mode: 0o750 }) === undefined) return
+  try {
+    keepPrivate(directory, "directory")
+  } catch (error) {
+    // The next start would take it for a directory that the operator has made.
+    fs.rmdirSync(directory)
+    throw error
+  }
+}
 
 export interface DataDirectory {
   /** Absolute. */
@@ -42,8 +55,7 @@ export const prepareDataDirectory = (
   Effect.try({
     try: () => {
       const absolute = path.resolve(directory)
-      // Only this user and its group may read the clients' data, as with the packages.
-      fs.mkdirSync(absolute, { recursive: true, mode: 0o750 })
+      createIfMissing(absolute)
       const probe = path.join(absolute, `.writable-${process.pid}`)
       fs.rmSync(probe, { force: true })
       const handle = fs.openSync(probe, "wx", 0o600)

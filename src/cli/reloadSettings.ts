@@ -3,7 +3,7 @@
 import { Cause, Effect, Queue, Semaphore } from "effect"
 import type { Reloaded, ReloadPreview } from "../manage/node/api.ts"
 import { type LoadedSettings, lostSettings, SettingsInvalid } from "../config/loadSettings.ts"
-import { onSignals } from "../platform/Signals.ts"
+import { onHangUp } from "../platform/Signals.ts"
 import type { Systemd } from "./systemd.ts"
 
 /**
@@ -13,7 +13,7 @@ import type { Systemd } from "./systemd.ts"
 export const collectHangUps = Effect.gen(function* () {
   const hangUps = yield* Queue.sliding<void>(1)
   yield* Effect.acquireRelease(
-    Effect.sync(() => onSignals(["SIGHUP"], () => void Queue.offerUnsafe(hangUps, undefined))),
+    Effect.sync(() => onHangUp(() => void Queue.offerUnsafe(hangUps, undefined))),
     (stopListening) => Effect.sync(stopListening)
   )
   return { hangUp: Queue.take(hangUps) }

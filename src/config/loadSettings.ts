@@ -2,6 +2,7 @@
 // Invariant: flags take precedence over the environment, the environment over the file, and the file over the defaults,
 // for each key separately.
 import { Data, Effect, FileSystem, Result } from "effect"
+import { isWindows } from "../platform/windows/isWindows.ts"
 import { bridgeWarnings } from "./bridgeWarnings.ts"
 import { decodeSettings, formatFault } from "./decodeSettings.ts"
 import { doubtfulVariables } from "./doubtfulVariables.ts"
@@ -47,8 +48,11 @@ export class SettingsInvalid extends Data.TaggedError("SettingsInvalid")<{ reado
   }
 }
 
-/** The files to try, in this order, if neither --config nor EMQTTD_CONFIG names one. It is fine if none exists. */
-export const usualFiles: ReadonlyArray<string> = ["emqttd.toml", "/etc/emqttd/emqttd.toml"]
+/**
+ * The files to try, in this order, if neither --config nor EMQTTD_CONFIG names one. It is fine if none exists. On Windows
+ * every user could create the directory /etc.
+ */
+export const usualFiles: ReadonlyArray<string> = ["emqttd.toml", ...isWindows ? [] : ["/etc/emqttd/emqttd.toml"]]
 
 /** The name and text of the settings file. Undefined if there is none. */
 export const settingsFile = Effect.fnUntraced(function* (given: string | undefined, environment: Environment) {

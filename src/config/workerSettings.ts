@@ -3,6 +3,7 @@
 // Invariants: the first worker uses the data directory itself, so a node keeps its data when it gets workers. Each
 // worker can compute the addresses of the others.
 import * as path from "node:path"
+import { isWindows } from "../platform/windows/isWindows.ts"
 import { clusterListensOn, nodeNameOf } from "./nodeAddresses.ts"
 import { type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"
@@ -67,6 +68,7 @@ const advertiseOf = ({ advertise }: ClusterSettings, worker: number): string => 
 
 /** Returns why the node cannot have workers, or undefined if it can. */
 export const workersFault = ({ cluster, listeners, node }: Settings): string | undefined => {
+  if (isWindows) return "node.workers: on Windows, processes cannot share the clients of a port; use one worker"
   const anyPort = listeners.find(({ address, enabled, port }) => enabled && port === 0 && !address.startsWith("unix:"))
   if (anyPort !== undefined) {
     return `node.workers: listeners.${anyPort.name}.port = 0 does not work with several processes; choose a port`

@@ -1,7 +1,7 @@
 // Sends an HTTP request over a socket file, as `emqttd ctl` does. serveOnSocket.ts is the other side.
 import { Effect } from "effect"
 import { type IncomingMessage, request as requestHttp } from "node:http"
-import { type SocketFileFailed, socketFileFailed } from "../platform/unixSocket.ts"
+import { connectToSocket, type SocketFileFailed, socketFileFailed } from "../platform/unixSocket.ts"
 
 /**
  * Sends one request over the socket file. Only path and query of the URL matter. The answer has its whole body. Event
@@ -12,35 +12,40 @@ export const requestHttpSocket = (
   url: URL,
   request: { readonly method: string; readonly headers: Readonly<Record<string, string>>; readonly body?: Uint8Array }
 ): Effect.Effect<Response, SocketFileFailed> =>
-  Effect.callback((resume) => {
-    const failed = (error: unknown) => resume(Effect.fail(socketFileFailed(path, error)))
-    const outgoing = requestHttp({
-      socketPath: path,
-      path: url.pathname + url.search,
-      method: request.method,
-      headers: { ...request.headers, host: "localhost", "content-length": request.body?.length ?? 0 },
-      agent: false
-    }, (incoming) => {
-      if (incoming.headers["content-type"] === "text/event-stream" || "content-disposition" in incoming.headers) {
-        return resume(Effect.succeed(
-          new Response(partsOf(incoming), { status: incoming.statusCode ?? 500, headers: headersOf(incoming) })
-        ))
-      }
-      const chunks: Array<Buffer> = []
-      incoming.on("data", (chunk: Buffer) => chunks.push(chunk))
-      incoming.on("error", failed)
-      incoming.on("end", () => {
-        const status = incoming.statusCode ?? 500
-        const empty = status === 204 || status === 304
-        resume(Effect.succeed(
-          new Response(empty ? null : Buffer.concat(chunks), { status, headers: headersOf(incoming) })
-        ))
+  Effect.flatMap(connectToSocket(path), (socket) =>
+    Effect.callback<Response, SocketFileFailed>((resume) => {
+      const failed = (error: unknown) => resume(Effect.fail(socketFileFailed(path, error)))
+      const outgoing = requestHttp({
+        createConnection: () => socket,
+        path: url.pathname + url.search,
+        method: request.method,
+        headers: {
+          ...request.headers,
+          host: "localhost",
+          connection: "close",
+          "content-length": request.body?.length ?? 0
+        }
+      }, (incoming) => {
+        if (incoming.headers["content-type"] === "text/event-stream" || "content-disposition" in incoming.headers) {
+          return resume(Effect.succeed(
+            new Response(partsOf(incoming), { status: incoming.statusCode ?? 500, headers: headersOf(incoming) })
+          ))
+        }
+        const chunks: Array<Buffer> = []
+        incoming.on("data", (chunk: Buffer) => chunks.push(chunk))
+        incoming.on("error", failed)
+        incoming.on("end", () => {
+          const status = incoming.statusCode ?? 500
+          const empty = status === 204 || status === 304
+          resume(Effect.succeed(
+            new Response(empty ? null : Buffer.concat(chunks), { status, headers: headersOf(incoming) })
+          ))
+        })
       })
-    })
-    outgoing.on("error", failed)
-    outgoing.end(request.body)
-    return Effect.sync(() => outgoing.destroy())
-  })
+      outgoing.on("error", failed)
+      outgoing.end(request.body)
+      return Effect.sync(() => outgoing.destroy())
+    }))
 
 /** The body of a streamed answer. If its reader cancels it, the connection closes. */
 const partsOf = (incoming: IncomingMessage): ReadableStream<Uint8Array> => {

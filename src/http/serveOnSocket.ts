@@ -2,6 +2,7 @@
 import { Effect, type Scope } from "effect"
 import { tcp } from "../platform/runtimeTcp.ts"
 import type { ListenFailed } from "../platform/Tcp.ts"
+import { listenPrivately } from "../platform/unixSocket.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
 import { HttpServer } from "./HttpServer.ts"
 
@@ -34,5 +35,5 @@ export const serveOnSocket = Effect.fnUntraced(function* (
     recognize: () => owner
   }, { limits, prefix: "", trustForwardedFor: false, admits: () => true })
   yield* Effect.addFinalizer(() => Effect.sync(() => server.closeAll()))
-  yield* tcp.listen({ address: `unix:${path}`, port: 0, backlog: 511, unixMode: 0o600 }, server)
+  yield* listenPrivately(tcp, path, server)
 })

@@ -4,6 +4,7 @@
 import { Data, Effect } from "effect"
 import { readFileSync, statSync } from "node:fs"
 import { decodePem } from "../config/decodeText.ts"
+import { sniEntry } from "../config/sections/listener.ts"
 import type { ListenerSettings } from "../config/Settings.ts"
 import { errorCode } from "../platform/errors.ts"
 import type { TlsCertificates } from "../platform/TlsContext.ts"
@@ -35,10 +36,9 @@ const read = Effect.fnUntraced(function* (setting: string, file: string): Effect
 
 const optional = (setting: string, file: string) => file === "" ? Effect.succeed(undefined) : read(setting, file)
 
-/** Splits `*.example.org=/etc/a.pem:/etc/a.key`. The settings have validated this form. */
+/** The settings have validated the form of the text. */
 const namedPair = (text: string) => {
-  const [serverName = "", files = ""] = text.split("=", 2)
-  const [certificate = "", key = ""] = files.split(":", 2)
+  const [, serverName = "", certificate = "", key = ""] = sniEntry.exec(text) ?? []
   return { serverName: serverName.trim(), certificate, key }
 }
 

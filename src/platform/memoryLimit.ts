@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs"
 import { totalmem } from "node:os"
 import { dirname, join } from "node:path"
+import { isWindows } from "./windows/isWindows.ts"
 
 const textOf = (file: string): string => {
   try {
@@ -39,4 +40,5 @@ const controlGroupLimit = (root: string): number => {
 }
 
 /** In bytes. `root` and `machine` are parameters for tests. */
-export const memoryLimit = (root = "/", machine = totalmem()): number => Math.min(machine, controlGroupLimit(root))
+export const memoryLimit = (root = "/", machine = totalmem()): number =>
+  isWindows ? machine : Math.min(machine, controlGroupLimit(root))

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs"
 
 /** Returns Infinity if the limit is unknown. */
 export const openFileLimit = (): number => {
+  if (process.platform !== "linux") return Infinity
   try {
     const line = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))
     return line?.[1] === undefined ? Infinity : Number(line[1])

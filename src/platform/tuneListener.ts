@@ -1,15 +1,18 @@
 // Calls libc to set two options of a listening socket that Bun does not offer: a backlog above 512, and TCP keep alive.
 // Accepted sockets inherit the keep alive.
 // Invariant: if this fails, the listener still works without these options.
+import { bunFfi } from "./bunFfi.ts"
 
 /** SOL_SOCKET and SO_KEEPALIVE, then TCP's idle time, interval and number of probes, for macOS and Linux. */
 const names = process.platform === "darwin"
   ? { level: 0xffff, keepAlive: 0x8, idle: 0x10, interval: 0x101, count: 0x102 }
   : { level: 1, keepAlive: 9, idle: 4, interval: 5, count: 6 }
 const IPPROTO_TCP = 6
-const libraries = process.platform === "darwin"
-  ? ["libc.dylib"]
-  : ["libc.so.6", "libc.musl-x86_64.so.1", "libc.musl-aarch64.so.1"]
+/** Other systems have other numbers. Windows would also search the working directory for these names. */
+const libraries = new Map([
+  ["darwin", ["libc.dylib"]],
+  ["linux", ["libc.so.6", "libc.musl-x86_64.so.1", "libc.musl-aarch64.so.1"]]
+]).get(process.platform) ?? []
 
 /** Number of probes after the idle time. Together they take as long as the idle time. */
 const probes = 5
@@ -19,9 +22,6 @@ export interface ListenerTuning {
   /** The idle time of TCP keep alive in ms; 0 or undefined = none. */
   readonly keepAliveMillis?: number | undefined
 }
-
-const isFfi = (module: object | undefined): module is typeof import("bun:ffi") =>
-  module !== undefined && "dlopen" in module
 
 const openLibc = (ffi: typeof import("bun:ffi")) => {
   for (const library of libraries) {
@@ -42,8 +42,10 @@ export const tuneListener = (
   listener: object | undefined,
   { backlog, keepAliveMillis = 0 }: ListenerTuning
 ): boolean => {
-  const ffi = process.versions["bun"] === undefined ? undefined : process.getBuiltinModule("bun:ffi")
-  if (listener === undefined || !("fd" in listener) || typeof listener.fd !== "number" || !isFfi(ffi)) return false
+  const ffi = bunFfi()
+  if (listener === undefined || !("fd" in listener) || typeof listener.fd !== "number" || ffi === undefined) {
+    return false
+  }
   const libc = openLibc(ffi)
   if (libc === undefined) return false
   const { fd } = listener

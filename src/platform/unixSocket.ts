@@ -1,18 +1,20 @@
 /**
  * Manages the file of a Unix socket. A killed process leaves its file behind, and no process can listen there until the
- * file is removed.
+ * file is removed. On Windows, a file that names a pipe stands in for a private socket (windows/pipeFile.ts).
  * Invariant: it only removes a socket on which no process listens, never another kind of file.
  */
 import { Data, Effect, type Scope } from "effect"
 import { chmodSync, lstatSync, rmSync, unlinkSync } from "node:fs"
-import { connect } from "node:net"
+import { connect, type Socket } from "node:net"
 import { isMainThread } from "node:worker_threads"
 import { errorCode, errorMessage } from "./errors.ts"
 import { listenFailed } from "./listenFailed.ts"
-import { ListenFailed, type TcpListenOptions, unixPath } from "./Tcp.ts"
+import { ListenFailed, type Tcp, type TcpHandlers, type TcpListenOptions, unixPath } from "./Tcp.ts"
+import { hasAccessLists, isPipeName } from "./windows/accessLists.ts"
+import { isWindows } from "./windows/isWindows.ts"
+import { connectToPipe, newPipeName, publishPipe } from "./windows/pipeFile.ts"
 
-/** Windows has named pipes instead, which neither runtime can open by a file path. */
-export const hasSocketFiles = process.platform !== "win32"
+export const hasPrivateSockets = !isWindows || hasAccessLists
 
 /** `code` is the system's error code, such as ECONNREFUSED. */
 export class SocketFileFailed extends Data.TaggedError("SocketFileFailed")<{
@@ -40,29 +42,39 @@ const maximumPathBytes = process.platform === "linux" ? 107 : 103
 export const socketFileFailed = (path: string, error: unknown): SocketFileFailed =>
   new SocketFileFailed({ path, code: errorCode(error) || errorMessage(error) })
 
+/** The caller has to close the socket. */
+export const connectToSocket = (path: string): Effect.Effect<Socket, SocketFileFailed> => {
+  if (isWindows) {
+    return Effect.tryPromise({
+      try: () => connectToPipe(path),
+      catch: (error) => socketFileFailed(path, error)
+    })
+  }
+  return Effect.callback((resume) => {
+    if (Buffer.byteLength(path) > maximumPathBytes) {
+      return resume(Effect.fail(new SocketFileFailed({ path, code: "ENAMETOOLONG" })))
+    }
+    const socket = connect(path)
+    socket.once("connect", () => resume(Effect.succeed(socket)))
+    socket.once("error", (error) => resume(Effect.fail(socketFileFailed(path, error))))
+    return Effect.sync(() => socket.destroy())
+  })
+}
+
 /**
  * Checks what is at the path: nothing, a stale socket on which no process listens, or a live one. Fails if it is
  * another kind of file, which the broker must not touch.
  */
 export const probeSocket = (path: string): Effect.Effect<"nothing" | "stale" | "alive", SocketFileFailed> =>
-  Effect.callback((resume) => {
-    if (Buffer.byteLength(path) > maximumPathBytes) {
-      return resume(Effect.fail(new SocketFileFailed({ path, code: "ENAMETOOLONG" })))
+  Effect.matchEffect(connectToSocket(path), {
+    onSuccess: (socket) => Effect.as(Effect.sync(() => socket.destroy()), "alive" as const),
+    onFailure: (failure): Effect.Effect<"nothing" | "stale", SocketFileFailed> => {
+      if (failure.code === "ENOENT") return Effect.succeed("nothing")
+      if (failure.code !== "ECONNREFUSED") return Effect.fail(failure)
+      // On Unix, a file that is not a socket also refuses the connection. It does not belong to the broker.
+      const isLeft = isWindows || isSocket(path)
+      return isLeft ? Effect.succeed("stale") : Effect.fail(new SocketFileFailed({ path, code: "ENOTSOCK" }))
     }
-    const socket = connect(path)
-    socket.once("connect", () => {
-      socket.destroy()
-      resume(Effect.succeed("alive"))
-    })
-    socket.once("error", (error) => {
-      const { code } = socketFileFailed(path, error)
-      if (code === "ENOENT") return resume(Effect.succeed("nothing"))
-      // A file that is not a socket also refuses the connection. It does not belong to the broker.
-      const isLeft = code === "ECONNREFUSED" && isSocket(path)
-      if (isLeft) return resume(Effect.succeed("stale"))
-      resume(Effect.fail(new SocketFileFailed({ path, code: code === "ECONNREFUSED" ? "ENOTSOCK" : code })))
-    })
-    return Effect.sync(() => socket.destroy())
   })
 
 const isSocket = (path: string): boolean => lstatSync(path, { throwIfNoEntry: false })?.isSocket() === true
@@ -96,13 +108,12 @@ export const onUnixPath = <A>(
   listen: Effect.Effect<A, ListenFailed, Scope.Scope>
 ): Effect.Effect<A, ListenFailed, Scope.Scope> => {
   const path = unixPath(options.address)
-  if (path === undefined) return listen
+  if (path === undefined || (isWindows && isPipeName(path))) return listen
+  const refuse = (detail: string) => new ListenFailed({ reason: "Other", address: options.address, port: 0, detail })
   return Effect.gen(function* () {
+    if (isWindows) return yield* refuse("the broker has no Unix sockets on Windows; use 127.0.0.1 and a port")
     const found = yield* attempt(options, () => lstatSync(path, { throwIfNoEntry: false }))
-    if (found !== undefined && !found.isSocket()) {
-      const detail = "this path exists and is not a socket"
-      return yield* new ListenFailed({ reason: "Other", address: options.address, port: 0, detail })
-    }
+    if (found !== undefined && !found.isSocket()) return yield* refuse("this path exists and is not a socket")
     if (found !== undefined) {
       const inUse = Object.assign(new Error("in use"), { code: "EADDRINUSE" })
       const state = yield* Effect.orElseSucceed(probeSocket(path), () => "stale")
@@ -122,3 +133,12 @@ export const onUnixPath = <A>(
     return listener
   })
 }
+
+/** Listens on a socket file that only this user and root can open, until the scope ends. */
+export const listenPrivately = Effect.fnUntraced(function* <S>(tcp: Tcp, path: string, handlers: TcpHandlers<S>) {
+  const options = { address: `unix:${path}`, port: 0, backlog: 511, unixMode: 0o600 }
+  if (!isWindows) return yield* Effect.asVoid(tcp.listen(options, handlers))
+  const pipe = newPipeName()
+  yield* tcp.listen({ ...options, address: `unix:${pipe}` }, handlers)
+  yield* Effect.acquireRelease(attempt(options, () => publishPipe(pipe, path)), (remove) => Effect.sync(remove))
+})

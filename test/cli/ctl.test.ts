@@ -296,7 +296,7 @@ describe("emqttd ctl", () => {
     })
     assert.deepStrictEqual([off.code, off.stderr], [
       69,
-      "emqttd: this node has no management socket, because admin.socket is empty or the system is Windows\n"
+      "emqttd: this node has no management socket, because admin.socket is empty\n"
     ])
   })
 

@@ -16,6 +16,7 @@ import {
 import { mostWorkers, workerDirectory, workersFile } from "../../config/workerSettings.ts"
 import { adminSocketPath } from "../../manage/server/socket.ts"
 import { readDataFile } from "../../platform/dataFiles.ts"
+import { hasPrivateSockets } from "../../platform/unixSocket.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 
 const needed: ReadonlyArray<Path> = [["node", "data_dir"], ["admin", "socket"]]
@@ -68,6 +69,8 @@ export const socketsOf = Effect.fnUntraced(function* (settings: Settings) {
   )
   if (first !== undefined) return [first, ...others] as const
   return yield* exitWith(ExitCode.Unavailable, [
-    "emqttd: this node has no management socket, because admin.socket is empty or the system is Windows"
+    `emqttd: this node has no management socket, because ${
+      hasPrivateSockets ? "admin.socket is empty" : "it needs Bun on Windows"
+    }`
   ])
 })

@@ -6,6 +6,8 @@ import { randomBytes } from "node:crypto"
 import { constants, type Stats } from "node:fs"
 import { lstat, open, rename, rm } from "node:fs/promises"
 import { basename, join, resolve } from "node:path"
+import { isOwnFile, keepPrivate } from "../../platform/windows/accessLists.ts"
+import { isWindows } from "../../platform/windows/isWindows.ts"
 
 /** The attributes of a file that this process has just written, as the file system reports them. */
 export type WrittenAs = Pick<Stats, "dev" | "uid" | "mode">
@@ -27,7 +29,7 @@ const textPattern = /^[0-9a-f]{64}\n$/
  * counts as this user's if it has the same attributes as the file that this node has written.
  */
 const isOwn = (found: Stats, writtenAs: WrittenAs | undefined): boolean =>
-  process.geteuid === undefined || (found.uid === process.geteuid() && (found.mode & 0o077) === 0) ||
+  (found.uid === process.geteuid?.() && (found.mode & 0o077) === 0) ||
   (found.dev === writtenAs?.dev && found.uid === writtenAs.uid && found.mode === writtenAs.mode)
 
 /** Returns undefined if there is no such file, or if no node of this user has written it. */
@@ -42,7 +44,8 @@ export const readLocalSecret = async (file: string, writtenAs?: WrittenAs): Prom
   if (opened === undefined) return undefined
   try {
     const found = await opened.stat()
-    if (!found.isFile() || !isOwn(found, writtenAs) || found.size !== secretBytes * 2 + 1) return undefined
+    if (!found.isFile() || found.size !== secretBytes * 2 + 1) return undefined
+    if (!(isWindows ? isOwnFile(file) : isOwn(found, writtenAs))) return undefined
     const text = await opened.readFile("latin1")
     return textPattern.test(text) ? text.trimEnd() : undefined
   } catch {
@@ -55,6 +58,7 @@ export const readLocalSecret = async (file: string, writtenAs?: WrittenAs): Prom
 const writeNew = async (file: string, text: string): Promise<WrittenAs> => {
   const opened = await open(file, "wx", 0o600)
   try {
+    keepPrivate(file)
     await opened.writeFile(text)
     await opened.sync()
     const { dev, mode, uid } = await opened.stat()

@@ -3,6 +3,7 @@
 import { lstatSync, realpathSync } from "node:fs"
 import * as path from "node:path"
 import { errorCode } from "../../platform/errors.ts"
+import { isWindows } from "../../platform/windows/isWindows.ts"
 import type { FileUse } from "../settingCodecs.ts"
 
 export const filesFolderName = "files"
@@ -15,8 +16,13 @@ export const uploadKind = "upload"
 /** The name of an upload ends with a digest of its content. */
 export const isUploadName = (name: string): boolean => /^[A-Za-z0-9][\w.-]{0,63}-[0-9a-f]{12}\.pem$/.test(name)
 
+/** Windows takes these names for devices, and ignores a dot or a space at the end of a name. */
+const specialOnWindows = /^(?:con|prn|aux|nul|com\d|lpt\d)(?:\.|$)|[. ]$/i
+
+const isPlainName = (name: string): boolean => !/^\.{0,2}$/.test(name) && !(isWindows && specialOnWindows.test(name))
+
 const isPlainPath = (given: string): boolean =>
-  given.length <= 255 && !/[\\:]/.test(given) && given.split("/").every((part) => !/^\.{0,2}$/.test(part))
+  given.length <= 255 && !/[\\:]/.test(given) && given.split("/").every(isPlainName)
 
 /** Resolves the links of the part that exists. Throws for a link that leads nowhere, because a write would follow it. */
 const realPath = (file: string): string =>

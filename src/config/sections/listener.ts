@@ -41,7 +41,8 @@ export const listenAddress: ValueCodec<string> = {
 }
 const unixMode = text(`octal permissions, as in "0660"`, (value) => /^0?[0-7]{3}$/.test(value))
 const mountPoint = text("a topic of at most 1,024 bytes without + and #, not beginning with $", isMountpoint)
-const sniEntry = /^([^=]+)=([^:]+):([^:]+)$/
+/** Splits `*.example.org=/etc/a.pem:/etc/a.key`. A path may begin with a drive of Windows. */
+export const sniEntry = /^([^=]+)=((?:[a-z]:[\\/])?[^:]+):((?:[a-z]:[\\/])?[^:]+)$/i
 const sniCertificates: ValueCodec<ReadonlyArray<string>> = {
   ...textList(`"server name=certificate file:key file"`, (value) => sniEntry.test(value)),
   use: {

@@ -7,7 +7,7 @@ import * as path from "node:path"
 import type { Settings } from "../../config/Settings.ts"
 import { serveOnSocket } from "../../http/serveOnSocket.ts"
 import type { Supervisor } from "../../otp/Supervisor.ts"
-import { hasSocketFiles, probeSocket, removeSocket } from "../../platform/unixSocket.ts"
+import { hasPrivateSockets, probeSocket, removeSocket } from "../../platform/unixSocket.ts"
 import { lazyApi } from "./lazyApi.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
 import { socketCaller } from "./socketCaller.ts"
@@ -20,7 +20,7 @@ export class AdminSocketUnusable extends Data.TaggedError("AdminSocketUnusable")
  * node has no socket.
  */
 export const adminSocketPath = ({ admin, node }: Settings): string | undefined =>
-  admin.socket === "" || !hasSocketFiles ? undefined : path.resolve(node.dataDir, admin.socket)
+  admin.socket === "" || !hasPrivateSockets ? undefined : path.resolve(node.dataDir, admin.socket)
 
 const unusable = ({ message }: { readonly message: string }) =>
   new AdminSocketUnusable({

@@ -2,6 +2,7 @@
 // file is read in several turns, so clients do not wait.
 import { Effect, FileSystem } from "effect"
 import { readTextFile } from "../../../config/readTextFile.ts"
+import { isWindows } from "../../../platform/windows/isWindows.ts"
 import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
 import { type FileFault, type LineParser, linesOfFile } from "./passwordFileParser.ts"
 
@@ -34,6 +35,8 @@ export const readLineFile = Effect.fnUntraced(function* <A extends { readonly fa
 
 /** Says whether every user of the machine may read the file. False if that cannot be found out. */
 export const isReadableByAll = Effect.fnUntraced(function* (path: string) {
+  // Windows reports the same mode for all files.
+  if (isWindows) return false
   const fs = yield* FileSystem.FileSystem
   return yield* fs.stat(path).pipe(
     Effect.map(({ mode }) => (mode & 0o004) !== 0),
