@@ -6,6 +6,7 @@ const groups = {
   "browsers and packages": [
     "dashboard/{fiveJobs,forms,topicView,operator,page}",
     "e2e/websocket",
+    "helm/*",
     "release/*",
     "web/dashboard"
   ],
