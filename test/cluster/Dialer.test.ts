@@ -50,6 +50,19 @@ describe("Dialer", () => {
     assert.deepStrictEqual(tries.slice(0, 6), [100, 200, 400, 800, 1_000, 1_000])
   })
 
+  it("does not call itself again and again if it has the address of a dead member", () => {
+    const { calls, dialer, last } = make("m")
+    dialer.member("z", at("reused"), 0)
+    dialer.tick(0)
+    last().name = "m"
+    dialer.reached(last(), 0)
+    dialer.tick(29_000)
+    assert.deepStrictEqual(calls, ["reused"])
+    dialer.member("z", at("new"), 29_000)
+    dialer.tick(29_000)
+    assert.deepStrictEqual(calls, ["reused", "new"])
+  })
+
   it("reports a reason only once, until it changes or there was a link", () => {
     const { dialer, last } = make()
     dialer.add([at("a")], 0)

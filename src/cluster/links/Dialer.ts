@@ -126,7 +126,9 @@ export class Dialer {
     this.over(target)
     target.failures = 0
     target.lastReason = ""
-    target.nextAt = target.isMember ? now + firstMillis : now + this.options.recheckMillis
+    // This node can have got the address of a dead member, as pods in Kubernetes do.
+    const isOtherMember = target.isMember && target.name !== this.options.self
+    target.nextAt = now + (isOtherMember ? firstMillis : this.options.recheckMillis)
   }
 
   tick(now: number): void {
