@@ -2,30 +2,22 @@
 // The command `emqttd` of the npm package. It runs the broker on the Bun that npm has installed with the package, and passes on arguments, signals and the exit
 // status. It is plain JavaScript because Node.js starts it.
 import { spawn } from "node:child_process"
-import { existsSync, readdirSync, statSync } from "node:fs"
-import { createRequire } from "node:module"
+import { existsSync } from "node:fs"
 import { constants } from "node:os"
-import path from "node:path"
 import { fileURLToPath } from "node:url"
+import { findBun } from "./findBun.js"
 
-const main = fileURLToPath(new URL("../../src/main.ts", import.meta.url))
-/** What the broker listens for. */
+const main = fileURLToPath(new URL("../../dist/npm/main.js", import.meta.url))
+/** The broker listens for these signals. */
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"]
 
-/** Package managers that run no install scripts leave a small text in the place of the program. */
-const isProgram = (file) => existsSync(file) && statSync(file).size > 1_000_000
+const unavailable = (reason) => {
+  console.error(`emqttd: ${reason}`)
+  process.exit(69)
+}
 
-/** The program stands in the package `bun`, or, without its install script, in the package of this platform. */
-const findBun = () => {
-  const folder = path.dirname(createRequire(import.meta.url).resolve("bun/package.json"))
-  const programs = [path.join(folder, "bin", "bun.exe")]
-  for (const platforms of [path.join(folder, "..", "@oven"), path.join(folder, "node_modules", "@oven")]) {
-    if (!existsSync(platforms)) continue
-    for (const name of readdirSync(platforms)) {
-      programs.push(path.join(platforms, name, "bin", "bun"), path.join(platforms, name, "bin", "bun.exe"))
-    }
-  }
-  return programs.find(isProgram)
+if (!existsSync(main)) {
+  unavailable("the package was not built. Install it from git without --ignore-scripts, or install the file of a release.")
 }
 
 if (process.versions.bun !== undefined) {
@@ -34,8 +26,7 @@ if (process.versions.bun !== undefined) {
 } else {
   const program = findBun()
   if (program === undefined) {
-    console.error("emqttd: Bun, which runs the broker, is missing. Install the package again without --omit=optional.")
-    process.exit(69)
+    unavailable("Bun, which runs the broker, is missing. Install the package again without --omit=optional.")
   }
   const args = [main, ...process.argv.slice(2)]
   // Newer releases of Node.js can put the broker in the place of this process.

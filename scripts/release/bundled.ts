@@ -1,8 +1,24 @@
-// Lists the packages of package-lock.json that are part of the executable. sbom.ts and licences.ts use the list.
+// Lists the packages of package-lock.json that are part of the executable and of the npm package. sbom.ts and
+// licences.ts use the list.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { root } from "./compile.ts"
 import { licenceTexts } from "./licenceTexts.ts"
+
+/** The packages that src/ imports. package.json has them among the development tools, because no user installs them. */
+export const libraries: ReadonlyArray<string> = [
+  "@effect/platform-node",
+  "@effect/sql-pg",
+  "@redis/client",
+  "bcryptjs",
+  "effect",
+  "jose",
+  "ldapts",
+  "mqtt-packet",
+  "mysql2",
+  "preact",
+  "uplot"
+]
 
 export interface BundledPackage {
   readonly name: string
@@ -20,8 +36,6 @@ interface LockedPackage {
   readonly version?: string
   readonly license?: string
   readonly integrity?: string
-  readonly dev?: boolean
-  readonly peer?: boolean
   readonly dependencies?: { readonly [name: string]: string }
 }
 
@@ -31,25 +45,36 @@ const licenseTextIn = (folder: string): string | undefined => {
   return file === undefined ? undefined : fs.readFileSync(path.join(folder, file), "utf8").trim()
 }
 
-/**
- * Leaves out development tools, types and peer dependencies that are not installed. It also leaves out Bun's npm package,
- * because the compiled file has Bun as its runtime.
- */
+type LockedPackages = { readonly [folder: string]: LockedPackage }
+
+/** Finds the folder of a package as an import in the folder `from` would. */
+const folderOf = (locked: LockedPackages, name: string, from: string): string => {
+  const folder = path.posix.join(from, "node_modules", name)
+  if (folder in locked) return folder
+  if (from === "") throw new Error(`package-lock.json has no package ${name}`)
+  return folderOf(locked, name, from.slice(0, from.lastIndexOf("node_modules/")))
+}
+
+/** The libraries and all that they depend on, without packages of types. */
 export const bundledPackages = (): ReadonlyArray<BundledPackage> => {
-  const lock = JSON.parse(fs.readFileSync(path.join(root, "package-lock.json"), "utf8")) as {
-    readonly packages: { readonly [folder: string]: LockedPackage }
+  const { packages } = JSON.parse(fs.readFileSync(path.join(root, "package-lock.json"), "utf8")) as {
+    readonly packages: LockedPackages
   }
-  return Object.entries(lock.packages).flatMap(([folder, locked]): ReadonlyArray<BundledPackage> => {
+  const folders = new Set(libraries.map((name) => folderOf(packages, name, "")))
+  for (const folder of folders) {
+    for (const name of Object.keys(packages[folder]?.dependencies ?? {})) {
+      if (!name.startsWith("@types/")) folders.add(folderOf(packages, name, folder))
+    }
+  }
+  return Object.entries(packages).filter(([folder]) => folders.has(folder)).map(([folder, locked]) => {
     const name = folder.replace(/^.*node_modules\//, "")
-    const isTool = locked.dev === true || name.startsWith("@types/") || name === "bun" || name.startsWith("@oven/")
-    if (folder === "" || isTool || locked.peer === true) return []
-    return [{
+    return {
       name,
       version: locked.version ?? "",
       license: locked.license ?? "",
       integrity: locked.integrity ?? "",
       dependencies: Object.keys(locked.dependencies ?? {}),
       licenseText: licenseTextIn(path.join(root, folder)) ?? licenceTexts.get(name)
-    }]
+    }
   })
 }

@@ -5,12 +5,13 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import packageJson from "../../package.json" with { type: "json" }
 import { archiveName, sourceDate, writeArchive } from "./archive.ts"
-import { bundledPackages } from "./bundled.ts"
+import { bundledPackages, libraries } from "./bundled.ts"
 import { checksumsOf } from "./checksums.ts"
 import { compile, root } from "./compile.ts"
 import { executableKind } from "./executableKind.ts"
 import { formulaOf } from "./formula.ts"
 import { licencesOf } from "./licences.ts"
+import { packNpmPackage } from "./npm/packNpmPackage.ts"
 import { writePackages } from "./packages.ts"
 import { papers, writePapers } from "./papers.ts"
 import { bunVersion, runtimeOf } from "./runtimes.ts"
@@ -66,7 +67,7 @@ const release = async (chosen: ReadonlyArray<Target>): Promise<void> => {
     version,
     license: packageJson.license,
     bunVersion,
-    dependencies: Object.keys(packageJson.dependencies),
+    dependencies: libraries,
     at: new Date(sourceDate() * 1000).toISOString()
   }, packages)
   fs.writeFileSync(path.join(folder, `emqttd-${version}.cdx.json`), JSON.stringify(sbom, null, 2) + "\n")
@@ -74,6 +75,7 @@ const release = async (chosen: ReadonlyArray<Target>): Promise<void> => {
   const formula = formulaOf(version, checksumsOf(folder))
   if (formula !== undefined) fs.writeFileSync(path.join(folder, "emqttd.rb"), formula)
   for (const target of chosen) await linuxPackages(target)
+  console.log(path.basename(packNpmPackage(folder)))
   fs.copyFileSync(path.join(root, "scripts/install.sh"), path.join(folder, "install.sh"))
   fs.writeFileSync(path.join(folder, "SHA256SUMS"), checksumsOf(folder))
   console.log(read("dist/release/SHA256SUMS").trimEnd())

@@ -144,10 +144,13 @@ class Handshakes {
 const under = (socket: object): object =>
   "_parent" in socket && typeof socket._parent === "object" && socket._parent !== null ? socket._parent : socket
 
-/** Turns "error:100000c0:SSL routines:OPENSSL_internal:PEER_DID_NOT_RETURN_A_CERTIFICATE" into readable words. */
+/**
+ * Turns "error:100000c0:SSL routines:OPENSSL_internal:PEER_DID_NOT_RETURN_A_CERTIFICATE" into readable words. Node.js
+ * has more fields before and after these.
+ */
 const reasonOf = (error: unknown): string => {
   const text = errorMessage(error)
-  const name = /^error:[0-9a-f]+:SSL routines:[^:]*:(\w+)$/i.exec(text)?.[1]
+  const name = /\berror:[0-9a-f]+:SSL routines:[^:]*:([^:]+)/i.exec(text)?.[1]
   return name === undefined ? text : name.toLowerCase().replaceAll("_", " ")
 }
 

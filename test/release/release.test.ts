@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import packageJson from "../../package.json" with { type: "json" }
-import { bundledPackages } from "../../scripts/release/bundled.ts"
+import { bundledPackages, libraries } from "../../scripts/release/bundled.ts"
 import { executableKind } from "../../scripts/release/executableKind.ts"
 import { licencesOf } from "../../scripts/release/licences.ts"
 import { sbomOf } from "../../scripts/release/sbom.ts"
@@ -61,8 +61,10 @@ describe("what is inside", () => {
   const names = packages.map(({ name }) => name)
 
   it("are the dependencies and theirs, and no development tools", () => {
-    for (const name of Object.keys(packageJson.dependencies)) assert.include(names, name)
-    for (const name of Object.keys(packageJson.devDependencies)) assert.notInclude(names, name)
+    for (const name of libraries) assert.include(names, name)
+    assert.include(names, "iconv-lite") // of mysql2
+    const tools = Object.keys(packageJson.devDependencies).filter((name) => !libraries.includes(name))
+    for (const name of tools) assert.notInclude(names, name)
     assert.deepStrictEqual(names.filter((name) => name.startsWith("@types/")), [])
   })
 
@@ -80,7 +82,7 @@ describe("what is inside", () => {
       version: "1.0.0",
       license: "MIT",
       bunVersion: "1.2.3",
-      dependencies: Object.keys(packageJson.dependencies),
+      dependencies: libraries,
       at: "2026-01-01T00:00:00.000Z"
     }, packages)))
     assert.deepStrictEqual([sbom.bomFormat, sbom.specVersion, sbom.version], ["CycloneDX", "1.5", 1])
@@ -92,8 +94,11 @@ describe("what is inside", () => {
     const dependencies: ReadonlyArray<{ ref: string; dependsOn: ReadonlyArray<string> }> = sbom.dependencies
     assert.deepStrictEqual(dependencies.map(({ ref }) => ref), references)
     for (const { dependsOn } of dependencies) for (const reference of dependsOn) assert.include(references, reference)
-    assert.include(dependencies[0]?.dependsOn ?? [], `pkg:npm/effect@${packageJson.dependencies.effect}`)
-    assert.include(references, `pkg:npm/%40effect/platform-node@${packageJson.dependencies["@effect/platform-node"]}`)
+    assert.include(dependencies[0]?.dependsOn ?? [], `pkg:npm/effect@${packageJson.devDependencies.effect}`)
+    assert.include(
+      references,
+      `pkg:npm/%40effect/platform-node@${packageJson.devDependencies["@effect/platform-node"]}`
+    )
     for (const { hashes, type } of sbom.components) {
       if (type === "library") assert.match(hashes[0].content, /^[0-9a-f]{128}$/)
     }

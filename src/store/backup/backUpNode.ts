@@ -1,8 +1,9 @@
 // Writes the SQLite stores of a node's workers into one backup, as of one moment. The node may be running.
 import { Effect } from "effect"
 import * as fs from "node:fs"
-import { backup, type DatabaseSync } from "node:sqlite"
+import type { DatabaseSync } from "node:sqlite"
 import type { Settings } from "../../config/Settings.ts"
+import { sqlite } from "../../platform/sqlite.ts"
 import { attempt, failureOf, openDatabase, openSnapshots } from "../sqlite/openReader.ts"
 import { isInUse } from "../sqlite/takeLock.ts"
 import { isEmpty } from "../transfer/emptyStore.ts"
@@ -38,7 +39,7 @@ const addSnapshot = Effect.fnUntraced(
   function* (bundle: Bundle, store: WorkerStore, snapshot: DatabaseSync, to: string) {
     const copy = yield* temporaryFile(`${to}.part`, to)
     // VACUUM INTO cannot copy a snapshot.
-    yield* Effect.tryPromise({ try: () => backup(snapshot, copy), catch: failureOf(`${store.file} to ${to}`) })
+    yield* Effect.tryPromise({ try: () => sqlite().backup(snapshot, copy), catch: failureOf(`${store.file} to ${to}`) })
     const handle = yield* Effect.acquireRelease(
       attempt(to, () => fs.openSync(copy, "r")),
       (handle) => Effect.sync(() => fs.closeSync(handle))

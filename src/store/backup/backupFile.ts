@@ -9,9 +9,10 @@
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { DatabaseSync } from "node:sqlite"
+import type { DatabaseSync } from "node:sqlite"
 import { mostWorkers } from "../../config/workerSettings.ts"
 import { syncFolder } from "../../platform/dataFiles.ts"
+import { newDatabase } from "../../platform/sqlite.ts"
 import { storeFailure } from "../Engine.ts"
 import { StoreTrouble } from "../sqlite/failures.ts"
 import { attempt } from "../sqlite/openReader.ts"
@@ -51,7 +52,7 @@ const beginBackup = Effect.fnUntraced(function* (to: string) {
   const unfinished = yield* temporaryFile(`${to}.unfinished`, to)
   const finish = (wasInUse: boolean) =>
     attempt(to, () => {
-      const database = new DatabaseSync(unfinished)
+      const database = newDatabase(unfinished)
       try {
         database.exec(`CREATE TABLE backup(in_use INTEGER NOT NULL); INSERT INTO backup VALUES(${Number(wasInUse)})`)
       } finally {
@@ -79,7 +80,7 @@ export const beginBundle = Effect.fnUntraced(function* (to: string) {
     isOpen = false
   }
   const database = yield* Effect.acquireRelease(
-    attempt(to, () => new DatabaseSync(unfinished)),
+    attempt(to, () => newDatabase(unfinished)),
     (database) => Effect.sync(() => close(database))
   )
   const insert = yield* attempt(to, () => {
@@ -111,7 +112,7 @@ export interface Backup {
 export const openBackup = Effect.fnUntraced(function* (file: string) {
   if (!fs.existsSync(file)) return yield* Effect.fail(storeFailure("other", `${file}: there is no store`))
   const database = yield* Effect.acquireRelease(
-    attempt(file, () => new DatabaseSync(file, { readOnly: true })),
+    attempt(file, () => newDatabase(file, { readOnly: true })),
     (database) => Effect.sync(() => database.close())
   )
   return yield* attempt(file, (): Backup => {

@@ -3,9 +3,10 @@
 // Invariant: it holds the broker's commits back for `holdMillis` at most, whatever becomes of the caller.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { backup, DatabaseSync } from "node:sqlite"
+import type { DatabaseSync } from "node:sqlite"
 import { parentPort, workerData } from "node:worker_threads"
 import { createFreshDataFile } from "../../platform/dataFiles.ts"
+import { newDatabase, sqlite } from "../../platform/sqlite.ts"
 import { StoreTrouble, troubleOf } from "../sqlite/failures.ts"
 import { beginSnapshot, holdCommits } from "../sqlite/snapshots.ts"
 import type { CopyJob, CopyOrder, CopyReport } from "./LiveCopy.ts"
@@ -53,7 +54,7 @@ const takeSnapshot = async (database: DatabaseSync): Promise<void> => {
 
 const copy = async (): Promise<void> => {
   requireRoom()
-  const database = new DatabaseSync(file, { readOnly: true })
+  const database = newDatabase(file, { readOnly: true })
   try {
     database.exec("PRAGMA busy_timeout = 1000")
     report({ _tag: "Prepared" })
@@ -61,7 +62,7 @@ const copy = async (): Promise<void> => {
     await takeSnapshot(database)
     report({ _tag: "Released" })
     createFreshDataFile(to)
-    await backup(database, to)
+    await sqlite().backup(database, to)
   } finally {
     database.close()
   }

@@ -2,11 +2,11 @@
 // Invariant: a secret becomes ********, which no node applies. So a restored node names the missing secrets, and does not
 // run with other settings in silence.
 import { Effect } from "effect"
-import { DatabaseSync } from "node:sqlite"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { recordOf, revisionKind, revisionOf } from "../../config/stored/Revision.ts"
 import { withoutSecrets } from "../../config/stored/shownValues.ts"
 import { hasPrivateKey } from "../../platform/pem.ts"
+import { newDatabase } from "../../platform/sqlite.ts"
 import { eachRecord } from "../eachRecord.ts"
 import { type Changes, noChanges } from "../Engine.ts"
 import { defaultLimits } from "../log/limits.ts"
@@ -48,7 +48,7 @@ export const removeSecrets = (file: string): void => {
   if (records.length === 0) return
   replace(file, records)
   // Free pages have former records, and those rows are kept that were once damaged.
-  const database = new DatabaseSync(file)
+  const database = newDatabase(file)
   try {
     database.exec("DELETE FROM damaged WHERE from_table IN ('log', 'record')")
     database.exec("PRAGMA journal_mode = OFF; VACUUM; PRAGMA journal_mode = WAL")

@@ -5,10 +5,10 @@
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { DatabaseSync } from "node:sqlite"
 import type { Settings } from "../../config/Settings.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { createDataFolder, createFreshDataFile, syncFolder } from "../../platform/dataFiles.ts"
+import { newDatabase } from "../../platform/sqlite.ts"
 import { eachSession } from "../eachSession.ts"
 import { growingChanges } from "../Engine.ts"
 import { attempt } from "../sqlite/openReader.ts"
@@ -80,7 +80,7 @@ const prepare = Effect.fnUntraced(function* (backup: Backup, worker: number, fil
     removeDatabase(prepared)
     createFreshDataFile(prepared, "", fs.statSync(file, { throwIfNoEntry: false }))
     backup.extract(worker, prepared)
-    const database = new DatabaseSync(prepared)
+    const database = newDatabase(prepared)
     try {
       requireStore(database, file)
       database.exec("DROP TABLE IF EXISTS backup")

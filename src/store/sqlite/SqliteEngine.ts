@@ -5,7 +5,7 @@ import { Effect } from "effect"
 import * as path from "node:path"
 import { Worker } from "node:worker_threads"
 import type { LogSink } from "../../metrics/EventLog.ts"
-import { missingSqlite } from "../../platform/missingSqlite.ts"
+import { missingSqlite } from "../../platform/sqlite.ts"
 import { threadUrl } from "../../platform/threadUrl.ts"
 import { invariant } from "../../otp/invariant.ts"
 import {
@@ -154,8 +154,10 @@ class SqliteEngine extends PageReader implements Engine {
 /** When the scope ends, the database is closed, and SQLite moves its log into the database file. */
 export const openSqlite = (options: SqliteOptions): OpenEngine =>
   Effect.gen(function* () {
-    if (missingSqlite !== undefined) {
-      return yield* Effect.fail(storeFailure("other", `store ${options.file}: ${missingSqlite}`))
+    const missing = missingSqlite()
+    if (missing !== undefined) {
+      const advice = `Upgrade it, or set store.engine to "memory" or "postgres"`
+      return yield* Effect.fail(storeFailure("other", `store ${options.file}: ${missing}. ${advice}`))
     }
     const { limits = defaultLimits } = options
     const maxBytes = options.maxBytes || Infinity

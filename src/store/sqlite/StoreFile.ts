@@ -3,7 +3,8 @@
 // Invariant: while it is open, no other process can open the same file for writing. The lock file beside it ensures
 // that.
 import * as fs from "node:fs"
-import { DatabaseSync } from "node:sqlite"
+import type { DatabaseSync } from "node:sqlite"
+import { newDatabase } from "../../platform/sqlite.ts"
 import type { StoredHighest } from "../Engine.ts"
 import { LogStore, type Read, type ReadAnswer } from "../log/LogStore.ts"
 import { type Damaged, runNow } from "../log/Tables.ts"
@@ -58,7 +59,7 @@ export class StoreFile {
     try {
       requireNoRestore(options)
       ownerOnly(options.file)
-      this.database = new DatabaseSync(options.file)
+      this.database = newDatabase(options.file)
       this.guarded(() => {})
     } catch (error) {
       this.lock.close()
@@ -237,7 +238,7 @@ export class StoreFile {
         damaged_file_kept: kept
       })
     } finally {
-      this.database = new DatabaseSync(this.options.file)
+      this.database = newDatabase(this.options.file)
     }
     return this.settled(work)
   }

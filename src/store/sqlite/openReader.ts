@@ -1,7 +1,8 @@
 // Opens databases for a command. Each gets one read-only connection on the caller's thread, in one transaction.
 import { Effect } from "effect"
 import * as fs from "node:fs"
-import { DatabaseSync } from "node:sqlite"
+import type { DatabaseSync } from "node:sqlite"
+import { newDatabase } from "../../platform/sqlite.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import type { OpenReader } from "../StoreReader.ts"
 import { LogStore } from "../log/LogStore.ts"
@@ -30,7 +31,7 @@ export const openDatabase = (file: string, readOnly: boolean) =>
       Effect.suspend(() =>
         fs.existsSync(file) ? Effect.void : Effect.fail(storeFailure("other", `${file}: there is no store`))
       ),
-      attempt(file, () => new DatabaseSync(file, { readOnly }))
+      attempt(file, () => newDatabase(file, { readOnly }))
     ),
     (database) => Effect.ignore(attempt(file, () => database.close()))
   ).pipe(

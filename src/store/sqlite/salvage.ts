@@ -3,9 +3,10 @@
 // backwards until it meets the damage.
 // Invariant: only rows with a correct checksum are copied; others go to the table `damaged`. The old file is never
 // changed.
-import { DatabaseSync, type SQLInputValue } from "node:sqlite"
+import type { DatabaseSync, SQLInputValue } from "node:sqlite"
 import * as fs from "node:fs"
 import { createFreshDataFile } from "../../platform/dataFiles.ts"
+import { newDatabase } from "../../platform/sqlite.ts"
 import { recordsIn } from "../log/checksums.ts"
 import { countUser } from "../log/Queues.ts"
 import { contentOf, openExchange } from "./checksum.ts"
@@ -105,7 +106,7 @@ export const salvage = (options: OpenOptions, stamp: string): Salvaged => {
   for (const ending of endings) fs.rmSync(unfinished + ending, { force: true })
   createFreshDataFile(unfinished, "", fs.statSync(kept, { throwIfNoEntry: false }))
   const from = openDamaged(kept)
-  const to = new DatabaseSync(unfinished)
+  const to = newDatabase(unfinished)
   const result = { kept, rows: 0, damaged: 0, gaps: 0 }
   try {
     const isOld = from !== undefined && isThere(from, "delivery")
@@ -153,7 +154,7 @@ const openDamaged = (kept: string): DatabaseSync | undefined => {
     let database: DatabaseSync | undefined
     try {
       if (repaired) repairHeader(kept)
-      database = new DatabaseSync(repaired ? `${kept}.header` : kept)
+      database = newDatabase(repaired ? `${kept}.header` : kept)
       database.prepare("SELECT count(*) FROM sqlite_schema").get()
       return database
     } catch {

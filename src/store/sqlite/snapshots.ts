@@ -2,7 +2,8 @@
 // snapshots of different moments could all miss one of them.
 // Invariant: the commits of all stores are held back until each store has its snapshot. The snapshots together then show
 // what a power failure at that moment would have left, and a cluster recovers from that.
-import { DatabaseSync } from "node:sqlite"
+import type { DatabaseSync } from "node:sqlite"
+import { newDatabase } from "../../platform/sqlite.ts"
 import { troubleOf } from "./failures.ts"
 
 /** How long a commit of the broker may take before `holdCommits` gives up, in ms. */
@@ -10,7 +11,7 @@ const patienceMillis = 1_500
 
 /** The broker's commits wait until the returned connection is closed, or until this process ends. */
 export const holdCommits = (file: string): DatabaseSync => {
-  const hold = new DatabaseSync(file)
+  const hold = newDatabase(file)
   // A busy broker leaves only short gaps between its commits. SQLite's own waiting would look for one too rarely.
   for (const deadline = performance.now() + patienceMillis;;) {
     try {

@@ -1,7 +1,8 @@
 // Ensures that only one broker uses a directory. The broker that holds the lock file may write to the database.
 import * as fs from "node:fs"
-import { DatabaseSync } from "node:sqlite"
+import type { DatabaseSync } from "node:sqlite"
 import { checkDataFile, createDataFile } from "../../platform/dataFiles.ts"
+import { newDatabase } from "../../platform/sqlite.ts"
 import { StoreTrouble, troubleOf, troubleOpening } from "./failures.ts"
 import type { OpenOptions } from "./protocol.ts"
 
@@ -22,7 +23,7 @@ export const takeLock = ({ file, name }: Pick<OpenOptions, "file" | "name">): Da
   let lock: DatabaseSync | undefined
   try {
     prepareLockFile(`${file}.lock`)
-    lock = new DatabaseSync(`${file}.lock`)
+    lock = newDatabase(`${file}.lock`)
     lock.exec("PRAGMA busy_timeout = 0; BEGIN EXCLUSIVE")
     return lock
   } catch (error) {
@@ -40,7 +41,7 @@ export const takeLock = ({ file, name }: Pick<OpenOptions, "file" | "name">): Da
 /** True if a broker holds the lock. */
 export const isInUse = (file: string): boolean => {
   if (!fs.existsSync(`${file}.lock`)) return false
-  const lock = new DatabaseSync(`${file}.lock`, { readOnly: true })
+  const lock = newDatabase(`${file}.lock`, { readOnly: true })
   try {
     lock.prepare("PRAGMA schema_version").get()
     return false

@@ -1,0 +1,24 @@
+// The only way to node:sqlite. Not every runtime has this module, so an import would stop code that never uses it.
+import type * as Sqlite from "node:sqlite"
+import { runtimeName } from "./runtimeName.ts"
+
+const lack = `SQLite needs node:sqlite of Node.js 22.17, Bun 1.4 or later, but this is ${runtimeName}`
+
+/** Early versions of the module lack `backup` and other parts that the store needs. */
+const load = (): typeof Sqlite | undefined => {
+  const module: Partial<typeof Sqlite> | undefined = process.getBuiltinModule("node:sqlite")
+  return module?.backup === undefined ? undefined : module as typeof Sqlite
+}
+
+/** The reason why this runtime cannot use SQLite, or undefined if it can. */
+export const missingSqlite = (): string | undefined => load() === undefined ? lack : undefined
+
+/** Throws if the runtime cannot use SQLite. */
+export const sqlite = (): typeof Sqlite => {
+  const module = load()
+  if (module === undefined) throw new Error(lack)
+  return module
+}
+
+export const newDatabase = (file: string | URL, options: Sqlite.DatabaseSyncOptions = {}): Sqlite.DatabaseSync =>
+  new (sqlite().DatabaseSync)(file, options)
