@@ -11,7 +11,8 @@ import { writeDeclarations } from "./writeDeclarations.ts"
 const folder = path.join(root, "dist/npm")
 
 fs.rmSync(folder, { recursive: true, force: true })
-const [contained] = await Promise.all([writeBundle(folder), writeDeclarations(path.join(folder, "types"))])
+writeDeclarations(path.join(folder, "types"))
+const contained = await writeBundle(folder)
 
 const packages = bundledPackages()
 const unlisted = [...contained].filter((name) => !packages.some((one) => one.name === name))

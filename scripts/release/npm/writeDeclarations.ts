@@ -1,10 +1,8 @@
 // Writes the declarations of `emqttd` and `emqttd/effect`.
 // Invariant: the build fails if they name a type of the broker's own parts or of a package that users need not have.
-import { execFile } from "node:child_process"
+import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
-import * as os from "node:os"
 import * as path from "node:path"
-import { promisify } from "node:util"
 import { root } from "../compile.ts"
 
 /** The modules of src/ whose types are public, and the packages that each may name. */
@@ -16,42 +14,36 @@ const publicModules: Readonly<Record<string, ReadonlyArray<string>>> = {
   "plugin/PluginApi": []
 }
 
-const emitDeclarations = async (outDir: string): Promise<void> => {
-  const project = path.join(outDir, "tsconfig.json")
+/** The compiler gets copies of the public modules. With all that they import, it would need ten times as long. */
+const emitDeclarations = (folder: string): void => {
+  const files = Object.keys(publicModules).map((module) => `${module}.ts`)
+  for (const file of files) fs.cpSync(path.join(root, "src", file), path.join(folder, file))
   const compilerOptions = { noEmit: false, noCheck: true, declaration: true, emitDeclarationOnly: true, types: [] }
-  fs.writeFileSync(
-    project,
-    JSON.stringify({
-      extends: path.join(root, "tsconfig.json"),
-      compilerOptions: { ...compilerOptions, rootDir: path.join(root, "src"), outDir },
-      include: [],
-      files: Object.keys(publicModules).map((module) => path.join(root, "src", `${module}.ts`))
-    })
-  )
-  await promisify(execFile)(process.execPath, [path.join(root, "node_modules/typescript/bin/tsc"), "-p", project])
+  const project = { extends: path.join(root, "tsconfig.json"), compilerOptions, include: files }
+  fs.writeFileSync(path.join(folder, "tsconfig.json"), JSON.stringify(project))
+  const compiler = path.join(root, "node_modules/typescript/bin/tsc")
+  const { status, stderr, stdout } = spawnSync(process.execPath, [compiler], { cwd: folder, encoding: "utf8" })
+  if (status !== 0) throw new Error(`tsc: status ${status}\n${stdout}${stderr}`)
+  for (const file of [...files, "tsconfig.json"]) fs.rmSync(path.join(folder, file))
 }
 
-const checkImports = (module: string, declarations: string): void => {
-  for (const [, name = ""] of declarations.matchAll(/^[^*\n]*\b(?:from |import\()"([^"]+)"/gm)) {
+const checkPublic = (module: string, declarations: string): void => {
+  const code = declarations.replaceAll(/\/\*[^]*?\*\//g, "")
+  for (const [, name = ""] of code.matchAll(/\b(?:from |import\()"([^"]+)"/g)) {
     const isAllowed = name.startsWith(".")
       ? path.posix.join(module, "..", name.replace(/\.ts$/, "")) in publicModules
       : publicModules[module]?.includes(name.split("/")[0] ?? "")
     if (!isAllowed) throw new Error(`the public types of src/${module}.ts must not depend on ${name}`)
   }
+  if (/: any\b/.test(code)) throw new Error(`an export of src/${module}.ts takes its type from a private module`)
 }
 
-export const writeDeclarations = async (folder: string): Promise<void> => {
-  const emitted = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-types-"))
-  try {
-    await emitDeclarations(emitted)
-    for (const module of Object.keys(publicModules)) {
-      const declarations = fs.readFileSync(path.join(emitted, `${module}.d.ts`), "utf8")
-      checkImports(module, declarations)
-      const file = path.join(folder, `${module}.d.ts`)
-      fs.mkdirSync(path.dirname(file), { recursive: true })
-      fs.writeFileSync(file, declarations.replaceAll(/("\.[^"]+)\.ts"/g, `$1.js"`))
-    }
-  } finally {
-    fs.rmSync(emitted, { recursive: true })
+export const writeDeclarations = (folder: string): void => {
+  emitDeclarations(folder)
+  for (const module of Object.keys(publicModules)) {
+    const file = path.join(folder, `${module}.d.ts`)
+    const declarations = fs.readFileSync(file, "utf8")
+    checkPublic(module, declarations)
+    fs.writeFileSync(file, declarations.replaceAll(/(from "\.[^"]+)\.ts"/g, `$1.js"`))
   }
 }
