@@ -129,7 +129,10 @@ const live = Effect.fnUntraced(function* (node: Node, asked: Promise<void>, publ
 })
 
 const failure = (code: BrokerError["code"], what: string, cause: Cause.Cause<unknown>): BrokerError =>
-  brokerError(code, `${what}: ${errorMessage(Cause.squash(cause))}`)
+  // Only a defect is passed on, for its stack. The broker's own errors are internal classes.
+  brokerError(code, `${what}: ${errorMessage(Cause.squash(cause))}`, {
+    cause: cause.reasons.find(Cause.isDieReason)?.defect
+  })
 
 const startFailure = (cause: Cause.Cause<{ readonly message: string; readonly exitCode?: number }>): BrokerError => {
   const found = Cause.findErrorOption(cause)
