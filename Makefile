@@ -23,7 +23,7 @@ WHAT ?= brokers
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-long test-deno test-deno-all test-crash test-cluster test-failover simulate test-overload build test-binary smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
+.PHONY: help run run-deno test test-long test-deno test-deno-all test-crash test-cluster test-failover simulate test-overload build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
@@ -75,6 +75,9 @@ build: $(READY) ## build the executable dist/emqttd, its manual pages and its li
 
 test-binary: build ## run the end-to-end tests on dist/emqttd
 	@EMQTTD_BINARY=dist/emqttd $(MAKE) --no-print-directory test ARGS="test/e2e test/cli test/release $(ARGS)"
+
+test-helm: build ## check the Helm chart with a real API server, and run its pods as processes (docs/kubernetes.md)
+	@HELM_PODS=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) test/helm $(ARGS)
 
 smoke: build dist/smoke.js ## try dist/emqttd: start, a durable message through a kill, ctl, dashboard, a plugin, clean stop
 	@BUN_BE_BUN=1 dist/emqttd dist/smoke.js

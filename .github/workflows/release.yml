@@ -1,9 +1,11 @@
 # A tag v1.2.3 makes a release: all executables, packages, checksums and documents of `make release`, and the container image.
-# The job that runs the project's code and its dependencies can only read. The job that publishes runs neither.
+# Nothing is published before each executable has passed the smoke test on its own system. A start by hand publishes nothing.
+# The jobs that run the project's code and its dependencies can only read. The job that publishes runs neither.
 name: release
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -22,24 +24,101 @@ jobs:
           node-version: 22
           package-manager-cache: false
       - name: The tag is the version of package.json
+        if: github.event_name == 'push'
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq rpm
       - run: .ci/run
-      - run: make release
+      - run: make release dist/smoke.js
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: dist
           path: |
             dist/release
             dist/papers
+            dist/smoke.js
             dist/targets/linux-x64/emqttd
             dist/targets/linux-arm64/emqttd
           if-no-files-found: error
           compression-level: 0
           retention-days: 7
 
-  publish:
+  smoke:
     needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { platform: linux-x64, os: ubuntu-24.04 }
+          - { platform: linux-arm64, os: ubuntu-24.04-arm }
+          - { platform: linux-x64-musl, os: ubuntu-24.04, guest: alpine }
+          - { platform: macos-arm64, os: macos-15 }
+          - { platform: macos-x64, os: macos-15-intel }
+          - { platform: freebsd-x64, os: ubuntu-24.04, guest: freebsd }
+          - { platform: windows-x64, os: windows-2025 }
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    env:
+      PLATFORM: ${{ matrix.platform }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: dist
+          path: dist
+      - if: ${{ !matrix.guest }}
+        shell: bash
+        run: .ci/smoke "$PLATFORM"
+      - if: matrix.guest == 'alpine'
+        run: docker run --rm -v "$PWD:/checkout" alpine:3 sh -c "apk add libstdc++ && /checkout/.ci/smoke $PLATFORM"
+      - if: matrix.guest == 'freebsd'
+        uses: vmactions/freebsd-vm@d0518f912576ae759075aa00fb9fe27037940271 # v1.5.4
+        with:
+          release: "14"
+          envs: PLATFORM
+          copyback: false
+          disable-cache: true
+          run: .ci/smoke "$PLATFORM"
+
+  # The packages and the image contain the executables for Linux. This job tries what they add.
+  packages:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { platform: linux-x64, os: ubuntu-24.04 }
+          - { platform: linux-arm64, os: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    env:
+      PLATFORM: ${{ matrix.platform }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: dist
+          path: dist
+      - name: The service of the .deb answers
+        run: |
+          sudo apt-get install -y ./dist/release/emqttd_*_"$(dpkg --print-architecture)".deb
+          sudo systemctl start emqttd
+          sudo emqttd ctl status
+      - name: The .rpm passes the smoke test on Fedora
+        run: |
+          docker run --rm -v "$PWD/dist:/dist:ro" fedora sh -c \
+            "dnf install -y /dist/release/emqttd-*.$(uname -m).rpm && BUN_BE_BUN=1 emqttd /dist/smoke.js"
+      - name: The image passes the smoke test
+        run: |
+          docker build -f packaging/Dockerfile --build-arg "BINARY=dist/targets/$PLATFORM/emqttd" -t emqttd .
+          docker run --rm -v "$PWD/dist/smoke.js:/smoke.js:ro" -e BUN_BE_BUN=1 emqttd /smoke.js
+
+  publish:
+    if: github.event_name == 'push'
+    needs: [smoke, packages]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

@@ -1,4 +1,5 @@
 // Lists the platforms of a release: the Bun that each uses, and the kind of executable that the build has to produce.
+// Each platform needs a system in the job `smoke` of .github/workflows/release.yml.
 import type { ExecutableKind } from "./executableKind.ts"
 
 export interface Target {

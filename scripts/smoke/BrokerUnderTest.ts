@@ -54,8 +54,8 @@ export class BrokerUnderTest {
   }
 
   /** Starts a broker beside the running one. */
-  runSecond(): Promise<Outcome> {
-    return this.run(...flags)
+  runSecond(...args: ReadonlyArray<string>): Promise<Outcome> {
+    return this.run(...flags, ...args)
   }
 
   /** Resolves when the broker is ready. */

@@ -123,6 +123,12 @@ const strangePipe: Step = ["ignores a stranger's pipe with the name of a killed 
   assert.deepEqual({ wasTried: connections > 0, bytes }, { wasTried: true, bytes: 0 })
 }]
 
+const noWorkers: Step = ["says that it has no workers on Windows", async (broker) => {
+  const { code, stderr } = await broker.runSecond("--workers", "2")
+  assert.match(stderr, /node\.workers: on Windows/)
+  assert.equal(code, 78)
+}]
+
 const stop: Step = ["stops cleanly", async (broker) => {
   const { client } = await connect(broker)
   const told = new Promise((resolve) => client.once("disconnect", ({ reasonCode }) => resolve(reasonCode)))
@@ -141,6 +147,6 @@ export const steps: ReadonlyArray<Step> = [
   secondBroker,
   dashboard,
   runsPlugin,
-  ...process.platform === "win32" ? [strangePipe] : [],
+  ...process.platform === "win32" ? [strangePipe, noWorkers] : [],
   stop
 ]

@@ -25,7 +25,7 @@ export interface BrokerSettings {
     readonly worker?: number | undefined
   } | undefined
   readonly admin?: {
-    /** The socket file through which `emqttd ctl` reaches this node. A relative path starts in data_dir. Only root and the user of the broker can open it. A second broker with the same data_dir does not start (exit 74), because this file is in use. "" = none: then there is no ctl, and nothing prevents a second broker. Not available on Windows. */
+    /** The socket file through which `emqttd ctl` reaches this node. A relative path starts in data_dir. Only root and the user of the broker can open it. A second broker with the same data_dir does not start (exit 74), because this file is in use. "" = none: then there is no ctl, and nothing prevents a second broker. On Windows the file names a pipe. */
     readonly socket?: string | undefined
     /** Settings that the dashboard, the API and `emqttd ctl config` keep in the store. This file, the environment and flags always take precedence. "off": the node neither applies them nor takes changes. "ignore": it does not apply them, but takes changes, so that you can repair them. */
     readonly stored_settings?: "on" | "off" | "ignore" | undefined

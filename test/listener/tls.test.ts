@@ -7,10 +7,12 @@ import { copyFileSync, writeFileSync } from "node:fs"
 import { connect as connectTcp, type Socket } from "node:net"
 import { join } from "node:path"
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from "node:tls"
-import { defaultListener, type ListenerSettings } from "../../src/config/Settings.ts"
+import { defaultListener, defaultSettings, type ListenerSettings } from "../../src/config/Settings.ts"
+import { readCertificates } from "../../src/listener/certificateFiles.ts"
 import { runtimeName } from "../../src/platform/runtimeName.ts"
 import { RawClient } from "../platform/RawClient.ts"
 import { type CertificateName, Certificates, certificates, opensslMissing } from "../support/certificates.ts"
+import { fromToml } from "../support/fromToml.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { connectBytes } from "../support/packets.ts"
 import { TestClient } from "../support/TestClient.ts"
@@ -111,6 +113,15 @@ describe.skipIf(opensslMissing !== undefined)("a TLS listener", () => {
     assert.strictEqual(await nameShown(broker, "A.Other.Example"), "other.example")
     assert.strictEqual(await nameShown(broker, "a.b.other.example"), "localhost")
     assert.strictEqual(await nameShown(broker, "localhost"), "localhost")
+  })
+
+  it("takes drives of Windows in the paths of a server name", async () => {
+    const toml = `[listeners.tls]\nsni_certificates = ['a.example=C:\\tls\\a.pem:d:/a.key']`
+    const listener = fromToml(toml)(defaultSettings).settings.listeners.find(({ name }) => name === "tls")
+    const files = certificates()
+    const own = { certificate: files.file("other.crt"), key: files.file("other.key") }
+    const { message } = await Effect.runPromise(Effect.flip(readCertificates({ ...listener!, ...own })))
+    assert.strictEqual(message, "certificate of a.example C:\\tls\\a.pem: no such file")
   })
 
   it("reports a client without TLS, to the client and to the operator", async () => {

@@ -79,6 +79,8 @@ interface Workflow {
   readonly jobs: {
     readonly [job: string]: {
       readonly permissions?: { readonly [scope: string]: string }
+      readonly needs?: string | ReadonlyArray<string>
+      readonly strategy?: { readonly matrix: { readonly include?: ReadonlyArray<{ readonly platform: string }> } }
       readonly steps: ReadonlyArray<{ readonly run?: string; readonly uses?: string }>
     }
   }
@@ -115,6 +117,22 @@ describe("the workflows", () => {
       assert.strictEqual(job, "publish")
       for (const { run = "" } of steps) assert.notMatch(run, /\b(?:make|npm|npx|node|bun)\b|\.ci\/run/)
     }
+  })
+
+  it("pass actionlint", (context) => {
+    const { error, status, stdout } = spawnSync("actionlint", names.map((name) => `.github/workflows/${name}`), {
+      cwd: projectRoot,
+      encoding: "utf8"
+    })
+    context.skip(error !== undefined, "actionlint not found: conda-forge has it")
+    assert.deepStrictEqual({ status, stdout }, { status: 0, stdout: "" })
+  })
+
+  it("publish a release only after the smoke test of every platform", () => {
+    const { publish, smoke } = parsed("release.yml").jobs
+    const tested = smoke?.strategy?.matrix.include?.map(({ platform }) => platform) ?? []
+    assert.sameMembers(tested, targets.map(({ name }) => name))
+    assert.deepStrictEqual(publish?.needs, ["smoke", "packages"])
   })
 
   it("run on images of macOS that are there", () => {
