@@ -162,6 +162,10 @@ bench-rules: $(READY) #: measure what message rules cost (RUNS=5 SECS=3)
 bench-plugins: $(READY) #: measure what plugins cost in a thread and in process (RUNS=5 SECS=3)
 	@$(BUN) scripts/bench/plugins.ts
 
+bench-library: $(READY) #: measure the built package beside aedes on Node.js, into docs/library.md: AEDES=/folder/with/aedes (NODE=node RUNS=5 SECS=3)
+	@$(BUN) scripts/release/npm/buildNpmPackage.ts
+	@$(BUN) scripts/bench/library.ts
+
 bench-cluster: $(READY) #: measure take-overs, and the time to join a cluster with much data (HOPS=600)
 	@$(BUN) scripts/bench/clusterTimes.ts
 
@@ -203,7 +207,7 @@ interop: $(READY) ## run the Eclipse Paho suite: make interop SUITE=<clone of ec
 	  echo 'interop: say where the suite is: make interop SUITE=<folder>, a clone of eclipse/paho.mqtt.testing' >&2; exit 2; }
 	@$(BUN) scripts/interop/interop.ts "$(SUITE)"
 
-settings: $(READY) ## write etc/emqttd.toml and docs/defaults.md from src/config/sections
+settings: $(READY) ## write etc/emqttd.toml, docs/defaults.md and the types of the library from src/config/sections
 	@$(BUN) scripts/defaults.ts
 
 fmt: $(READY) ## format the sources

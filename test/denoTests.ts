@@ -6,6 +6,7 @@ const groups = {
   "the protocol, and its use of Buffer": ["conformance/*", "mqtt/*"],
   "sockets, TLS, WebSocket and HTTP": [
     "{platform,listener,http}/**/*",
+    "library/{createBroker,handle}",
     "manage/AdminSocket",
     "bridge/{connections,twoBrokers}",
     "broker/slowConsumer",

@@ -16,7 +16,7 @@ const groups = {
     "cli/{bridge/bridgeTest,import/importSettings,import/likeEmqx,import/likeMosquitto}",
     "e2e/{passwords,secrets,systemAuthorities}",
     "cli/client/{clients,history,measuring,sameAsMosquitto}",
-    "docs/{examples,firstSteps}",
+    "docs/{examples,firstSteps,library}",
     "plugin/pluginCommand"
   ],
   "servers of other products, and imitations of cloud services": [
@@ -24,6 +24,7 @@ const groups = {
     "access/authentication/databaseAuthenticators",
     "{connection,e2e}/databases",
     "bridge/{cloud,loopsMosquitto,peers}",
+    "library/crash",
     "messageRules/sinks/{sinks,roundTrips,*Sink,manual}",
     "platform/dialBrokers",
     "store/{Postgres*,log,migration,upkeep}",

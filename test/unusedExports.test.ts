@@ -4,8 +4,8 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import { projectRoot } from "./support/brokerCommand.ts"
 
-/** Plugins use these types. */
-const publicFile = "src/plugin/PluginApi.ts"
+/** Plugins and the users of the library use these. */
+const publicFiles = ["src/plugin/PluginApi.ts", "src/library/effect.ts"]
 
 /** `sources` has the text of each file by its path. An export is used if its own file or an importer names it. */
 const unusedExports = (sources: ReadonlyMap<string, string>): ReadonlyArray<string> => {
@@ -18,7 +18,9 @@ const unusedExports = (sources: ReadonlyMap<string, string>): ReadonlyArray<stri
       importers.set(imported, [...importers.get(imported) ?? [], file])
     }
   }
-  return [...sources].filter(([file]) => file.startsWith("src/") && file !== publicFile).flatMap(([file, text]) =>
+  return [...sources].filter(([file]) => file.startsWith("src/") && !publicFiles.includes(file)).flatMap((
+    [file, text]
+  ) =>
     [...text.matchAll(/^export (?:abstract |async )?(?:const|let|class|function\*?|interface|type) (\w+)/gm)]
       .map(([, name = ""]) => name)
       .filter((name) => words.get(file)?.indexOf(name) === words.get(file)?.lastIndexOf(name))
@@ -34,7 +36,7 @@ it("the program or a script uses each export: move code for tests to test/suppor
       .map((file) => `${folder}/${file.replaceAll(path.sep, "/")}`)
   )
   const sources = new Map(files.map((file) => [file, fs.readFileSync(path.join(projectRoot, file), "utf8")]))
-  assert.isTrue(sources.has(publicFile))
+  assert.includeMembers([...sources.keys()], publicFiles)
   assert.deepStrictEqual(unusedExports(sources), [])
 })
 

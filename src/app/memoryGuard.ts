@@ -4,11 +4,18 @@ import type { Settings } from "../config/Settings.ts"
 import { memoryLimit } from "../platform/memoryLimit.ts"
 import type { NodeLimits } from "../session/SessionServices.ts"
 
-/** Returns bytes. Workers share the memory of the machine, the container or the service unit. */
-export const ownMemory = ({ workers }: Settings["node"]): number => memoryLimit() / Math.max(1, workers)
-
-/** Reading the resident size costs a system call. */
+/** Reading the resident size costs a system call, and reading the limit several files. */
 const readEveryMillis = 1_000
+
+/** Five parts ask for the limit during a start. */
+let known = { limit: 0, at: -Infinity }
+
+/** Returns bytes. Workers share the memory of the machine, the container or the service unit. */
+export const ownMemory = ({ workers }: Settings["node"]): number => {
+  const now = performance.now()
+  if (now - known.at >= readEveryMillis) known = { limit: memoryLimit(), at: now }
+  return known.limit / Math.max(1, workers)
+}
 
 export interface ProcessMemory {
   readonly limit: number

@@ -1,0 +1,23 @@
+// A broker that cannot continue tells its caller, and leaves the process alone.
+import { assert, it } from "@effect/vitest"
+import { onTestFinished } from "vitest"
+import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { connect, failureOf, start, temporaryFolder } from "./withBroker.ts"
+
+it.skipIf(missingPostgres !== undefined)("a broker that loses its store closes itself and says why", async () => {
+  const server = PostgresServer.start()
+  onTestFinished(() => server.stop())
+  const store = { engine: "postgres", url: server.url("lost") } as const
+  const broker = await start({ store, node: { data_dir: temporaryFolder() } })
+  const client = await connect(broker.url)
+  const isClosed = new Promise<void>((resolve) => client.once("close", () => resolve()))
+  await broker.publish("t", "stored", { qos: 1, retain: true })
+  server.query("DELETE FROM lost.record")
+  const unstored = await failureOf(broker.publish("t", "lost", { qos: 1, retain: true }))
+  assert.oneOf(unstored.code, ["refused", "closed"])
+  const crash = await failureOf(broker.closed)
+  assert.strictEqual(crash.code, "crashed")
+  assert.match(crash.message, /^the broker cannot continue and has closed: store /)
+  assert.include(broker.errors.all, crash)
+  await Promise.all([isClosed, broker.close()])
+})
