@@ -2,7 +2,7 @@
 import type * as Sqlite from "node:sqlite"
 import { runtimeName } from "./runtimeName.ts"
 
-const lack = `SQLite needs node:sqlite of Node.js 22.17, Bun 1.4 or later, but this is ${runtimeName}`
+const lack = `SQLite needs node:sqlite of Node.js 22.17, Bun 1.4, Deno 2.8 or later, but this is ${runtimeName}`
 
 /** Early versions of the module lack `backup` and other parts that the store needs. */
 const load = (): typeof Sqlite | undefined => {

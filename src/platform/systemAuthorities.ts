@@ -5,7 +5,7 @@ import tls from "node:tls"
 import { pemBlocks } from "./pem.ts"
 
 let known: ReadonlyArray<string> | undefined
-let isDefault = false
+let isDefaultSettled = false
 
 /** Node.js before 22.15 cannot ask the system. Like the runtime, this ignores a file that does not exist. */
 const authoritiesOf = (source: "system" | "bundled" | "extra"): ReadonlyArray<string> => {
@@ -29,8 +29,12 @@ export const systemAuthorities = (): Array<string> => {
 
 /** If `sslmode` in its address asks for TLS, the client of PostgreSQL uses the default authorities of the process. */
 export const trustSystemForSslMode = (url: string): void => {
-  if (isDefault || URL.parse(url)?.searchParams.has("sslmode") !== true) return
-  // Node.js before 22.19 cannot change them.
-  tls.setDefaultCACertificates?.(systemAuthorities())
-  isDefault = true
+  if (isDefaultSettled || URL.parse(url)?.searchParams.has("sslmode") !== true) return
+  tls.setDefaultCACertificates(systemAuthorities())
+  isDefaultSettled = true
+}
+
+/** For a broker within another program, whose own connections use the default authorities too. */
+export const keepDefaultAuthorities = (): void => {
+  isDefaultSettled = true
 }

@@ -30,6 +30,8 @@ export class PluginFault extends Error {
 
 const knownApi = 1
 
+const typeScriptAdvice = "this runtime cannot read TypeScript. Use Node.js 22.18 or later, or a plugin in JavaScript"
+
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === "object" && value !== null
 
@@ -59,7 +61,8 @@ export const loadPlugin = async (file: string, name: string): Promise<LoadedPlug
   try {
     module = await import(pathToFileURL(file).href)
   } catch (error) {
-    throw new PluginFault(reasonOf(error))
+    const lacksTypeScript = isObject(error) && error["code"] === "ERR_UNKNOWN_FILE_EXTENSION"
+    throw new PluginFault(lacksTypeScript ? typeScriptAdvice : reasonOf(error))
   }
   return checkPlugin(isObject(module) ? module["default"] : undefined, name)
 }

@@ -34,7 +34,6 @@ class BcryptThread {
 
   private start(): Worker {
     const thread = new Worker(threadUrl(import.meta.url, "./bcryptThread.ts"))
-    thread.unref()
     thread.on("message", ({ id, right }: BcryptAnswer) => {
       const resume = this.asked.get(id)
       this.asked.delete(id)
@@ -49,6 +48,8 @@ class BcryptThread {
     }
     thread.on("error", died)
     thread.on("exit", died)
+    // On Node.js a listener that is added later would keep the process alive again.
+    thread.unref()
     return thread
   }
 }
