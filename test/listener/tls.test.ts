@@ -22,6 +22,7 @@ import { stopClock } from "../support/stopClock.ts"
 
 if (opensslMissing !== undefined) console.log(`skipped: ${opensslMissing}`)
 const onBun = runtimeName.startsWith("bun")
+const onDeno = runtimeName.startsWith("deno")
 
 let inner: InnerBroker | undefined
 const sockets: Array<Socket> = []
@@ -272,7 +273,7 @@ describe.skipIf(opensslMissing !== undefined)("client certificates", () => {
       writeFileSync(file, certificates().text(name) + second.text(name))
       return file
     }
-    const crl = onBun ? { crl: both("crl.pem") } : {}
+    const crl = onDeno ? {} : { crl: both("crl.pem") }
     const broker = await withCa({ clientCertificate: "required", ca: both("ca.crt"), ...crl })
     const pairOf = (files: Certificates, name: CertificateName): ConnectionOptions => {
       const { certificate, key } = files.pair(name)
@@ -280,17 +281,17 @@ describe.skipIf(opensslMissing !== undefined)("client certificates", () => {
     }
     for (const files of [certificates(), second]) {
       await (await mqtt(broker, pairOf(files, "client"), folder)).ping()
-      if (onBun) await refused(broker, pairOf(files, "revoked"))
+      if (!onDeno) await refused(broker, pairOf(files, "revoked"))
     }
   })
 
-  it.skipIf(!onBun)("one that is on the list of revoked ones is not good (Bun)", async () => {
+  it.skipIf(onDeno)("one that is on the list of revoked ones is not good", async () => {
     const broker = await withCa({ clientCertificate: "required", crl: certificates().file("crl.pem") })
     await (await mqtt(broker, as("client"))).ping()
     await refused(broker, as("revoked"))
   })
 
-  it.skipIf(!onBun)(
+  it.skipIf(onDeno)(
     "one that is revoked while its client is connected: the client goes with the next reload",
     async () => {
       const crl = certificates().file("crl-in-force.pem")
@@ -306,7 +307,7 @@ describe.skipIf(opensslMissing !== undefined)("client certificates", () => {
     }
   )
 
-  it.skipIf(onBun)("a list of revoked ones that Deno would not read keeps the listener closed", async () => {
+  it.runIf(onDeno)("a list of revoked ones that Deno would not read keeps the listener closed", async () => {
     const failed = await withCa({ clientCertificate: "required", crl: certificates().file("crl.pem") })
       .then(() => "started", (error: unknown) => String(error))
     assert.include(failed, "listener tls: crl: Deno does not support revocation lists. Run emqttd with Bun.")

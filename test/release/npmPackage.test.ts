@@ -1,89 +1,216 @@
-// The package as npm installs it: from the file that `npm pack` makes, and from a git repository. Both give a command that runs the broker.
+// The package as npm installs it into a project that has another version of Effect: from the file that `npm pack` makes,
+// and from a git repository. `make test-node` runs the conformance tests against it.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { spawn, spawnSync } from "node:child_process"
+import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import packageJson from "../../package.json" with { type: "json" }
+import { libraries } from "../../scripts/release/bundled.ts"
+import { packNpmPackage } from "../../scripts/release/npm/packNpmPackage.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
-import { freePort } from "../support/freePort.ts"
+import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import promised from "./npmPackage/exports.json" with { type: "json" }
+import { otherEffect, Project, run } from "./npmPackage/Project.ts"
+import { tryBroker } from "./npmPackage/tryBroker.ts"
 
-let folder = ""
-/** A project of a user. The libraries have 300 MB, so they are installed once. */
-let project = ""
-beforeAll(() => {
-  folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-npm-"))
-  project = path.join(folder, "project")
-  fs.mkdirSync(project)
-  fs.writeFileSync(path.join(project, "package.json"), "{}")
-})
-afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
+const tool = (name: string): string => path.join(projectRoot, "node_modules/.bin", name)
 
-const run = (cwd: string, command: string, ...args: ReadonlyArray<string>): string => {
-  const { status, stderr, stdout } = spawnSync(command, args, { cwd, encoding: "utf8" })
-  assert.strictEqual(status, 0, `${command} ${args.join(" ")}\n${stdout}${stderr}`)
-  return stdout
-}
+const runtimes = { "Node.js": ["node"], Bun: [tool("bun")], Deno: [tool("deno"), "run", "-A"] }
 
-/** Install scripts stay off, as many users have it: the package must find Bun without them. */
-const install = (source: string): void => {
-  run(project, "npm", "install", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund", source)
-}
-const source = (): string => JSON.parse(fs.readFileSync(path.join(project, "package.json"), "utf8")).dependencies.emqttd
+/** A program of a user. It must end by itself after `close`. */
+const program = `import { createBroker } from "emqttd"
+import { readFileSync } from "node:fs"
+const broker = await createBroker(JSON.parse(readFileSync(process.argv[2], "utf8")))
+process.once("SIGTERM", () => broker.close())
+console.error("the broker is ready")`
 
-const { version } = JSON.parse(fs.readFileSync(path.join(projectRoot, "package.json"), "utf8"))
-
-// npm and the installed command do not depend on the runtime of the tests, so one of them is enough.
+// The tests choose their runtimes themselves. On a busy machine, npm may need minutes.
 const isDeno = process.versions["deno"] !== undefined
-// On a busy machine, npm may need minutes for the libraries.
 describe.skipIf(isDeno)("the npm package", { timeout: 600_000 }, () => {
-  it("has the broker and no tests, and its command starts a broker that SIGTERM stops", async () => {
-    const packed = run(projectRoot, "npm", "pack", "--silent", "--pack-destination", folder).trim()
-    const files = run(folder, "tar", "-tzf", packed).split("\n")
-    assert.include(files, "package/src/main.ts")
-    assert.deepStrictEqual(files.filter((file) => /\.test\.ts$|^package\/(?:test|scripts|docs)\//.test(file)), [])
-
-    install(path.join(folder, packed))
-    assert.strictEqual(run(project, "npx", "--no-install", "emqttd", "--version").trim(), `emqttd ${version}`)
-
-    // The package has the types of plugins. The compiler fails if the wrong line is not an error.
-    const plugin = [
-      'import type { Plugin } from "emqttd"',
-      "export default { api: 1, hooks: {} } satisfies Plugin",
-      "// @ts-expect-error",
-      "export const wrong: Plugin = { api: 2, hooks: {} }"
-    ]
-    fs.writeFileSync(path.join(project, "plugin.mts"), plugin.join("\n"))
-    run(project, path.join(projectRoot, "node_modules/.bin/tsc"), "--noEmit", "--module", "nodenext", "plugin.mts")
-
-    const options = ["--port", String(await freePort()), "--host", "127.0.0.1", "--data", path.join(project, "data")]
-    const broker = spawn(path.join(project, "node_modules/.bin/emqttd"), options, { stdio: ["ignore", "pipe", "pipe"] })
-    const ended = new Promise((resolve) => broker.once("exit", (code, signal) => resolve(code ?? signal)))
-    let log = ""
-    const ready = new Promise<void>((resolve) => {
-      for (const output of [broker.stdout, broker.stderr]) {
-        output.on("data", (part) => {
-          log += String(part)
-          if (log.includes("is ready")) resolve()
-        })
-      }
-    })
-    await Promise.race([ready, ended])
-    broker.kill("SIGTERM")
-    assert.strictEqual(await ended, 0, log)
-    assert.include(log, "is ready")
+  let folder = ""
+  let packed = ""
+  let postgres: PostgresServer | undefined
+  beforeAll(() => {
+    folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-npm-"))
+    packed = packNpmPackage(folder)
+    if (missingPostgres === undefined) postgres = PostgresServer.start()
+  }, 600_000)
+  afterAll(() => {
+    postgres?.stop()
+    fs.rmSync(folder, { recursive: true, force: true })
   })
 
-  it("can be installed from a git repository", () => {
-    const repository = path.join(folder, "repository")
-    const files = run(projectRoot, "git", "ls-files", "src", "etc", "packaging", "package.json", "README.md", "LICENSE")
-    for (const file of files.split("\n").filter((name) => fs.existsSync(path.join(projectRoot, name)) && name !== "")) {
-      fs.cpSync(path.join(projectRoot, file), path.join(repository, file))
+  let schemas = 0
+  const inPostgres = () => ({ engine: "postgres", url: postgres?.url(`npm${++schemas}`) })
+
+  it("has no source, no tests and no path of this machine, and the licence of each library", () => {
+    run(folder, "tar", "-xzf", packed)
+    const files = run(folder, "tar", "-tzf", packed).trim().split("\n")
+    const textOf = (file: string) => fs.readFileSync(path.join(folder, file), "utf8")
+    assert.deepStrictEqual(files.filter((file) => /^package\/(?:src|test|scripts|docs)\//.test(file)), [])
+    assert.deepStrictEqual(files.filter((file) => textOf(file).includes(`${projectRoot}/node_modules`)), [])
+    for (const name of libraries) assert.include(textOf("package/dist/npm/THIRD-PARTY-LICENSES"), `\n${name} `)
+  })
+
+  describe("as a library, installed with --omit=optional", () => {
+    let project: Project
+    beforeAll(() => {
+      project = new Project(path.join(folder, "library"))
+      project.install("--omit=optional", "--ignore-scripts", packed)
+      project.write("program.js", program)
+    }, 600_000)
+
+    const start = (runtime: ReadonlyArray<string>) => ({ json }: { json: string }) => [...runtime, "program.js", json]
+    const failureOf = (command: string, ...args: ReadonlyArray<string>) =>
+      spawnSync(command, args, { cwd: project.folder, encoding: "utf8" })
+
+    it("brings no other package", () => {
+      assert.sameMembers([...project.packages], ["effect", "emqttd"])
+    })
+
+    it.for(Object.entries(runtimes))("has the dashboard, a plugin and PostgreSQL on %s", ([, runtime], context) => {
+      context.skip(missingPostgres !== undefined, missingPostgres)
+      return tryBroker(project, inPostgres(), start(runtime))
+    })
+
+    it.each(["Bun", "Deno"] as const)("stores in SQLite on %s", (name) => {
+      return tryBroker(project, { engine: "sqlite" }, start(runtimes[name]))
+    })
+
+    it("stores in SQLite on Node.js, or says which version it needs", async () => {
+      const hasSqlite = run(folder, "node", "-p", `Boolean(process.getBuiltinModule("node:sqlite")?.backup)`)
+      if (hasSqlite.includes("true")) return await tryBroker(project, { engine: "sqlite" }, start(["node"]))
+      const { stderr } = failureOf("node", "program.js", project.write("sqlite.json", `{"store":{"engine":"sqlite"}}`))
+      assert.match(stderr, /SQLite needs node:sqlite of Node\.js 22\.17.*set store\.engine to "memory"/)
+    })
+
+    it("can load each of its parts on Node.js", () => {
+      const bundle = project.path("node_modules/emqttd/dist/npm")
+      const chunks = fs.readdirSync(bundle).filter((name) => name.startsWith("chunk-"))
+      assert.isAbove(chunks.length, 0)
+      const imports = chunks.map((name) => `import ${JSON.stringify(path.join(bundle, name))}`)
+      run(folder, "node", project.write("all.js", imports.join("\n")))
+    })
+
+    it("says that the command needs Bun", () => {
+      const { status, stderr } = failureOf(project.path("node_modules/.bin/emqttd"), "--version")
+      assert.strictEqual(status, 69)
+      assert.include(stderr, "without --omit=optional")
+    })
+
+    it("says which Effect `emqttd/effect` needs", () => {
+      const { stderr } = failureOf("node", project.write("layer.js", `import "emqttd/effect"`))
+      assert.include(stderr, `needs effect ${packageJson.devDependencies.effect}, but this project has ${otherEffect}`)
+    })
+  })
+
+  describe("its exports", () => {
+    /** Makes a project with nothing but the package, or also with the Effect of this checkout. */
+    const unpackedIn = (name: string, hasEffect: boolean): Project => {
+      const project = new Project(path.join(folder, name))
+      fs.mkdirSync(project.path("node_modules/emqttd"), { recursive: true })
+      run(project.path("node_modules/emqttd"), "tar", "-xzf", packed, "--strip-components=1")
+      if (hasEffect) fs.symlinkSync(path.join(projectRoot, "node_modules/effect"), project.path("node_modules/effect"))
+      return project
     }
-    run(repository, "git", "init", "--quiet")
-    run(repository, "git", "add", ".")
-    run(repository, "git", "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--quiet", "-m", "test")
-    install(`git+file://${repository}`)
-    assert.match(source(), /^git\+file:/)
-    assert.strictEqual(run(project, "npx", "--no-install", "emqttd", "--version").trim(), `emqttd ${version}`)
+    let plain: Project
+    let withEffect: Project
+    beforeAll(() => {
+      plain = unpackedIn("plain", false)
+      withEffect = unpackedIn("effect", true)
+    })
+
+    const strict = ["--strict", "--exactOptionalPropertyTypes", "--module", "nodenext", "--target", "es2022"]
+
+    // We promise to keep each name in exports.json. A new name has to be added there on purpose.
+    it.each(Object.entries(promised))("of %s are those that we promise", (module, { types, values }) => {
+      const keys = run(withEffect.folder, "node", "-p", `JSON.stringify(Object.keys(require("${module}")))`)
+      assert.sameMembers(JSON.parse(keys), values)
+
+      const namesIn = (file: string): ReadonlyArray<string> =>
+        [
+          ...fs.readFileSync(file, "utf8").matchAll(
+            /^export (?:type \* from "(.*)\.js"|type \{ (.*) \}|[a-z ]+ (\w+))/gm
+          )
+        ]
+          .flatMap(([, all, some, one = ""]) =>
+            all === undefined ? some?.split(", ") ?? one : namesIn(path.join(file, "..", `${all}.d.ts`))
+          )
+      const declarations = packageJson.exports[module.replace("emqttd", ".")].types
+      assert.sameMembers([...namesIn(plain.path(`node_modules/emqttd/${declarations}`))], [...types, ...values])
+    })
+
+    it("have types that need no other package", () => {
+      plain.write(
+        "use.ts",
+        `import { createBroker, type Plugin } from "emqttd"
+        await using broker = await createBroker({ session: { max_inflight: 5 }, authorize: ({ topic }) => topic !== "" })
+        broker.subscribe("#", (message) => message.text().length)
+        // @ts-expect-error
+        await createBroker({ session: { max_in_flight: 5 } })
+        export default { api: 1, hooks: {} } satisfies Plugin
+        // @ts-expect-error
+        export const wrong: Plugin = { api: 2, hooks: {} }`
+      )
+      run(plain.folder, tool("tsc"), ...strict, "--lib", "es2022", "--noEmit", "use.ts")
+    })
+
+    it("have a Layer for the Effect of the project", () => {
+      withEffect.write(
+        "use.ts",
+        `import { Effect, Stream } from "effect"
+        import { Broker, layer } from "emqttd/effect"
+        const firstTopic = Effect.gen(function* () {
+          const broker = yield* Broker
+          const messages = yield* broker.subscribe("plant/#")
+          yield* broker.publish("plant/valve", "open")
+          return (yield* Stream.runCollect(Stream.take(messages, 1))).map(({ topic }) => topic).join()
+        })
+        console.log(await Effect.runPromise(firstTopic.pipe(Effect.scoped, Effect.provide(layer()))))`
+      )
+      run(withEffect.folder, tool("tsc"), ...strict, "--skipLibCheck", "use.ts")
+      for (const [command = "", ...args] of Object.values(runtimes)) {
+        assert.strictEqual(run(withEffect.folder, command, ...args, "use.js"), "plant/valve\n")
+      }
+    })
+  })
+
+  describe("as a command", () => {
+    const tryCommand = (project: Project): Promise<void> => {
+      const version = run(project.folder, "npx", "--no-install", "emqttd", "--version")
+      assert.strictEqual(version.trim(), `emqttd ${packageJson.version}`)
+      const store = missingPostgres === undefined ? inPostgres() : { engine: "sqlite" }
+      return tryBroker(project, store, ({ toml }) => [project.path("node_modules/.bin/emqttd"), "--config", toml])
+    }
+
+    it("has the dashboard, a plugin and PostgreSQL, and finds Bun without install scripts", () => {
+      const project = new Project(path.join(folder, "command"))
+      project.install("--ignore-scripts", packed)
+      return tryCommand(project)
+    })
+
+    it("does the same after an installation from git", () => {
+      const repository = path.join(folder, "repository")
+      const files = run(
+        projectRoot,
+        "git",
+        "ls-files",
+        "--cached",
+        "--others",
+        "--exclude-standard",
+        ":!test",
+        ":!docs"
+      )
+      for (const file of files.trim().split("\n").filter((name) => fs.existsSync(path.join(projectRoot, name)))) {
+        fs.cpSync(path.join(projectRoot, file), path.join(repository, file))
+      }
+      run(repository, "git", "init", "--quiet")
+      run(repository, "git", "add", ".")
+      run(repository, "git", "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "-qm", "test")
+      const project = new Project(path.join(folder, "git"))
+      project.install(`git+file://${repository}`)
+      return tryCommand(project)
+    })
   })
 })

@@ -9,7 +9,8 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, beforeAll } from "vitest"
 import { defaultListener, defaultSettings, type Settings } from "../../src/config/Settings.ts"
-import { stopClock } from "./stopClock.ts"
+import { startPackagedBroker, usesPackage } from "./packagedBroker.ts"
+import { stopAllClocks, stopClock } from "./stopClock.ts"
 import { type ConnectOptions, TestClient, type Version } from "./TestClient.ts"
 import { wireSettings } from "./Wire.ts"
 
@@ -39,11 +40,19 @@ export class TestBroker {
       this.port = Number(externalPort)
       return
     }
-    const { Broker } = await import("../../src/app/Broker.ts")
     this.#dataDir = mkdtempSync(join(tmpdir(), "emqttd-test-"))
     this.#scope = Scope.makeUnsafe()
+    const settings = settingsWith(overrides, this.#dataDir)
+    if (usesPackage) {
+      const packaged = await startPackagedBroker(settings, ["listeners", ...Object.keys(overrides)])
+      this.port = packaged.port
+      this.#shutdown = Effect.promise(() => packaged.close())
+      this.stopClock = stopAllClocks
+      return Effect.runPromise(Scope.addFinalizer(this.#scope, this.#shutdown))
+    }
+    const { Broker } = await import("../../src/app/Broker.ts")
     const broker = await Effect.runPromise(
-      Broker.start(settingsWith(overrides, this.#dataDir)).pipe(Effect.provideService(Scope.Scope, this.#scope))
+      Broker.start(settings).pipe(Effect.provideService(Scope.Scope, this.#scope))
     )
     this.port = broker.addresses[0]?.port ?? 0
     this.#shutdown = broker.shutdown
