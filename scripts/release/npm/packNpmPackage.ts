@@ -5,6 +5,6 @@ import { root } from "../compile.ts"
 
 /** Builds the package, packs it into the folder, and returns the path of the file. */
 export const packNpmPackage = (folder: string): string => {
-  const args = ["pack", "--ignore-scripts=false", "--pack-destination", folder]
+  const args = ["pack", "--ignore-scripts=false", "--foreground-scripts=false", "--pack-destination", folder]
   return path.join(folder, execFileSync("npm", args, { cwd: root, encoding: "utf8" }).trim())
 }
