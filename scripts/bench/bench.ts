@@ -9,7 +9,7 @@ import * as path from "node:path"
 import { type Broker, chosenBrokers, projectRoot, startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, type Result, runLoadGenerator } from "./loadGenerator.ts"
 import { type Frame, pageSection, type Row, terminalReport } from "./report.ts"
-import { type Scenario, scenarioNamed, scenarios } from "./scenarios.ts"
+import { hasFloor, type Scenario, scenarioNamed, scenarios } from "./scenarios.ts"
 import { runClusterProbe } from "./clusterProbe.ts"
 import { runRecoveryProbe } from "./recoveryProbe.ts"
 import { runSubscribeProbe } from "./subscribeProbe.ts"
@@ -117,6 +117,7 @@ const main = async (): Promise<number> => {
         if (broker.lacks.includes(scenario.transport ?? "tcp")) continue
         const isOurs = scenario.load === "recovery" || scenario.nodes === 2 || scenario.workers !== undefined
         if (isOurs && broker.id !== "emqttd") continue
+        if (broker.id === "floor" && !hasFloor(scenario)) continue
         const result = await measure(scenario, broker)
         const row: Row = { scenario: scenario.id, broker: broker.id, run, result }
         rows.push(row)

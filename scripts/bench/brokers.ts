@@ -19,7 +19,7 @@ export interface RunningBroker {
 }
 
 export interface Broker {
-  readonly id: "mosquitto" | "emqttd" | "flashmq"
+  readonly id: "mosquitto" | "emqttd" | "flashmq" | "floor"
   readonly title: string
   /** `seconds` is the length of the measurement. */
   readonly start: (transport: Transport, keeping: Keeping, seconds: number, users: Users) => Promise<RunningBroker>
@@ -314,10 +314,25 @@ export const flashmq = (program: string): Broker => {
   }
 }
 
-/** Returns the brokers in BROKERS, by default mosquitto,emqttd. Set FLASHMQ to the path of FlashMQ to add it. */
+/** floor.ts is no broker. It takes part only where clients need no password and no stored message, and no ratio refers to it. */
+const floor: Broker = {
+  id: "floor",
+  title: "floor on Bun",
+  lacks: ["tls", "ws"],
+  start: async () => {
+    const port = await freePort()
+    return startProcess(
+      [process.execPath, path.join(import.meta.dirname, "floor.ts"), `${port}`],
+      port,
+      scratchFolder()
+    )
+  }
+}
+
+/** Returns the brokers in BROKERS, by default mosquitto,emqttd,floor. Set FLASHMQ to the path of FlashMQ to add it. */
 export const chosenBrokers = (): ReadonlyArray<Broker> => {
   const flashmqProgram = process.env["FLASHMQ"]
-  const wanted = (process.env["BROKERS"] ?? `mosquitto,emqttd${flashmqProgram ? ",flashmq" : ""}`).split(",")
+  const wanted = (process.env["BROKERS"] ?? `mosquitto,emqttd${flashmqProgram ? ",flashmq" : ""},floor`).split(",")
   return wanted.map((name) => {
     switch (name) {
       case "mosquitto":
@@ -326,8 +341,10 @@ export const chosenBrokers = (): ReadonlyArray<Broker> => {
         return emqttd()
       case "flashmq":
         return flashmq(flashmqProgram ?? "flashmq")
+      case "floor":
+        return floor
       default:
-        throw new Error(`BROKERS: unknown broker "${name}". Choose from mosquitto, emqttd and flashmq.`)
+        throw new Error(`BROKERS: unknown broker "${name}". Choose from mosquitto, emqttd, flashmq and floor.`)
     }
   })
 }

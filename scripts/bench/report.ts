@@ -133,7 +133,7 @@ const linesOf = (frame: Frame): ReadonlyArray<Line> =>
     scenario.figures.map((figure) => {
       const value = (broker: string) => figureOf(frame, scenario, broker, figure)
       const ours = value("emqttd")
-      const others = frame.brokers.flatMap(({ id }) => id === "emqttd" ? [] : value(id) ?? [])
+      const others = frame.brokers.flatMap(({ id }) => id === "emqttd" || id === "floor" ? [] : value(id) ?? [])
       const theirs = others.toSorted((a, b) => a - b).at(figure.better === "higher" ? -1 : 0)
       const ratio = scenario.beside === undefined ? leadOf(figure, ours, theirs) : besideRatio(frame, scenario, figure)
       const to = scenario.beside === undefined ? "" : ` \`${scenario.beside}\``

@@ -49,6 +49,10 @@ export interface Scenario {
   readonly figures: ReadonlyArray<Figure>
 }
 
+/** floor.ts knows no passwords, and keeps no messages. */
+export const hasFloor = ({ keeping, load, users }: Scenario): boolean =>
+  keeping === undefined && users === undefined && load[0] !== "retain"
+
 export const benchUser = { name: "ann", password: "sesame" }
 
 const perCpu = (bar?: Bar): ReadonlyArray<Figure> => [
