@@ -6,6 +6,7 @@ import { Effect } from "effect"
 import type { AuthenticationSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import type { Histogram } from "../../metrics/Histogram.ts"
 import { timed } from "../../metrics/timed.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import {
@@ -71,6 +72,8 @@ const waitingPerClientId = 2
 export class Authentication {
   private readonly authenticators: ReadonlyArray<Authenticator>
   private readonly options: AuthenticationOptions
+  /** The histogram of each authenticator that has been asked. */
+  private readonly times: Array<Histogram | undefined> = []
   private waiting = 0
   private readonly load: { waiting: number }
   private readonly waitingFor = new Map<string, number>()
@@ -122,7 +125,18 @@ export class Authentication {
     const paused = credentials.password === undefined ? undefined : this.pauseOf(credentials)
     if (paused !== undefined) return paused
     const first = this.askFrom(0, credentials)
-    if (first._tag !== "Asked") return this.conclude(credentials, first)
+    if (first._tag === "Asked") return this.await(first, credentials, done)
+    // Such a chain may have computed a cheap hash.
+    if (this.cacheable.size > 0) this.rememberRefusal(credentials, first)
+    return this.conclude(credentials, first)
+  }
+
+  private rememberRefusal(credentials: Credentials, verdict: Verdict): void {
+    if (verdict._tag !== "Deny" || credentials.password === undefined || !isGuess.has(verdict.reasonCode)) return
+    this.refusals.put(credentialsKey(credentials), verdict, this.options.now())
+  }
+
+  private await(first: Asked, credentials: Credentials, done: (verdict: Verdict) => void): Verdict | Awaited {
     const { counters, fork, maxWaiting } = this.options
     const { clientId } = credentials
     const others = this.waitingFor.get(clientId) ?? 0
@@ -156,8 +170,7 @@ export class Authentication {
     const stop = fork(Effect.map(this.askRest(first, credentials), (verdict) => {
       if (!settle()) return
       const isNew = forgotten === this.forgotten
-      const isRefused = verdict._tag === "Deny" && credentials.password !== undefined && isGuess.has(verdict.reasonCode)
-      if (isRefused && isNew) this.refusals.put(credentialsKey(credentials), verdict, this.options.now())
+      if (isNew) this.rememberRefusal(credentials, verdict)
       done(this.conclude(credentials, verdict, isNew))
     }))
     return {
@@ -173,7 +186,7 @@ export class Authentication {
     for (let i = index; i < this.authenticators.length; i++) {
       const authenticator = this.authenticators[i]
       if (authenticator === undefined) continue
-      const answer = this.check(authenticator, credentials)
+      const answer = this.check(authenticator, i, credentials)
       if (Effect.isEffect(answer)) return { _tag: "Asked", index: i, answer }
       if (answer._tag !== "Ignore") return { ...answer, by: authenticator.name }
     }
@@ -212,9 +225,10 @@ export class Authentication {
 
   private check(
     authenticator: Authenticator,
+    index: number,
     credentials: Credentials
   ): Answer | Effect.Effect<Answer, AuthenticatorFailure> {
-    const times = this.options.counters.times.authenticator(typeOf(authenticator.name))
+    const times = this.times[index] ??= this.options.counters.times.authenticator(typeOf(authenticator.name))
     const started = performance.now()
     try {
       const answer = authenticator.check(credentials)

@@ -6,7 +6,7 @@ import type { EventLog } from "../../../metrics/EventLog.ts"
 import { type Answer, type Authenticator, type AuthenticatorFailure, ignore, wrongPassword } from "../Authenticator.ts"
 import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
 import { type PasswordEntry, passwordFileParser } from "./passwordFileParser.ts"
-import { type PasswordChecks, tooBusy } from "../passwords/PasswordChecks.ts"
+import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
 import { decoyOf, type PasswordHash } from "../passwords/PasswordHash.ts"
 import { unsupported } from "../passwords/verifyPassword.ts"
 import { isReadableByAll, readLineFile } from "./readLineFile.ts"
@@ -45,8 +45,7 @@ export const passwordFileAuthenticator = (
       if (userName === undefined) return ignore
       const entry = users.get(userName)
       if (password === undefined) return entry === undefined ? ignore : wrongPassword
-      return Effect.map(passwords.check(entry?.hash ?? decoy, password, address), (right) => {
-        if (typeof right === "string") return tooBusy(right)
+      return passwords.judge(entry?.hash ?? decoy, password, address, (right) => {
         if (entry === undefined) return ignore
         return right ? { _tag: "Allow", superuser: entry.superuser, userName } : wrongPassword
       })

@@ -6,7 +6,7 @@ import type { AuthUsersSettings } from "../../../config/Settings.ts"
 import type { UserDatabase } from "../../users/UserDatabase.ts"
 import { iterations } from "../../users/makeUser.ts"
 import { type Answer, type Authenticator, type AuthenticatorFailure, ignore, wrongPassword } from "../Authenticator.ts"
-import { type PasswordChecks, tooBusy } from "../passwords/PasswordChecks.ts"
+import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
 import { templateFor } from "../passwords/PasswordHash.ts"
 
 export const usersAuthenticator = (
@@ -24,8 +24,7 @@ export const usersAuthenticator = (
       if (name === undefined) return ignore
       const user = users.find(name)
       if (password === undefined) return user === undefined ? ignore : wrongPassword
-      return Effect.map(passwords.check(user?.passwordHash ?? decoy, password, address), (right): Answer => {
-        if (typeof right === "string") return tooBusy(right)
+      return passwords.judge(user?.passwordHash ?? decoy, password, address, (right): Answer => {
         if (user === undefined) return ignore
         // The user was changed or removed during the check.
         if (users.find(name) !== user) return wrongPassword

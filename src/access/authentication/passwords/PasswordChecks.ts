@@ -6,10 +6,10 @@ import type { AuthenticationSettings } from "../../../config/Settings.ts"
 import type { Counters } from "../../../metrics/Counters.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { networkKey } from "../../addresses.ts"
-import type { AuthenticatorFailure, Deny } from "../Authenticator.ts"
+import type { Answer, AuthenticatorFailure, Deny } from "../Authenticator.ts"
 import { FairQueue } from "./FairQueue.ts"
 import type { PasswordHash } from "./PasswordHash.ts"
-import { isCheap, verifyPassword } from "./verifyPassword.ts"
+import { verifyAtOnce, verifyPassword } from "./verifyPassword.ts"
 
 export type PasswordLimits =
   & Pick<AuthenticationSettings, "hashesAtATime" | "hashesWaiting">
@@ -56,9 +56,29 @@ export class PasswordChecks {
    * CPU.
    */
   check(hash: PasswordHash, password: Uint8Array, address = ""): Effect.Effect<boolean | Busy, AuthenticatorFailure> {
-    const verify = verifyPassword(hash, password)
-    if (!isCheap(hash)) return this.run(verify, address)
-    return Effect.andThen(Effect.sync(() => this.counters.password_checks_total++), verify)
+    return Effect.suspend(() => {
+      const isRight = this.checkAtOnce(hash, password)
+      return isRight === undefined ? this.run(verifyPassword(hash, password), address) : Effect.succeed(isRight)
+    })
+  }
+
+  /** Like `check`, for an authenticator. With a cheap hash its client needs no fiber and no time-out. */
+  judge(
+    hash: PasswordHash,
+    password: Uint8Array,
+    address: string,
+    answerFor: (isRight: boolean) => Answer
+  ): Answer | Effect.Effect<Answer, AuthenticatorFailure> {
+    const isRight = this.checkAtOnce(hash, password)
+    if (isRight !== undefined) return answerFor(isRight)
+    const checked = this.check(hash, password, address)
+    return Effect.map(checked, (result) => typeof result === "string" ? tooBusy(result) : answerFor(result))
+  }
+
+  private checkAtOnce(hash: PasswordHash, password: Uint8Array): boolean | undefined {
+    const isRight = verifyAtOnce(hash, password)
+    if (isRight !== undefined) this.counters.password_checks_total++
+    return isRight
   }
 
   /** `work` has to run beside the event loop. */

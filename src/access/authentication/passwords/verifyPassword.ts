@@ -35,8 +35,23 @@ export const unsupported = (hash: PasswordHash): string | undefined =>
  * True for hashes that cost about 0.1 ms at most, such as the 101 iterations of mosquitto_passwd. A thread would answer
  * only once in each turn of the event loop, which is too slow for thousands of clients that connect together.
  */
-export const isCheap = (hash: PasswordHash): boolean =>
+const isCheap = (hash: PasswordHash): hash is Extract<PasswordHash, { readonly _tag: "Sha512" | "Pbkdf2" }> =>
   hash._tag === "Sha512" || (hash._tag === "Pbkdf2" && hash.iterations <= 128)
+
+const sha512 = (password: Uint8Array, salt: Uint8Array): Uint8Array =>
+  crypto.createHash("sha512").update(password).update(salt).digest()
+
+const isEqual = (one: Uint8Array, other: Uint8Array): boolean =>
+  one.length === other.length && crypto.timingSafeEqual(one, other)
+
+/** Returns undefined if the hash is not cheap. */
+export const verifyAtOnce = (hash: PasswordHash, password: Uint8Array): boolean | undefined => {
+  if (!isCheap(hash)) return undefined
+  const bytes = hash._tag === "Sha512"
+    ? sha512(password, hash.salt)
+    : crypto.pbkdf2Sync(password, hash.salt, hash.iterations, hash.hash.length, hash.digest)
+  return isEqual(bytes, hash.hash)
+}
 
 const derive = (start: (done: Done) => void): Effect.Effect<Uint8Array, AuthenticatorFailure> =>
   Effect.callback((resume) =>
@@ -58,11 +73,9 @@ const derived = (
   const { salt } = hash
   switch (hash._tag) {
     case "Sha512":
-      return Effect.sync(() => crypto.createHash("sha512").update(password).update(salt).digest())
+      return Effect.sync(() => sha512(password, salt))
     case "Pbkdf2":
-      return isCheap(hash)
-        ? Effect.sync(() => crypto.pbkdf2Sync(password, salt, hash.iterations, length, hash.digest))
-        : derive((done) => crypto.pbkdf2(password, salt, hash.iterations, length, hash.digest, done))
+      return derive((done) => crypto.pbkdf2(password, salt, hash.iterations, length, hash.digest, done))
     case "Scrypt": {
       const N = 2 ** hash.logN
       const r = hash.blockSize
@@ -86,7 +99,7 @@ export const verifyPassword = (
 ): Effect.Effect<boolean, AuthenticatorFailure> =>
   hash._tag === "Bcrypt" ? bcryptThread.verify(hash.text, password) : Effect.map(
     derived(hash, password, hash.hash.length),
-    (bytes) => bytes.length === hash.hash.length && crypto.timingSafeEqual(bytes, hash.hash)
+    (bytes) => isEqual(bytes, hash.hash)
   )
 
 export const hashPassword = (
