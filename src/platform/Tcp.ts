@@ -44,6 +44,8 @@ export interface TcpSocket {
    * the peer has closed too. Call `destroy` if you do not want to wait for that.
    */
   end(): void
+  /** Like `end`, if the peer has said that it sends nothing more. Then there is no need to wait until it closes. */
+  hangUp?(): void
   /** Closes at once. Waiting bytes are lost. */
   destroy(): void
   /** Stops reading. The kernel's buffer fills up, and then the peer has to wait. */

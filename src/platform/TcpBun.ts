@@ -67,12 +67,18 @@ class BunSocket<S> implements TcpSocket {
   end(): void {
     if (this.ending) return
     this.ending = true
-    if (this.restBytes === 0) this.close(false)
+    if (this.restBytes === 0) this.close("shutdown")
+  }
+
+  hangUp(): void {
+    if (this.ending || this.restBytes > 0) return this.end()
+    this.ending = true
+    this.close("close")
   }
 
   destroy(): void {
     this.ending = true
-    this.close(true)
+    this.close("terminate")
   }
 
   pause(): void {
@@ -106,7 +112,7 @@ class BunSocket<S> implements TcpSocket {
       return
     }
     this.rest = undefined
-    if (this.ending) this.close(false)
+    if (this.ending) this.close("shutdown")
     else this.handlers.drain(this.state)
   }
 
@@ -126,14 +132,20 @@ class BunSocket<S> implements TcpSocket {
     else this.handlers.close(this.state, reason)
   }
 
-  private close(now: boolean): void {
+  private close(how: "shutdown" | "close" | "terminate"): void {
     if (this.closed) return
     // `open` has not returned yet, and `close` needs the state that it returns.
-    if (this.socket.data === undefined) return queueMicrotask(() => this.close(now))
+    if (this.socket.data === undefined) return queueMicrotask(() => this.close(how))
     this.closingHere = true
-    if (now) this.socket.terminate()
-    else this.socket.shutdown()
+    this.socket[how]()
     this.closingHere = false
+  }
+}
+
+/** With TLS, the peer still sends the end of its encrypted stream. That would reset a closed socket. */
+class AdoptedBunSocket<S> extends BunSocket<S> {
+  override hangUp(): void {
+    this.end()
   }
 }
 
@@ -191,7 +203,7 @@ export const acceptOnBun = <S>(
     }
   })
   try {
-    below.data = new BunSocket(below, handlers, remoteAddress, remotePort)
+    below.data = new AdoptedBunSocket(below, handlers, remoteAddress, remotePort)
   } catch {
     below.terminate()
     return true
