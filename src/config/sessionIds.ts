@@ -15,7 +15,14 @@ const standIn = "\u001f"
 const kindBefore = (separator: string) => {
   const bridge = `bridge${separator}`
   const rule = `rule${separator}`
-  return (id: string): SessionKind => id.startsWith(bridge) ? "bridge" : id.startsWith(rule) ? "rule" : "client"
+  const code = separator.charCodeAt(0)
+  return (id: string): SessionKind => {
+    // Each client passes here a dozen times, and hardly any id has the separator at one of these places.
+    if (id.length < rule.length || (id.charCodeAt(4) !== code && (id.length < 7 || id.charCodeAt(6) !== code))) {
+      return "client"
+    }
+    return id.startsWith(bridge) ? "bridge" : id.startsWith(rule) ? "rule" : "client"
+  }
 }
 
 /** Takes the id of a session, the publisher of a message, or a zone. */

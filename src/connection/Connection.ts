@@ -120,7 +120,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.reader = new FrameReader(Math.min(connection.maxConnectSize, connection.maxPacketSize))
     this.chunks = new ChunkMailbox(socket, connection.mailboxBytes)
     const connectTimeout = listener.settings.connectTimeoutMillis || connection.connectTimeoutMillis
-    this.idle = new IdleTimer(wheel, this, scheduler.refresh(), connectTimeout)
+    this.idle = new IdleTimer(wheel, this, scheduler.now, connectTimeout)
   }
 
   get connected(): boolean {
@@ -431,12 +431,13 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       cleanStart: attempt.connect.cleanStart,
       endsWithSession: attempt.expiryMillis === 0
     }
-    session.wake()
+    session.accepted()
     this.attempt = null
     if (this.ending === null) connectionLog.connected(this, sessionPresent, attempt)
     // [MQTT-3.1.2-24] [MQTT5-3.1.2-22] One and a half times the Keep Alive. With 0 the client may be silent for ever.
     this.idle.idleMillis = attempt.keepAliveSeconds * 1000 * settings.connection.keepAliveMultiplier || Infinity
-    this.idle.endsAt = this.scheduler.clock.fromSystemTime(attempt.allowed?.expiresAt ?? Infinity)
+    const expiresAt = attempt.allowed?.expiresAt
+    if (expiresAt !== undefined) this.idle.endsAt = this.scheduler.clock.fromSystemTime(expiresAt)
     this.idle.set(this.dueAt)
     const packet = autoSubscribe(this)
     if (packet === undefined) return
@@ -490,7 +491,12 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   private takeEvents(): void {
     const events = this.events
     this.events = noEvents
-    for (const [index, event] of events.entries()) {
+    for (const event of events) {
+      // The connection has ended. If a session has attached to it in the meantime, that session must be told.
+      if (this.phase === Phase.Closed) {
+        this.decline(event)
+        continue
+      }
       switch (event._tag) {
         case "Attached":
           this.onAttached(event.session, event.sessionPresent)
@@ -506,8 +512,6 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
           this.disconnect(event.reasonCode, event.reason, event.detail)
           break
       }
-      // The connection has ended. If a session has attached to it in the meantime, that session must be told.
-      if (this.phase === Phase.Closed) return events.slice(index + 1).forEach((late) => this.decline(late))
     }
   }
 
@@ -570,9 +574,10 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     if (!this.socketGone) {
       this.outlet.flush()
       this.chunks.discard()
-      // The socket is only half closed. After a full close, bytes that the client still sends would cause a reset, and
-      // the client could lose the reason.
-      this.socket.end()
+      // Without a DISCONNECT of the client, the socket is only half closed. After a full close, bytes that the client
+      // still sends would cause a reset, and the client could lose the reason.
+      if (ending.because === "normal" && this.socket.hangUp !== undefined) this.socket.hangUp()
+      else this.socket.end()
       this.idle.set(this.scheduler.now + lingerMillis)
     }
     this.detach()

@@ -33,8 +33,12 @@ export class IdleTimer {
 
   /** Infinity stops the timer. */
   set(deadline: number): void {
-    if (this.timer !== undefined) this.wheel.cancel(this.timer)
-    this.timer = deadline === Infinity ? undefined : this.wheel.schedule(deadline, this.connection)
+    const { timer, wheel } = this
+    if (deadline === Infinity) {
+      if (timer !== undefined) wheel.cancel(timer)
+      this.timer = undefined
+    } else if (timer === undefined) this.timer = wheel.schedule(deadline, this.connection)
+    else wheel.reschedule(timer, deadline)
   }
 
   stop(): void {

@@ -1,6 +1,6 @@
 import type { Buffer } from "node:buffer"
 import { malformed } from "./ProtocolError.ts"
-import { illFormed, sawNull, scanUtf8 } from "./scanUtf8.ts"
+import { illFormed, sawNonAscii, sawNull, scanUtf8 } from "./scanUtf8.ts"
 
 /**
  * Reads the data types of section 1.5 from buffer[position..end) and throws ProtocolError if the bytes are invalid.
@@ -67,8 +67,8 @@ export class ByteReader {
 
   string(): string {
     const start = this.position + 2
-    this.skipString()
-    return this.buffer.toString("utf8", start, this.position)
+    const isAscii = (this.skipString() & sawNonAscii) === 0
+    return this.buffer.toString(isAscii ? "latin1" : "utf8", start, this.position)
   }
 
   /** Returns a copy, so that a password or a will does not keep a read buffer in memory. */

@@ -3,7 +3,6 @@ import type { FrameReader } from "./FrameReader.ts"
 import type { ProtocolVersion, Subscribe, SubscriptionRequest, Unsubscribe } from "./Packet.ts"
 import { nothingFound, PacketKind, readProperties } from "./Properties.ts"
 import { malformed, ProtocolError, protocolError } from "./ProtocolError.ts"
-import { sawNonAscii } from "./scanUtf8.ts"
 import { parseSharedFilter, validateTopicFilter } from "./Topic.ts"
 
 /**
@@ -62,13 +61,10 @@ export class RequestDecoder {
   }
 
   private filter(): string {
-    const { bytes } = this
-    const start = bytes.position + 2
     // [MQTT-3.8.3-1] [MQTT-3.10.3-1] [MQTT-4.7.3-2]
-    const seen = bytes.skipString()
+    const filter = this.bytes.string()
     // [MQTT-4.7.3-1]
-    if (bytes.position === start) throw protocolError("MQTT-4.7.3-1", "an empty topic filter")
-    const filter = bytes.buffer.toString((seen & sawNonAscii) === 0 ? "latin1" : "utf8", start, bytes.position)
+    if (filter === "") throw protocolError("MQTT-4.7.3-1", "an empty topic filter")
     const fault = faultOf(filter, this.version)
     if (fault !== undefined) throw protocolError(...fault)
     return filter

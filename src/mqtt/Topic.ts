@@ -6,12 +6,17 @@
 const slash = 0x2f
 const plus = 0x2b
 const hash = 0x23
+const dollar = 0x24
 
-const fitsOneString = (text: string): boolean =>
-  text.length > 0 && text.length <= 65_535 && (text.length <= 21_845 || new TextEncoder().encode(text).length <= 65_535)
+/** Counts in UTF-8. Most texts are so short that there is no need to count. */
+export const hasMoreBytes = (text: string, most: number): boolean =>
+  text.length * 3 > most && (text.length > most || new TextEncoder().encode(text).length > most)
+
+export const hasMoreLevels = (text: string, most: number): boolean => text.length >= most && levelsOf(text) > most
 
 /** Not empty, at most 65,535 bytes, no U+0000, no lone surrogate [MQTT-4.7.3-1] [MQTT-4.7.3-2] [MQTT-4.7.3-3]. */
-const isTopicText = (text: string): boolean => fitsOneString(text) && !text.includes("\0") && text.isWellFormed()
+const isTopicText = (text: string): boolean =>
+  text !== "" && !hasMoreBytes(text, 65_535) && !text.includes("\0") && text.isWellFormed()
 
 export const hasWildcard = (text: string): boolean => text.includes("+") || text.includes("#")
 
@@ -24,6 +29,7 @@ export const validateTopicName = (text: string): boolean => isTopicText(text) &&
  */
 export const validateTopicFilter = (text: string): boolean => {
   if (!isTopicText(text)) return false
+  if (!hasWildcard(text)) return true
   for (let i = 0; i < text.length; i++) {
     const c = text.charCodeAt(i)
     if (c !== plus && c !== hash) continue
@@ -78,6 +84,7 @@ export interface SharedFilter {
  * undefined if the group or the filter is missing, or if the group has a wildcard [MQTT-4.8.2-1] [MQTT-4.8.2-2].
  */
 export const parseSharedFilter = (text: string): SharedFilter | undefined => {
+  if (text !== "" && text.charCodeAt(0) !== dollar) return { group: undefined, local: false, filter: text }
   const local = text.startsWith("$local/")
   const rest = local ? text.slice(7) : text
   if (rest === "") return undefined

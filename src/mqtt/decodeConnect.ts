@@ -39,12 +39,10 @@ export const decodeConnect = (reader: FrameReader): Connect => {
   // [MQTT-3.1.3-3] [MQTT-3.1.3-4]
   const clientId = bytes.string()
   const will = (flags & Flag.Will) === 0 ? undefined : readWill(bytes, version, flags)
-  // [MQTT31-5] In MQTT 3.1 the packet may end before the user name or the password in spite of the flags.
-  const follows = (flag: number) => (flags & flag) !== 0 && (version !== 3 || bytes.left > 0)
   // [MQTT-3.1.2-19] [MQTT-3.1.3-11] [MQTT5-3.1.2-17] [MQTT5-3.1.3-12]
-  const username = follows(Flag.Username) ? bytes.string() : undefined
+  const username = follows(flags & Flag.Username, version, bytes) ? bytes.string() : undefined
   // [MQTT-3.1.2-21] [MQTT5-3.1.2-19]
-  const password = follows(Flag.Password) ? bytes.binary() : undefined
+  const password = follows(flags & Flag.Password, version, bytes) ? bytes.binary() : undefined
   // [MQTT-3.1.3-1] [MQTT-3.1.2-18] [MQTT-3.1.2-20] [MQTT5-3.1.2-16] [MQTT5-3.1.2-18] The fields were read in this
   // order. No bytes may follow them.
   bytes.expectEnd()
@@ -83,6 +81,10 @@ export const connectVersion = (reader: FrameReader): ProtocolVersion | undefined
   const level = (buffer[nameEnd] as number) & 0x7f
   return level === 3 || level === 4 || level === 5 ? level : undefined
 }
+
+/** [MQTT31-5] In MQTT 3.1 the packet may end before the user name or the password in spite of the flags. */
+const follows = (flag: number, version: ProtocolVersion, bytes: ByteReader): boolean =>
+  flag !== 0 && (version !== 3 || bytes.left > 0)
 
 const versionOf = (protocolName: string, level: number): ProtocolVersion => {
   // [MQTT31-1] [MQTT31-2] Each protocol name has its own levels.

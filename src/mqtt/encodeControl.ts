@@ -61,14 +61,21 @@ export interface AuthProperties extends ReasonProperties {
   readonly authenticationData?: Uint8Array | undefined
 }
 
+const shortConnacks: Array<Buffer | undefined> = []
+
+/** There are only a few of these packets, so all clients share them. */
+const shortConnack = (flags: 0 | 1, returnCode: number): Buffer =>
+  shortConnacks[returnCode * 2 + flags] ??= Buffer.from([0x20, 2, flags, returnCode])
+
+/** Nobody may change the bytes. */
 export const encodeConnack = (connack: Connack): Uint8Array => {
   const { version, reasonCode } = connack
   // [MQTT-3.2.2-4] [MQTT5-3.2.2-6] A rejected client has no session present.
   const sessionPresent = connack.sessionPresent && reasonCode === ReasonCode.Success
   // [MQTT31-3] MQTT 3.1 has no Session Present flag: the bit is reserved.
-  if (version === 3) return Uint8Array.of(0x20, 2, 0, connackReturnCode(reasonCode))
+  if (version === 3) return shortConnack(0, connackReturnCode(reasonCode))
   // [MQTT5-3.2.2-1] Bits 7 to 1 of the flags are 0.
-  if (version === 4) return Uint8Array.of(0x20, 2, sessionPresent ? 1 : 0, connackReturnCode(reasonCode))
+  if (version === 4) return shortConnack(sessionPresent ? 1 : 0, connackReturnCode(reasonCode))
   const properties = defined<NonNullable<IConnackPacket["properties"]>>({
     sessionExpiryInterval: connack.sessionExpiryInterval,
     receiveMaximum: connack.receiveMaximum,
@@ -197,7 +204,7 @@ const plainSuback = (
   version: ProtocolVersion
 ): Buffer => {
   const remaining = (version === 5 ? 3 : 2) + reasonCodes.length
-  const bytes = Buffer.alloc(1 + variableByteIntegerSize(remaining) + remaining)
+  const bytes = Buffer.allocUnsafeSlow(1 + variableByteIntegerSize(remaining) + remaining)
   bytes[0] = 0x90
   let at = writeVariableByteInteger(bytes, 1, remaining)
   // [MQTT-3.8.4-2] [MQTT-2.3.1-7] The packet identifier is the one of the SUBSCRIBE.

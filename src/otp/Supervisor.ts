@@ -62,6 +62,8 @@ class Child implements RosterMember {
   fiber: Fiber.Fiber<unknown, unknown> | undefined = undefined
   recovery: Recovery | undefined = undefined
   position = 0
+  /** A restart of the supervisor must not start the child again. */
+  isTerminated = false
 
   constructor(spec: ChildSpec) {
     this.spec = spec
@@ -83,8 +85,6 @@ export class Supervisor {
   private readonly named = new Map<string, Child>()
   /** The children with a number as their id. They follow the named ones. */
   private readonly numbered = new Roster<Child>()
-  /** A restart of this supervisor must not start these children again. */
-  private readonly terminated = new WeakSet<Child>()
   private phase: "up" | "stopping" | "down" | "closed" = "up"
   private stopping: Fiber.Fiber<void> | undefined = undefined
   private failure: IntensityExceeded | undefined = undefined
@@ -143,7 +143,7 @@ export class Supervisor {
     return Effect.suspend(() => {
       const child = this.named.get(id)
       if (child === undefined) return Effect.void
-      this.terminated.add(child)
+      child.isTerminated = true
       const forget = Effect.sync(() => this.forget(child))
       return this.askToEnd(child) ? forget : Effect.andThen(this.awaitEnd(child), forget)
     })
@@ -222,7 +222,7 @@ export class Supervisor {
   }
 
   private begin(child: Child): void {
-    if (this.terminated.has(child)) return
+    if (child.isTerminated) return
     const { start } = child.spec
     child.status = "running"
     if (child.recovery !== undefined) child.recovery.startedAt = this.now()

@@ -8,6 +8,8 @@ import { RetainedWalk } from "./RetainedWalk.ts"
 /** The part of a cursor that a session uses. */
 export type RetainedReading = Pick<RetainedCursor, "done" | "next">
 
+export const nothingRetained: RetainedReading = { done: true, next: () => undefined }
+
 export class RetainedCursor {
   private readonly walk: RetainedWalk
   private readonly newest: number

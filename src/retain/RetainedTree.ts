@@ -84,6 +84,14 @@ export class RetainedTree {
     return new RetainedCursor(this.root, filter, this.sequence, this.clock)
   }
 
+  /** Looks only at the first level. That spares most new subscriptions a cursor. */
+  mayMatch(filter: string): boolean {
+    if (this.root.childCount === 0) return false
+    const end = filter.indexOf("/")
+    const first = end < 0 ? filter : filter.slice(0, end)
+    return first === "+" || first === "#" || this.root.child(first) !== undefined
+  }
+
   /**
    * Checks up to `steps` nodes after the last sweep's position, and deletes expired messages. Returns true at the end
    * of the tree.

@@ -8,7 +8,7 @@ import { isSystemTopic } from "../mqtt/Topic.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Journal } from "../store/Journal.ts"
-import type { RetainedCursor } from "./RetainedCursor.ts"
+import { nothingRetained, type RetainedReading } from "./RetainedCursor.ts"
 import type { RetainedReplicas } from "./RetainedReplicas.ts"
 import type { RetainedNode } from "./RetainedNode.ts"
 import { RetainedTree } from "./RetainedTree.ts"
@@ -121,8 +121,9 @@ export class Retainer extends MailboxActor<Message> {
    * Only a filter that begins with `$SYS` can match topics under `$SYS`, because no wildcard matches them
    * [MQTT-4.7.2-1].
    */
-  cursor(filter: string): RetainedCursor {
-    return (isSystemTopic(filter) ? this.system : this.tree).cursor(filter)
+  cursor(filter: string): RetainedReading {
+    const tree = isSystemTopic(filter) ? this.system : this.tree
+    return tree.mayMatch(filter) ? tree.cursor(filter) : nothingRetained
   }
 
   /**

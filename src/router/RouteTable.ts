@@ -296,6 +296,7 @@ export class RouteTable {
   }
 
   private changed(filter: string): void {
+    if (this.answers.size === 0) return
     if (isWildcard(filter)) {
       this.forgetAll()
       return

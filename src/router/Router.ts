@@ -338,7 +338,7 @@ export class Router extends MailboxActor<Request> {
         if (request !== undefined) this.handle(request)
       }
     } finally {
-      overflow.splice(0, taken)
+      if (taken > 0) overflow.splice(0, taken)
     }
     this.removeEnded()
   }

@@ -153,6 +153,8 @@ export interface SessionHandle {
    * 24.
    */
   acknowledge(packed: number): void
+  /** The connection has written CONNACK, so messages may follow. */
+  accepted(): void
   command(command: SessionCommand): void
   wake(): void
 }

@@ -64,7 +64,7 @@ export class Inbox {
 
   /** Puts back commands that were not handled because of a crash. They come before newer ones. */
   returnCommands(commands: ReadonlyArray<SessionCommand>): void {
-    if (commands.length > 0) this.commands = [...commands, ...this.commands ?? []]
+    this.commands = [...commands, ...this.commands ?? []]
   }
 
   get waitingMessages(): ReadonlyArray<Message | null> {

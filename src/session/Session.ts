@@ -15,10 +15,8 @@ import type { Place } from "../router/RemoteRoutes.ts"
 import { Route } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscriber.ts"
 import type { StoredSession } from "../store/Engine.ts"
-import { applyRules, type JudgedSession } from "./access/applyRules.ts"
+import { applyRulesToResumed, hasNothingToJudge, type JudgedSession, noteJudged } from "./access/applyRules.ts"
 import type { ClientIdentity } from "./access/ClientIdentity.ts"
-import { awaitedPermissions, deniedSubscriptions } from "./access/deniedSubscriptions.ts"
-import { refusedByPlugins } from "./access/refusedByPlugins.ts"
 import { AwaitingPubrel } from "./AwaitingPubrel.ts"
 import {
   AdministratorRequest,
@@ -55,10 +53,13 @@ export interface SessionOwner {
    */
   stays(session: Session, done: () => void): void
   /** An Attach arrived after the session had ended. The registry opens another one. */
-  reopen(attach: Extract<SessionCommand, { readonly _tag: "Attach" }>, clientId: string): void
+  reopen(attach: Attach, clientId: string): void
 }
 
+type Attach = Extract<SessionCommand, { readonly _tag: "Attach" }>
+
 const crashesAllowed = 3
+const noReplays: ReadonlyArray<Subscription> = []
 
 /** The attached connection gets this event when its client opens a new connection. */
 const sentAway = ({ peer }: ClientConnection): ConnectionEvent => ({
@@ -276,7 +277,8 @@ export class Session extends Actor
 
   get isForBridge(): boolean {
     // A bridge subscribes to all its topics with the same options, so checking the first subscription is enough.
-    for (const subscription of this.subscriptions?.values() ?? []) return isForBridge(subscription)
+    if (this.subscriptions === null) return false
+    for (const subscription of this.subscriptions.values()) return isForBridge(subscription)
     return false
   }
 
@@ -340,10 +342,13 @@ export class Session extends Actor
         this.handle(command)
       }
     } finally {
-      const left = commands.slice(handled)
-      if (this.isFinished) { for (const late of left) this.refuse(late) }
-      else this.inbox.returnCommands(left)
+      if (handled < commands.length) this.leaveUnhandled(commands.slice(handled))
     }
+  }
+
+  private leaveUnhandled(commands: ReadonlyArray<SessionCommand>): void {
+    if (this.isFinished) { for (const late of commands) this.refuse(late) }
+    else this.inbox.returnCommands(commands)
   }
 
   private handle(command: SessionCommand): void {
@@ -359,7 +364,7 @@ export class Session extends Actor
       case "Unsubscribe":
         return unsubscribe(this, command.connection, command.packet)
       case "Unsubscribed":
-        return this.answer({ connection: command.connection, event: command, replays: [] })
+        return this.answer({ connection: command.connection, event: command, replays: noReplays })
       case "Depart":
         return command.reply(this.depart())
       case "Step":
@@ -389,7 +394,7 @@ export class Session extends Actor
 
   // --- connections -------------------------------------------------------------------------------------------------
 
-  private attach(command: Extract<SessionCommand, { readonly _tag: "Attach" }>): void {
+  private attach(command: Attach): void {
     const { expiryMillis, connection, sessionPresent } = command
     const { will } = command.connect
     const takenOver = this.connection !== null || command.takenOver === true
@@ -402,16 +407,9 @@ export class Session extends Actor
       this.connection.post(sentAway(connection))
       this.loseConnection()
     }
-    const goOn = (): void => {
-      if (this.resuming === connection) this.command({ ...command, takenOver })
-    }
-    const refused = this.isOfClient ? refusedByPlugins(this, connection, goOn) : []
-    if (refused === undefined) return
-    const permissions = awaitedPermissions(connection)
-    const denied = deniedSubscriptions(connection, this.subscriptions, permissions, "the session was resumed", goOn)
-    if (denied === undefined) return
+    if (hasNothingToJudge(this)) noteJudged(this, connection)
+    else if (!this.judgeResumed(command, takenOver)) return
     this.resuming = null
-    applyRules(this, connection, refused.length === 0 ? denied : [...new Set([...denied, ...refused])], permissions)
     const formerWill = takenOver ? this.lastWill : null
     invariant(this.connection === null, "at most one connection is attached to a session")
     this.connection = connection
@@ -437,7 +435,10 @@ export class Session extends Actor
     this.save()
     this.willChanges()
     this.keepWill()
-    this.answer({ connection, event: { _tag: "Attached", session: this, sessionPresent }, replays: [] }, command.batch)
+    this.answer(
+      { connection, event: { _tag: "Attached", session: this, sessionPresent }, replays: noReplays },
+      command.batch
+    )
     // From now on the session reads the messages that were stored before a restart.
     if (this.stored > 0) this.outgoing.attach(connection)
     else this.lazyOutgoing?.attach(connection)
@@ -446,6 +447,19 @@ export class Session extends Actor
     // [MQTT5-3.1.3-9] The new connection cancels the will of the old one if the will delay has not ended. A will
     // without a delay is published.
     formerWill?.arm(this.services, this.clientId, this.scheduler.now, Infinity)
+  }
+
+  /** Returns false if the access rules need more time. The command comes again then. */
+  private judgeResumed(command: Attach, takenOver: boolean): boolean {
+    return applyRulesToResumed(this, command.connection, () => {
+      if (this.resuming === command.connection) this.command({ ...command, takenOver })
+    })
+  }
+
+  /** The connection has written CONNACK. A new session has nothing that waits for that. */
+  accepted(): void {
+    const hasWork = this.lazyOutgoing !== null || this.lazyMove !== null || this.timer !== undefined
+    if (hasWork || this.subscriptions !== null || this.inbox.messageCount > 0) this.wake()
   }
 
   /**
@@ -509,10 +523,7 @@ export class Session extends Actor
   }
 
   private give({ event, connection, replays, undo }: HeldAnswer): void {
-    const { pendingEnds } = this.services
-    if (event._tag === "Attached" && pendingEnds.areRulesSplit) {
-      return pendingEnds.after(this.clientId, () => connection.post(event))
-    }
+    if (event._tag === "Attached" && this.services.pendingEnds.areRulesSplit) return this.postLater(connection, event)
     connection.post(event)
     if (undo !== undefined) return this.command(undo)
     if (replays.length === 0 || (this.connection !== connection && !(connection instanceof AdministratorRequest))) {
@@ -527,7 +538,11 @@ export class Session extends Actor
       // A session that has nothing to send needs no `Outgoing`.
       if (!cursor.done) this.outgoing.replay(cursor, Route.of(this, subscription, undefined))
     }
-    this.awaitsSuback = true
+    this.awaitsSuback = this.lazyOutgoing !== null
+  }
+
+  private postLater(connection: HeldAnswer["connection"], event: ConnectionEvent): void {
+    this.services.pendingEnds.after(this.clientId, () => connection.post(event))
   }
 
   private readStreams(): void {
@@ -545,10 +560,11 @@ export class Session extends Actor
   /** Records the session as it is now, for the next start of the node. */
   private save(): void {
     const { clientId, connected, durable, expiresAt, expiryMillis, userName } = this
+    if (durable === null) return
     const { zone } = this.services
     const will = this.willRow
     const cluster = this.clusterColumns
-    durable?.save({ clientId, expiryMillis, expiresAt, connected, will, zone, ...userNameColumn(userName), ...cluster })
+    durable.save({ clientId, expiryMillis, expiresAt, connected, will, zone, ...userNameColumn(userName), ...cluster })
   }
 
   /**
@@ -851,7 +867,8 @@ export class Session extends Actor
     this.keptWill?.forget()
     this.lazyMove?.end()
     this.owner.sessionEnded(this)
-    for (const late of this.inbox.takeCommands() ?? []) this.refuse(late)
+    const late = this.inbox.takeCommands()
+    if (late !== null) this.leaveUnhandled(late)
     this.lazyMove?.runDeferred()
     this.services.groups.sessionEnded(this)
     this.services.groups.takeBack(this, () => this.dropMessages())

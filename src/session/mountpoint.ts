@@ -15,7 +15,7 @@ import type { Translation } from "./Translation.ts"
  * mount point of another client.
  */
 export const mountpointFor = (template: string, clientId: string, userName: string | undefined): string | undefined => {
-  if (!/%[cu]/.test(template)) return template
+  if (template === "" || !/%[cu]/.test(template)) return template
   for (const [sign, name] of [["%c", clientId], ["%u", userName ?? ""]] as const) {
     if (template.includes(sign) && (name === "" || /[/+#\0]/.test(name))) return undefined
     // The name must not give access to topics that wildcards do not match, such as `$SYS`.

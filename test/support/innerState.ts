@@ -9,7 +9,10 @@ export const checkCount = (checks: PasswordChecks): number => checks["running"] 
 
 /** A topic that is in several tables counts several times. */
 export const topicCount = (set: RuleSet): number =>
-  [...set["named"].values()].reduce((sum, { size }) => sum + size, set["common"].size)
+  set["named"]["kinds"].flatMap(({ tables }) => [...tables.values()]).reduce(
+    (sum, { size }) => sum + size,
+    set["common"].size
+  )
 
 /** The nodes of both tries. There are none if no subscription has a wildcard. */
 export const nodeCount = (table: RouteTable): number => table["trie"].nodes + table["localTrie"].nodes

@@ -2,7 +2,7 @@
 // refuses forms that users have written, such as `fe80::1%eth0`.
 // Invariant: an IPv4 address equals its IPv6-mapped form (`::ffff:10.0.0.1`). A socket for both families reports that
 // form.
-import { isIPv4, isIPv6 } from "node:net"
+import { isIPv6 } from "node:net"
 
 export class AddressRange {
   /** 4 or 16 bytes. The bytes after the prefix stay as they were written. */
@@ -60,7 +60,7 @@ const isMapped = (bytes: ReadonlyArray<number>): boolean =>
 
 /** Returns 4 or 16 bytes, or undefined if the text is not an IP address. */
 const rawBytes = (text: string): ReadonlyArray<number> | undefined => {
-  if (isIPv4(text)) return text.split(".").map(Number)
+  if (!text.includes(":")) return dottedBytes(text)
   const address = text.split("%")[0] ?? "" // without the interface of a link-local address
   if (!isIPv6(address)) return undefined
   const dotted = /^(.*:)(\d+)\.(\d+)\.(\d+)\.(\d+)$/.exec(address)
@@ -72,6 +72,20 @@ const rawBytes = (text: string): ReadonlyArray<number> | undefined => {
   const back = tail === undefined ? [] : groups(tail)
   const middle = tail === undefined ? [] : new Array<number>(8 - front.length - back.length).fill(0)
   return [...front, ...middle, ...back].flatMap((group) => [group >> 8, group & 0xff])
+}
+
+/** Each new client passes here, so this makes no texts. A number with a leading 0 is refused, as in `node:net`. */
+const dottedBytes = (text: string): ReadonlyArray<number> | undefined => {
+  const bytes = [-1, -1, -1, -1]
+  let part = 0
+  for (let at = 0; at < text.length; at++) {
+    const digit = text.charCodeAt(at) - 0x30
+    const before = bytes[part] ?? 0
+    if (text[at] === "." && before >= 0 && part < 3) part++
+    else if (digit < 0 || digit > 9 || before === 0 || before * 10 + digit > 255) return undefined
+    else bytes[part] = Math.max(0, before) * 10 + digit
+  }
+  return bytes[3] === -1 ? undefined : bytes
 }
 
 const hexPair = (high: string | undefined, low: string | undefined): string =>

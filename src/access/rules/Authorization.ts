@@ -64,15 +64,15 @@ export class Authorization {
   }
 
   rulesFor(subject: Subject): ReadonlyArray<RulesInForce> {
-    const own = subject.rules === undefined ? [] : [new RuleSet(subject.rules).for(subject)]
-    const rules = this.sets.flatMap((set): RulesInForce | ReadonlyArray<RulesInForce> =>
-      "isOwn" in set
-        ? own
-        : set instanceof RuleSet || set instanceof RoleSource || set instanceof FetchedSource
-        ? set.for(subject)
-        : new AskedRules(set, subject)
-    )
-    return this.sets.includes(ownRules) ? rules : [...own, ...rules]
+    const own = subject.rules === undefined ? undefined : new RuleSet(subject.rules).for(subject)
+    const rules: Array<RulesInForce> = own === undefined || this.sets.includes(ownRules) ? [] : [own]
+    for (const set of this.sets) {
+      if (set instanceof RuleSet || set instanceof RoleSource || set instanceof FetchedSource) {
+        rules.push(set.for(subject))
+      } else if (!("isOwn" in set)) rules.push(new AskedRules(set, subject))
+      else if (own !== undefined) rules.push(own)
+    }
+    return rules
   }
 }
 

@@ -20,7 +20,11 @@ export class ClientFacts {
   }
 
   meets({ decision, who }: Entry): boolean {
-    return who === undefined || this.conditions.get(who, () => concerns(who, this.subject, !decision.allowed))
+    return who === undefined || this.meetsCondition(who, !decision.allowed)
+  }
+
+  private meetsCondition(who: Who, denies: boolean): boolean {
+    return this.conditions.get(who, () => concerns(who, this.subject, denies))
   }
 
   /** Returns the text of a level with %u or %c. Null means that no topic can have this level for the client. */

@@ -7,6 +7,8 @@ export interface Entry {
   readonly decision: Decision
   /** Undefined means every topic. */
   readonly topic: TopicSpec | undefined
+  /** True if the topic has the name of the client in it. */
+  readonly isPersonal: boolean
   /** The condition that the client has to meet. Undefined: there is none, or the look-up has already checked it. */
   readonly who: Who | undefined
   /** The packets that the entry is about, one bit each: see publishBit and subscribeBit. */

@@ -62,8 +62,9 @@ export class Permissions {
         : rules.subscribe(filter, qos, authorization.denyCovers)
       if (decision === undefined) continue
       if (decision.filtered === true) this.checksMessages = true
+      if (decision.allowed) return decision
       const wider = "wider" in rules && authorization.checksMessages && hasWildcard(filter) ? rules.wider : undefined
-      if (decision.allowed || wider === undefined) return decision
+      if (wider === undefined) return decision
       this.checksMessages = true
       return wider
     }

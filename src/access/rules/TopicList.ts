@@ -3,7 +3,6 @@
 import type { ClientFacts } from "./ClientFacts.ts"
 import { type Entry, isConditional } from "./Entry.ts"
 import type { TopicSpec } from "./Rule.ts"
-import { isPersonal } from "./substitute.ts"
 import { covers, matchesName, overlaps } from "../../mqtt/topicRelations.ts"
 
 /** Entries that are evaluated in their order. */
@@ -49,7 +48,7 @@ export class TopicList implements RuleTable {
 
   add(entry: Entry): void {
     insert(this.entries, entry)
-    this.differs ||= entry.who !== undefined || (entry.topic !== undefined && isPersonal(entry.topic))
+    this.differs ||= entry.who !== undefined || entry.isPersonal
   }
 
   remove(_: TopicSpec | undefined, order: number): void {
@@ -57,10 +56,15 @@ export class TopicList implements RuleTable {
   }
 
   publish(topic: string, packet: number, facts: ClientFacts, best: Entry | undefined): Entry | undefined {
-    return this.first(packet, facts, best, (entry, filter) => {
+    for (const entry of this.entries) {
+      if (best !== undefined && best.order < entry.order) break
+      const own = filterOf(entry, packet, facts)
+      if (own === null) continue
       // A text with wildcards matches nothing, because nobody can publish to it.
-      return entry.topic?.exact === true ? filter === topic : matchesName(filter, topic)
-    })
+      const matches = own === undefined || (entry.topic?.exact === true ? own === topic : matchesName(own, topic))
+      if (matches && facts.meets(entry)) return entry
+    }
+    return best
   }
 
   subscribe(
@@ -70,31 +74,25 @@ export class TopicList implements RuleTable {
     facts: ClientFacts,
     best: Entry | undefined
   ): Entry | undefined {
-    return this.first(packet, facts, best, (entry, own) => concernsFilter(entry, own, filter, denyCovers))
+    for (const entry of this.entries) {
+      if (best !== undefined && best.order < entry.order) break
+      const own = filterOf(entry, packet, facts)
+      if (own === null) continue
+      if ((own === undefined || concernsFilter(entry, own, filter, denyCovers)) && facts.meets(entry)) return entry
+    }
+    return best
   }
 
   conditional(facts: ClientFacts): boolean {
     return this.entries.some((entry) => isConditional(entry) && facts.meets(entry))
   }
+}
 
-  private first(
-    packet: number,
-    facts: ClientFacts,
-    best: Entry | undefined,
-    matches: (entry: Entry, filter: string) => boolean
-  ): Entry | undefined {
-    for (const entry of this.entries) {
-      if (best !== undefined && best.order < entry.order) return best
-      if ((entry.packets & packet) === 0) continue
-      const { decision, topic } = entry
-      if (topic !== undefined) {
-        const filter = isPersonal(topic) ? facts.filter(topic, decision.allowed) : topic.filter
-        if (filter === null || !matches(entry, filter)) continue
-      }
-      if (facts.meets(entry)) return entry
-    }
-    return best
-  }
+/** The filter of the entry for this client. Undefined: every topic. Null: the entry is not about this packet. */
+const filterOf = (entry: Entry, packet: number, facts: ClientFacts): string | null | undefined => {
+  const { decision, isPersonal, packets, topic } = entry
+  if ((packets & packet) === 0) return null
+  return isPersonal && topic !== undefined ? facts.filter(topic, decision.allowed) : topic?.filter
 }
 
 /**

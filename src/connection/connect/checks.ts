@@ -6,7 +6,7 @@ import type { Awaited } from "../../access/authentication/Authentication.ts"
 import { checkedUserName } from "../../access/authentication/Authenticator.ts"
 import { isReservedClientId } from "../../config/sessionIds.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import { levelsOf } from "../../mqtt/Topic.ts"
+import { hasMoreBytes, hasMoreLevels } from "../../mqtt/Topic.ts"
 import { mountedConnect, mountpointFor } from "../../session/mountpoint.ts"
 import type { Refusal } from "../Refusal.ts"
 import { expiryOfInterval } from "../sessionExpiry.ts"
@@ -90,7 +90,7 @@ function takeCertificateName(attempt: ConnectAttempt): CheckResult {
  * refused [MQTT-3.1.3-9] [MQTT5-3.1.3-8].
  */
 function checkClientIdLength({ connect, connection }: ConnectAttempt): CheckResult {
-  return Buffer.byteLength(connect.clientId) > connection.services.settings.connection.maxClientIdLength
+  return hasMoreBytes(connect.clientId, connection.services.settings.connection.maxClientIdLength)
     ? refuse(ReasonCode.ClientIdentifierNotValid, "client id longer than connection.max_client_id_length")
     : undefined
 }
@@ -124,7 +124,7 @@ function checkWillRetain({ connect: { will }, connection: { services: { settings
 function checkWillTopic({ connect: { will }, connection: { services: { settings } } }: ConnectAttempt): CheckResult {
   const { maxTopicLength, maxTopicLevels } = settings.connection
   if (will === undefined) return undefined
-  return levelsOf(will.topic) > maxTopicLevels || Buffer.byteLength(will.topic) > maxTopicLength
+  return hasMoreLevels(will.topic, maxTopicLevels) || hasMoreBytes(will.topic, maxTopicLength)
     ? refuse(
       ReasonCode.TopicNameInvalid,
       "the will topic is above connection.max_topic_levels or connection.max_topic_length"
@@ -159,7 +159,7 @@ function checkGivenClientId({ allowed, clientId, connection }: ConnectAttempt): 
   if (isReservedClientId(clientId)) {
     return refuse(ReasonCode.ClientIdentifierNotValid, "the client id has U+001F after its first word, bridge or rule")
   }
-  return clientId === "" || Buffer.byteLength(clientId) > connection.services.settings.connection.maxClientIdLength
+  return clientId === "" || hasMoreBytes(clientId, connection.services.settings.connection.maxClientIdLength)
     ? refuse(
       ReasonCode.ClientIdentifierNotValid,
       `${allowed?.by} gives it a client id that is empty or longer than connection.max_client_id_length`
@@ -204,7 +204,7 @@ function checkWillDestination(attempt: ConnectAttempt): CheckResult {
 
 function mountWill(attempt: ConnectAttempt): CheckResult {
   const { connect, mountpoint, userName } = attempt
-  if (Buffer.byteLength(mountpoint + (connect.will?.topic ?? "")) > 65_535) {
+  if (hasMoreBytes(mountpoint + (connect.will?.topic ?? ""), 65_535)) {
     return refuse(ReasonCode.TopicNameInvalid, "the will topic is too long for the mount point")
   }
   attempt.connect = mountedConnect(

@@ -6,6 +6,7 @@
 import type { ProtocolVersion, Subscribe, Unsubscribe } from "../../mqtt/Packet.ts"
 import type { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
 import { invariant } from "../../otp/invariant.ts"
+import type { SubscribingHook } from "../../session/access/SubscribingHook.ts"
 import type { ClientConnection, ConnectionEvent, SessionHandle } from "../../session/ClientConnection.ts"
 import { mountUnsubscribe } from "../../session/mountpoint.ts"
 import { withStreamRequests } from "../../session/streams/streamRequests.ts"
@@ -85,11 +86,12 @@ export class FilterRequest {
 
   /** The session has answered a portion. Returns the bytes for the client after the last one. */
   take(answer: Answer): Uint8Array | undefined {
-    for (const code of answer.reasonCodes) this.reasonCodes.push(code)
     if (!this.asksMore) {
-      const whole = { ...answer, reasonCodes: this.reasonCodes }
-      return answer.packetIdentifier === withoutAnswer ? noBytes : requestAnswer(whole, this.connection.version)
+      if (answer.packetIdentifier === withoutAnswer) return noBytes
+      const whole = this.done === 0 ? answer : { ...answer, reasonCodes: [...this.reasonCodes, ...answer.reasonCodes] }
+      return requestAnswer(whole, this.connection.version)
     }
+    this.reasonCodes.push(...answer.reasonCodes)
     this.done += filtersAsked
     this.portion = this.written = undefined
     this.ask()
@@ -101,15 +103,24 @@ export class FilterRequest {
     const { connection } = this
     this.asksMore = this.done + filtersAsked < countOf(this.decoder.packet)
     const packet = this.portion ??= this.nextPortion()
-    if (packet === undefined) return connection.asking.wait(() => this.ask())
+    if (packet === undefined) return this.askLater()
     if (packet._tag === "Unsubscribe") {
       const mounted = mountUnsubscribe(connection.services.settings, connection.mountpoint, packet)
       return this.session.command({ _tag: "Unsubscribe", connection, packet: mounted })
     }
     const allowed = permitted(packet, connection, this.incoming)
-    if (allowed === undefined) return connection.asking.wait(() => this.ask())
+    if (allowed === undefined) return this.askLater()
     const { subscribing } = connection.services.clientHooks
-    if (subscribing === null) return this.subscribe(allowed)
+    if (subscribing === null) this.subscribe(allowed)
+    else this.askPlugins(subscribing, allowed)
+  }
+
+  private askLater(): void {
+    this.connection.asking.wait(() => this.ask())
+  }
+
+  private askPlugins(subscribing: SubscribingHook, allowed: Subscribe): void {
+    const { connection } = this
     let refused: ReadonlySet<number> | undefined
     let wake: (() => void) | undefined
     subscribing(connection.subject, allowed.subscriptions, (answer) => {

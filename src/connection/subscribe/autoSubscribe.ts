@@ -7,12 +7,21 @@ import { logUnfit } from "./rewritten.ts"
 /** No client can send this packet identifier [MQTT-2.3.1-1]. */
 export const withoutAnswer = 0
 
+const templates = new WeakMap<object, TopicTemplate>()
+
+const templateOf = (topic: { readonly filter: string }): TopicTemplate => {
+  const template = templates.get(topic) ?? new TopicTemplate(topic.filter)
+  templates.set(topic, template)
+  return template
+}
+
 /** Returns undefined if there is nothing to subscribe to. */
 export const autoSubscribe = (client: Parameters<typeof logUnfit>[0]): Subscribe | undefined => {
   const { counters, settings: { auto_subscribe: { topics } } } = client.services
   if (topics.length === 0) return undefined
-  const subscriptions = topics.flatMap(({ filter, ...options }) => {
-    const topicFilter = new TopicTemplate(filter).fill(client.subject)
+  const subscriptions = topics.flatMap((topic) => {
+    const { filter, ...options } = topic
+    const topicFilter = templateOf(topic).fill(client.subject)
     if (typeof topicFilter === "string") return [{ ...options, topicFilter }]
     counters.subscriptions_refused_total++
     logUnfit(client, filter, `auto_subscribe: ${topicFilter.fault}`)

@@ -5,7 +5,6 @@ import { awaited } from "../../access/rules/AskedRules.ts"
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { afterRewrite, type Decision, type Subject } from "../../access/rules/Rule.ts"
-import type { Steps } from "../../access/rules/steps.ts"
 import type { Subscribe, SubscriptionRequest } from "../../mqtt/Packet.ts"
 import { mountSubscribe } from "../../session/mountpoint.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
@@ -23,10 +22,8 @@ export const permissionsOf = (
   { services: { rules, settings }, subject }: Pick<Asking, "services" | "subject">
 ): Permissions => new Permissions(rules, subject, settings.authorization.cacheSize)
 
-type Decisions = ReadonlyArray<Decision>
-
 /** A SUBSCRIBE may have a hundred thousand filters. */
-const checks = new LongCheck<Subscribe, Decisions>()
+const checks = new LongCheck<Subscribe, SubscriptionRequest, Decision>()
 
 /**
  * Returns the packet with complete topics, and marks the filters that the rules deny. Undefined: call it again with the
@@ -37,17 +34,26 @@ export const permitted = (
   asking: Asking,
   known: { readonly permissions: Permissions } | null
 ): Subscribe | undefined => {
-  const { mountpoint, services: { counters, log, rules, settings }, subject } = asking
-  const { authorization } = rules
-  const decisions = checks.goOn(packet, authorization, () => {
-    const permissions = authorization.awaits ? asking.asking.permissions : known?.permissions ?? permissionsOf(asking)
-    return judged(packet, permissions)
-  })
+  const { mountpoint, services: { rules: { authorization }, settings }, subject } = asking
+  const permissions = authorization.awaits ? asking.asking.permissions : known?.permissions ?? permissionsOf(asking)
+  const decisions = checks.goOn(
+    packet,
+    authorization,
+    () => packet.subscriptions,
+    (one) => decisionOn(one, permissions)
+  )
   // All filters are checked first, so that their answers are fetched together.
   if (decisions === undefined || decisions.includes(awaited)) return undefined
-  if (subject.isBridge === true) packet = { ...packet, subscriptions: packet.subscriptions.map(ofBridge) }
-  if (decisions.some(({ filtered }) => filtered)) packet = { ...packet, filtered: true }
-  if (decisions.every(({ allowed }) => allowed)) return mountSubscribe(settings, mountpoint, packet)
+  const asked = subject.isBridge === true ? { ...packet, subscriptions: packet.subscriptions.map(ofBridge) } : packet
+  const isPlain = decisions.every(isPlainlyAllowed)
+  return mountSubscribe(settings, mountpoint, isPlain ? asked : marked(asked, decisions, asking))
+}
+
+const isPlainlyAllowed = ({ allowed, filtered }: Decision): boolean => allowed && filtered !== true
+
+/** Marks the filters that are denied, and the packet if the messages of a filter have to be checked. */
+const marked = (packet: Subscribe, decisions: ReadonlyArray<Decision>, asking: Asking): Subscribe => {
+  const { services: { counters, log }, subject } = asking
   const subscriptions = packet.subscriptions.map((request, index) => {
     const decision = decisions[index]
     if (decision?.allowed === true) return request
@@ -65,7 +71,8 @@ export const permitted = (
     })
     return { ...request, denied: true } as const
   })
-  return mountSubscribe(settings, mountpoint, { ...packet, subscriptions })
+  const isFiltered = decisions.some(({ filtered }) => filtered)
+  return isFiltered ? { ...packet, subscriptions, filtered: true } : { ...packet, subscriptions }
 }
 
 /**
@@ -77,15 +84,6 @@ const ofBridge = (request: SubscriptionRequest): SubscriptionRequest => ({
   noLocal: true,
   retainAsPublished: true
 })
-
-function* judged({ subscriptions }: Subscribe, permissions: Permissions): Steps<Decisions> {
-  const decisions: Array<Decision> = []
-  for (const request of subscriptions) {
-    decisions.push(decisionOn(request, permissions))
-    yield
-  }
-  return decisions
-}
 
 /** The filter is refused for another reason, which has its own line in the log. */
 const notAsked: Decision = { allowed: true, file: undefined, line: 0, by: "no access rule" }

@@ -2,7 +2,6 @@
 // Invariant: the prefixes of shared and local subscriptions and of streams stay in front. The rules do not see them.
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
-import type { Steps } from "../../access/rules/steps.ts"
 import type { TopicFault } from "../../config/TopicTemplate.ts"
 import type { Subscribe, SubscriptionRequest, Unsubscribe } from "../../mqtt/Packet.ts"
 import { parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
@@ -20,29 +19,23 @@ interface Client {
   readonly mountpoint: string
 }
 
-const rewrites = new LongCheck<Request, Request>()
+const subscribes = new LongCheck<Subscribe, SubscriptionRequest, SubscriptionRequest>()
+const unsubscribes = new LongCheck<Unsubscribe, string, string>()
 
 /** Returns undefined if there is more to do. Then call it again with the same packet, in a later turn. */
-export const rewritten = (packet: Request, client: Client, session: SessionHandle): Request | undefined => {
-  const { detours, rules } = client.services
-  if (detours.ofFilters.isEmpty) return packet
-  return rewrites.goOn(packet, rules.authorization, () => rewriting(packet, client, session))
-}
+export const rewritten = (packet: Request, client: Client, session: SessionHandle): Request | undefined =>
+  client.services.detours.ofFilters.isEmpty ? packet : rewriting(packet, client, session)
 
-function* rewriting(packet: Request, client: Client, session: SessionHandle): Steps<Request> {
+const rewriting = (packet: Request, client: Client, session: SessionHandle): Request | undefined => {
+  const { authorization } = client.services.rules
   if (packet._tag === "Subscribe") {
-    return { ...packet, subscriptions: yield* each(packet.subscriptions, (one) => toSubscribe(one, client)) }
+    const rewrite = (one: SubscriptionRequest) => toSubscribe(one, client)
+    const subscriptions = subscribes.goOn(packet, authorization, () => packet.subscriptions, rewrite)
+    return subscriptions && { ...packet, subscriptions }
   }
-  return { ...packet, topicFilters: yield* each(packet.topicFilters, (one) => toUnsubscribe(one, client, session)) }
-}
-
-function* each<A>(items: ReadonlyArray<A>, change: (item: A) => A): Steps<ReadonlyArray<A>> {
-  const changed: Array<A> = []
-  for (const item of items) {
-    changed.push(change(item))
-    yield
-  }
-  return changed
+  const rewrite = (one: string) => toUnsubscribe(one, client, session)
+  const topicFilters = unsubscribes.goOn(packet, authorization, () => packet.topicFilters, rewrite)
+  return topicFilters && { ...packet, topicFilters }
 }
 
 const toSubscribe = (request: SubscriptionRequest, client: Client): SubscriptionRequest => {

@@ -4,7 +4,7 @@
 // are missing and where. After a change of the access rules the subscriptions are checked again before the next message
 // is sent.
 import type { Message } from "../../mqtt/Message.ts"
-import type { RetainedCursor } from "../../retain/RetainedCursor.ts"
+import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import type { Route } from "../../router/Route.ts"
 import type { Subscriber, Subscription } from "../../router/Subscriber.ts"
 
@@ -39,7 +39,7 @@ export class MessageStream implements Subscriber {
   /** Says whether the reader may read this topic. Null if the rules allow every topic that the filters match. */
   mayRead: ((topic: string) => boolean) | null = null
   private readonly options: StreamOptions
-  private readonly retained: Array<RetainedCursor> = []
+  private readonly retained: Array<RetainedReading> = []
   /** The waiting messages. A number in the queue says how many messages were dropped at that point. */
   private queue: Array<Message | number> = []
   private taken = 0
@@ -76,7 +76,7 @@ export class MessageStream implements Subscriber {
   }
 
   /** These messages come before all others. */
-  addRetained(cursor: RetainedCursor): void {
+  addRetained(cursor: RetainedReading): void {
     this.retained.push(cursor)
   }
 

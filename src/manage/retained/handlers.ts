@@ -9,7 +9,7 @@ import type { Work } from "../../otp/inSlices.ts"
 import { publishAcknowledged } from "../../publish/publishAcknowledged.ts"
 import { PublishQueue } from "../../publish/PublishQueue.ts"
 import { Answer, brokerSource } from "../../publish/Source.ts"
-import type { RetainedCursor } from "../../retain/RetainedCursor.ts"
+import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import { Invalid, Refused } from "../faults.ts"
 import { changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type Listing, makePage } from "../server/makePage.ts"
@@ -153,11 +153,11 @@ const checkFilter = (filter = "#"): Effect.Effect<string, Invalid> =>
     ? Effect.succeed(filter)
     : Effect.fail(new Invalid({ message: `filter: expected a topic filter, not ${JSON.stringify(filter)}` }))
 
-function* messagesOf(cursor: RetainedCursor): Iterable<Message | undefined> {
+function* messagesOf(cursor: RetainedReading): Iterable<Message | undefined> {
   while (!cursor.done) yield cursor.next(nodesPerStep)
 }
 
-function* countOf(cursor: RetainedCursor, matches: (message: Message) => boolean): Work<number> {
+function* countOf(cursor: RetainedReading, matches: (message: Message) => boolean): Work<number> {
   let count = 0
   for (const message of messagesOf(cursor)) {
     yield 1
@@ -166,7 +166,7 @@ function* countOf(cursor: RetainedCursor, matches: (message: Message) => boolean
   return count
 }
 
-function* nextMessages(cursor: RetainedCursor, matches: (message: Message) => boolean): Work<ReadonlyArray<Message>> {
+function* nextMessages(cursor: RetainedReading, matches: (message: Message) => boolean): Work<ReadonlyArray<Message>> {
   const found: Array<Message> = []
   while (!cursor.done && found.length < deletedAtOnce) {
     yield 1

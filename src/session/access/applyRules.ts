@@ -12,8 +12,9 @@ import type { SessionServices } from "../SessionServices.ts"
 import { removeSubscriptions } from "../subscriptions/subscriptionRequests.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 import { type ClientIdentity, isSameClient } from "./ClientIdentity.ts"
-import { deniedSubscriptions } from "./deniedSubscriptions.ts"
+import { awaitedPermissions, deniedSubscriptions } from "./deniedSubscriptions.ts"
 import { ReadJudge } from "./ReadJudge.ts"
+import { refusedByPlugins } from "./refusedByPlugins.ts"
 
 /** The session, as the access rules see it. */
 export interface JudgedSession extends Subscriber {
@@ -22,6 +23,7 @@ export interface JudgedSession extends Subscriber {
   readonly durable: DurableState | null
   readonly inbox: Inbox
   readonly isLeaving: boolean
+  readonly isOfClient: boolean
   readonly lazyOutgoing: Outgoing | null
   readonly outgoing: Outgoing
   /** How many messages wait for the client or are in flight. */
@@ -33,6 +35,30 @@ export interface JudgedSession extends Subscriber {
   command(command: SessionCommand): void
 }
 
+/** True if the session has nothing that the access rules could deny to a client. */
+export const hasNothingToJudge = ({ inbox, owed, subscriptions }: JudgedSession): boolean =>
+  subscriptions === null && owed === 0 && inbox.messageCount === 0
+
+export const noteJudged = (session: JudgedSession, { mountpoint, subject }: ClientIdentity): void => {
+  session.checkedUnder = session.services.rules.authorization.serial
+  session.checkedFor = { subject, mountpoint }
+}
+
+/** A client resumes the session. Returns false if answers are missing. Then `goOn` says when to call this again. */
+export const applyRulesToResumed = (
+  session: JudgedSession,
+  connection: ClientConnection,
+  goOn: () => void
+): boolean => {
+  const refused = session.isOfClient ? refusedByPlugins(session, connection, goOn) : []
+  if (refused === undefined) return false
+  const permissions = awaitedPermissions(connection)
+  const denied = deniedSubscriptions(connection, session.subscriptions, permissions, "the session was resumed", goOn)
+  if (denied === undefined) return false
+  applyRules(session, connection, refused.length === 0 ? denied : [...new Set([...denied, ...refused])], permissions)
+  return true
+}
+
 /** Removes the subscriptions that are denied to the client. Waiting messages are checked when they are sent. */
 export const applyRules = (
   session: JudgedSession,
@@ -40,12 +66,10 @@ export const applyRules = (
   denied: ReadonlyArray<string>,
   permissions: Permissions
 ): void => {
-  const client = { subject: connection.subject, mountpoint: connection.mountpoint }
   const { checkedFor, checkedUnder, inbox, services } = session
   const { serial } = services.rules.authorization
-  const isAsBefore = checkedUnder === serial && checkedFor !== null && isSameClient(checkedFor, client)
-  session.checkedUnder = serial
-  session.checkedFor = client
+  const isAsBefore = checkedUnder === serial && checkedFor !== null && isSameClient(checkedFor, connection)
+  noteJudged(session, connection)
   const owesNothing = session.owed === 0 && inbox.messageCount === 0
   if (denied.length === 0 && !permissions.checksMessages && (isAsBefore || owesNothing)) return
   const judge = session.outgoing.judge = new ReadJudge(connection, permissions, () => session.subscriptions)

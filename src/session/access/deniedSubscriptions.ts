@@ -5,8 +5,7 @@ import { awaited } from "../../access/rules/AskedRules.ts"
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Decision } from "../../access/rules/Rule.ts"
-import type { Steps } from "../../access/rules/steps.ts"
-import { judgedFilter } from "../../router/Subscription.ts"
+import { judgedFilter, type Subscription } from "../../router/Subscription.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
@@ -29,10 +28,11 @@ export const awaitedPermissions = (connection: ClientConnection): Permissions =>
 /** The reason for the check, for the log. */
 type JudgedWhen = "the session was resumed" | "the rules have changed"
 
-type Denied = ReadonlyArray<readonly [topicFilter: string, decision: Decision]>
+/** Undefined: the subscription stays. */
+type Denied = readonly [topicFilter: string, decision: Decision] | undefined
 
 /** The key is the connection, because a session has two connections while it is being resumed. */
-const checks = new LongCheck<ClientConnection, Denied>()
+const checks = new LongCheck<ClientConnection, Subscription, Denied>()
 
 /**
  * Returns undefined if the check is not finished. Then `goOn` is called when it is time to call this again. If a rule
@@ -49,7 +49,9 @@ export const deniedSubscriptions = (
   if (subscriptions === null) return []
   const { services, subject } = connection
   const { authorization } = services.rules
-  const denied = checks.goOn(connection, authorization, () => judged(connection, subscriptions, permissions, why))
+  const judge = (subscription: Subscription) => judged(connection, subscription, permissions, why)
+  const denied = checks.goOn(connection, authorization, () => [...subscriptions.values()], judge)
+    ?.filter((one) => one !== undefined)
   if (denied === undefined) {
     goOn()
     return undefined
@@ -75,20 +77,14 @@ export const deniedSubscriptions = (
   })
 }
 
-function* judged(
+const judged = (
   { mountpoint }: ClientConnection,
-  subscriptions: Subscriptions,
+  subscription: Subscription,
   permissions: Permissions,
   why: JudgedWhen
-): Steps<Denied> {
-  const denied: Array<Denied[number]> = []
-  for (const subscription of subscriptions.values()) {
-    const { qos, topicFilter } = subscription
-    const filter = unmountedFilter(mountpoint, judgedFilter(subscription))
-    const decision = filter === undefined ? outside : permissions.subscribe(filter, qos)
-    const stays = why === "the rules have changed" && decision.unanswered === true
-    if (!decision.allowed && !stays) denied.push([topicFilter, decision])
-    yield
-  }
-  return denied
+): Denied => {
+  const filter = unmountedFilter(mountpoint, judgedFilter(subscription))
+  const decision = filter === undefined ? outside : permissions.subscribe(filter, subscription.qos)
+  const stays = decision.allowed || (why === "the rules have changed" && decision.unanswered === true)
+  return stays ? undefined : [subscription.topicFilter, decision]
 }

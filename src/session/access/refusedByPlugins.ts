@@ -3,8 +3,8 @@
 // Invariant: the plugins get a few filters at a time, so a large session does not hold up other clients.
 import { judgedFilter, type Subscription } from "../../router/Subscription.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
-import type { JudgedSession } from "./applyRules.ts"
-import { isSameClient } from "./ClientIdentity.ts"
+import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+import { type ClientIdentity, isSameClient } from "./ClientIdentity.ts"
 
 const filtersAtOnce = 128
 const none: ReadonlyArray<string> = []
@@ -14,11 +14,16 @@ interface Check {
   readonly refused: Array<string>
 }
 
+interface Resumed {
+  readonly checkedFor: ClientIdentity | null
+  readonly subscriptions: Subscriptions | null
+}
+
 const checks = new WeakMap<ClientConnection, Check>()
 
 /** Returns the refused filters, or undefined if answers are missing. Then `goOn` says when to call this again. */
 export const refusedByPlugins = (
-  { checkedFor, subscriptions }: Pick<JudgedSession, "checkedFor" | "subscriptions">,
+  { checkedFor, subscriptions }: Resumed,
   connection: ClientConnection,
   goOn: () => void
 ): ReadonlyArray<string> | undefined => {

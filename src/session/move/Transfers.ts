@@ -21,6 +21,8 @@ export interface TransferringRegistry {
   remove(clientId: string): void
 }
 
+const none: ReadonlyArray<Session> = []
+
 export class Transfers {
   private readonly registry: TransferringRegistry
   /** The sessions that have left the registry, for another node or for a merge on this one. */
@@ -35,7 +37,7 @@ export class Transfers {
   }
 
   of(clientId: string): ReadonlyArray<Session> {
-    return this.departing.get(clientId) ?? []
+    return this.departing.get(clientId) ?? none
   }
 
   // --- a session comes ---------------------------------------------------------------------------------------------

@@ -114,7 +114,6 @@ export class Outlet implements Task {
   /** Adds a whole control packet, whose bytes nobody else changes. */
   appendBytes(bytes: Uint8Array): void {
     this.counters.packetSent((bytes[0] ?? 0) >> 4)
-    // A copy of a few bytes costs less than a view, for which the runtime has to make an ArrayBuffer.
     const buffer = bytes instanceof Buffer ? bytes : Buffer.from(bytes)
     this.append(buffer, 0, buffer.length)
   }

@@ -8,10 +8,11 @@ import { readPlace, writePlace } from "../streams/streamPlaces.ts"
 /** Up to this number, subscriptions are searched one by one. */
 const few = 8
 
+const none: ReadonlyArray<Subscription> = []
 const noStreams: ReadonlyMap<string, Subscription> = new Map()
 
 export class Subscriptions {
-  private list: Array<Subscription> = []
+  private list = none
   private map: Map<string, Subscription> | null = null
   private streams: Map<string, Subscription> | null = null
 
@@ -21,7 +22,8 @@ export class Subscriptions {
 
   get(topicFilter: string): Subscription | undefined {
     if (this.map !== null) return this.map.get(topicFilter)
-    return this.list.find((subscription) => subscription.topicFilter === topicFilter)
+    for (const subscription of this.list) if (subscription.topicFilter === topicFilter) return subscription
+    return undefined
   }
 
   /** Replaces the subscription with the same topic filter. */
@@ -33,13 +35,14 @@ export class Subscriptions {
       this.map.set(topicFilter, subscription)
       return
     }
-    const at = this.list.findIndex((one) => one.topicFilter === topicFilter)
-    if (at >= 0) this.list[at] = subscription
-    else if (this.list.length < few) this.list = [...this.list, subscription]
+    const { list } = this
+    const before = this.get(topicFilter)
+    if (before !== undefined) this.list = list.with(list.indexOf(before), subscription)
+    else if (list.length < few) this.list = list.length === 0 ? [subscription] : [...list, subscription]
     else {
       this.map = new Map(this.list.map((one) => [one.topicFilter, one]))
       this.map.set(topicFilter, subscription)
-      this.list = []
+      this.list = none
     }
   }
 

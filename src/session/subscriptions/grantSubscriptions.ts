@@ -3,7 +3,7 @@
 import type { Settings } from "../../config/Settings.ts"
 import type { StreamRequest, Subscribe, SubscriptionRequest } from "../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import { hasWildcard, levelsOf, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
+import { hasMoreBytes, hasMoreLevels, hasWildcard, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { mostStreamSubscriptions, placeFor } from "../streams/streamPlaces.ts"
@@ -23,14 +23,12 @@ export const judgeSubscription = (
   if (request.streamFault !== undefined) return ReasonCode.TopicFilterInvalid
   const parsed = parseSharedFilter(topicFilter)
   if (parsed === undefined || !validateTopicFilter(parsed.filter)) return ReasonCode.TopicFilterInvalid
-  if (
-    levelsOf(parsed.filter) > connection.maxTopicLevels || Buffer.byteLength(topicFilter) > connection.maxTopicLength
-  ) {
+  if (hasMoreLevels(parsed.filter, connection.maxTopicLevels) || hasMoreBytes(topicFilter, connection.maxTopicLength)) {
     return ReasonCode.TopicFilterInvalid
   }
   if (parsed.group !== undefined && !connection.sharedAvailable) return ReasonCode.SharedSubscriptionsNotSupported
   // [MQTT-3.8.3-2]
-  if (hasWildcard(parsed.filter) && !connection.wildcardAvailable) return ReasonCode.WildcardSubscriptionsNotSupported
+  if (!connection.wildcardAvailable && hasWildcard(parsed.filter)) return ReasonCode.WildcardSubscriptionsNotSupported
   if (request.denied === true) return ReasonCode.NotAuthorized
   return {
     topicFilter,
@@ -56,8 +54,8 @@ const settingBehind = ({ connection }: Settings, topicFilter: string, reasonCode
     case ReasonCode.WildcardSubscriptionsNotSupported:
       return "connection.wildcard_available"
     case ReasonCode.TopicFilterInvalid:
-      if (Buffer.byteLength(topicFilter) > connection.maxTopicLength) return "connection.max_topic_length"
-      return levelsOf(topicFilter) > connection.maxTopicLevels ? "connection.max_topic_levels" : undefined
+      if (hasMoreBytes(topicFilter, connection.maxTopicLength)) return "connection.max_topic_length"
+      return hasMoreLevels(topicFilter, connection.maxTopicLevels) ? "connection.max_topic_levels" : undefined
     default:
       return undefined
   }
@@ -85,11 +83,8 @@ export interface Judged {
   readonly granted: ReadonlyArray<Subscription>
   /** The granted subscriptions that read a stream, or whose retained messages the client wants. */
   readonly replays: ReadonlyArray<Subscription>
-  /**
-   * Restores the former subscriptions, because the router could not take the new ones. Returns refusals for all
-   * filters.
-   */
-  readonly takeBack: () => ReadonlyArray<number>
+  /** For each granted subscription, the one that it has replaced. */
+  readonly before: ReadonlyArray<Subscription | undefined>
 }
 
 /** Adds the granted subscriptions to `subscriptions`. */
@@ -99,41 +94,25 @@ export const grantSubscriptions = (
   subscriptions: Subscriptions,
   packet: Subscribe
 ): Judged => {
-  const { counters, log, settings } = services
+  const reasonCodes: Array<number> = []
   const granted: Array<Subscription> = []
   const before: Array<Subscription | undefined> = []
   const replays: Array<Subscription> = []
   // [MQTT-3.8.4-4] [MQTT5-3.8.4-5] The filters are handled one after the other, [MQTT-3.9.3-1] [MQTT5-3.9.3-1] and
   // their codes have the same order.
-  const reasonCodes = packet.subscriptions.map((request) => {
-    const plain = judgeSubscription(settings, request, packet.subscriptionIdentifier)
+  for (const request of packet.subscriptions) {
+    const plain = judgeSubscription(services.settings, request, packet.subscriptionIdentifier)
     if (typeof plain === "number") {
-      counters.subscriptions_refused_total++
-      // A refusal by the access rules has its own line in the log, with the rule.
-      if (request.denied !== true || request.streamFault !== undefined) {
-        const { streamFault, topicFilter } = request
-        const limit = settingBehind(settings, topicFilter, plain)
-        const named = { client_id: clientId, topic_filter: topicFilter, reason_code: plain, limit, reason: streamFault }
-        log.info("subscription refused", named)
-        const reason = streamFault ?? reasonName(plain)
-        log.history.record(clientId, { event: "subscription_denied", topic: topicFilter, by: limit, reason })
-      }
-      return plain
+      reasonCodes.push(refuse(services, clientId, request, plain))
+      continue
     }
     const { topicFilter } = request.stream ?? plain
     const previous = subscriptions.get(topicFilter)
     const existed = previous !== undefined
     const limit = existed ? undefined : limitReached(services, subscriptions, granted, request.stream)
     if (limit !== undefined) {
-      counters.quota_exceeded_total++
-      log.warning("subscription refused: too many", { client_id: clientId, topic_filter: topicFilter, limit })
-      log.history.record(clientId, {
-        event: "subscription_denied",
-        topic: topicFilter,
-        by: limit,
-        reason: "too many subscriptions"
-      })
-      return ReasonCode.QuotaExceeded
+      reasonCodes.push(refuseAtLimit(services, clientId, topicFilter, limit))
+      continue
     }
     const judged = request.stream === undefined
       ? plain
@@ -145,18 +124,44 @@ export const grantSubscriptions = (
     // subscription gets no retained messages.
     const wantsRetained = judged.retainHandling === 0 || (judged.retainHandling === 1 && !existed)
     if (judged.stream !== undefined || (judged.group === undefined && wantsRetained)) replays.push(judged)
-    return judged.qos
-  })
-  const takeBack = () => {
-    // The changes are undone in reverse order, because the same filter may appear in one packet twice.
-    for (let i = granted.length - 1; i >= 0; i--) {
-      const previous = before[i]
-      if (previous === undefined) subscriptions.delete(granted[i]?.topicFilter ?? "")
-      else subscriptions.set(previous)
-    }
-    return reasonCodes.map((code) => code < 0x80 ? ReasonCode.ImplementationSpecificError : code)
+    reasonCodes.push(judged.qos)
   }
-  return { reasonCodes, granted, replays, takeBack }
+  return { reasonCodes, granted, replays, before }
+}
+
+/** Restores the former subscriptions, because the router could not take the new ones. Returns refusals for all filters. */
+export const takeBack = (subscriptions: Subscriptions, { before, granted, reasonCodes }: Judged): Array<number> => {
+  // The changes are undone in reverse order, because the same filter may appear in one packet twice.
+  for (let i = granted.length - 1; i >= 0; i--) {
+    const previous = before[i]
+    if (previous === undefined) subscriptions.delete(granted[i]?.topicFilter ?? "")
+    else subscriptions.set(previous)
+  }
+  return reasonCodes.map((code) => code < 0x80 ? ReasonCode.ImplementationSpecificError : code)
+}
+
+const refuse = (
+  { counters, log, settings }: SessionServices,
+  clientId: string,
+  { denied, streamFault, topicFilter }: SubscriptionRequest,
+  reasonCode: number
+): number => {
+  counters.subscriptions_refused_total++
+  // A refusal by the access rules has its own line in the log, with the rule.
+  if (denied === true && streamFault === undefined) return reasonCode
+  const limit = settingBehind(settings, topicFilter, reasonCode)
+  const named = { client_id: clientId, topic_filter: topicFilter, reason_code: reasonCode, limit, reason: streamFault }
+  log.info("subscription refused", named)
+  const reason = streamFault ?? reasonName(reasonCode)
+  log.history.record(clientId, { event: "subscription_denied", topic: topicFilter, by: limit, reason })
+  return reasonCode
+}
+
+const refuseAtLimit = ({ counters, log }: SessionServices, clientId: string, topic: string, limit: string): number => {
+  counters.quota_exceeded_total++
+  log.warning("subscription refused: too many", { client_id: clientId, topic_filter: topic, limit })
+  log.history.record(clientId, { event: "subscription_denied", topic, by: limit, reason: "too many subscriptions" })
+  return ReasonCode.QuotaExceeded
 }
 
 export const routerIsFull = (

@@ -20,7 +20,7 @@ import { unmountedFilter } from "../mountpoint.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { withStreamRequests } from "../streams/streamRequests.ts"
-import { grantSubscriptions, routerIsFull } from "./grantSubscriptions.ts"
+import { grantSubscriptions, routerIsFull, takeBack } from "./grantSubscriptions.ts"
 import { isShared } from "./isShared.ts"
 import { Subscriptions } from "./Subscriptions.ts"
 
@@ -54,11 +54,12 @@ export const subscribe = (session: SubscribingSession, connection: Requester, pa
     session.outgoing.judge = new ReadJudge(connection, awaitedPermissions(connection), () => subscriptions, true)
   }
   const wanted = isByClient ? packet : withStreamRequests(services, undefined, packet)
-  const { granted, reasonCodes, replays, takeBack } = grantSubscriptions(services, clientId, subscriptions, wanted)
+  const judged = grantSubscriptions(services, clientId, subscriptions, wanted)
+  const { granted, reasonCodes, replays } = judged
   const { packetIdentifier } = packet
   const done = { _tag: "Subscribed", connection, packetIdentifier, reasonCodes, granted, replays } as const
   if (granted.length === 0) return subscribed(session, done)
-  const refused = () => ({ ...done, reasonCodes: takeBack(), granted: [], replays: [] })
+  const refused = () => ({ ...done, reasonCodes: takeBack(subscriptions, judged), granted: [], replays: [] })
   if (services.router.subscribe(session, granted, (had) => session.command(had === undefined ? refused() : done))) {
     return
   }
@@ -73,13 +74,15 @@ export const subscribed = (
 ): void => {
   const { granted, connection, packetIdentifier, reasonCodes, replays } = command
   session.subscribedAt = session.services.router.remote.placesInTrouble() ?? session.subscribedAt
+  const topicFilters: Array<string> = []
   for (const subscription of granted) {
+    topicFilters.push(subscription.topicFilter)
     if (session.subscriptions?.get(subscription.topicFilter) !== subscription) continue
     // The reader of a replaced subscription would store its own row again.
     session.lazyOutgoing?.stopStream(subscription.topicFilter)
     session.durable?.subscribed(subscription)
   }
-  record(session, "subscribed", connection, granted.map(({ topicFilter }) => topicFilter))
+  record(session, "subscribed", connection, topicFilters)
   // [MQTT-3.8.4-1] [MQTT5-3.8.4-1] [MQTT5-3.8.4-2]
   session.answer({ connection, event: { _tag: "Subscribed", packetIdentifier, reasonCodes }, replays })
 }
@@ -133,8 +136,12 @@ const record = (
       else follower.subscribed(clientId, topicFilter, subscriptions?.get(topicFilter)?.qos ?? 0)
     }
   }
-  const { mountpoint = "" } = (requester instanceof AdministratorRequest ? client : requester) ?? {}
-  const shown = topicFilters.slice(0, recordedFilters).map((filter) => unmountedFilter(mountpoint, filter) ?? filter)
-  const more = topicFilters.length - shown.length
-  services.log.history.record(clientId, { event, topic: shown.join(", "), more })
+  const mountpoint = (requester instanceof AdministratorRequest ? client : requester)?.mountpoint ?? ""
+  const shown = Math.min(topicFilters.length, recordedFilters)
+  let topic = ""
+  for (let index = 0; index < shown; index++) {
+    const filter = topicFilters[index] ?? ""
+    topic += (index === 0 ? "" : ", ") + (unmountedFilter(mountpoint, filter) ?? filter)
+  }
+  services.log.history.record(clientId, { event, topic, more: topicFilters.length - shown })
 }
