@@ -48,7 +48,10 @@ export class BrokerUnderTest {
 
   /** Runs a command that has to succeed, and returns its output. */
   async output(...args: ReadonlyArray<string>): Promise<string> {
-    const { code, stderr, stdout } = await this.run(...args)
+    const first = await this.run(...args)
+    // The first request loads the code of the API. Under an emulator that can take longer than ctl waits.
+    const isLate = this.words.length > 0 && first.code === 69
+    const { code, stderr, stdout } = isLate ? await this.run(...args) : first
     if (code !== 0) throw new Error(`emqttd ${args.join(" ")} has ended with ${String(code)}: ${stderr}`)
     return stdout
   }

@@ -117,11 +117,14 @@ describe.skipIf(opensslMissing !== undefined)("a TLS listener", () => {
   })
 
   it("takes drives of Windows in the paths of a server name", async () => {
-    const toml = `[listeners.tls]\nsni_certificates = ['a.example=C:\\tls\\a.pem:d:/a.key']`
-    const listener = fromToml(toml)(defaultSettings).settings.listeners.find(({ name }) => name === "tls")
     const files = certificates()
-    const own = { certificate: files.file("other.crt"), key: files.file("other.key") }
-    const { message } = await Effect.runPromise(Effect.flip(readCertificates({ ...listener!, ...own })))
+    const { settings } = fromToml("", {
+      "listeners.tls.certificate": files.file("other.crt"),
+      "listeners.tls.key": files.file("other.key"),
+      "listeners.tls.sni_certificates": "a.example=C:\\tls\\a.pem:d:/a.key"
+    })(defaultSettings)
+    const listener = settings.listeners.find(({ name }) => name === "tls")
+    const { message } = await Effect.runPromise(Effect.flip(readCertificates(listener!)))
     assert.strictEqual(message, "certificate of a.example C:\\tls\\a.pem: no such file")
   })
 
