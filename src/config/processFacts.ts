@@ -14,3 +14,6 @@ export const processFacts = (environment: Environment = process.env): ProcessFac
       containerFiles.some(existsSync)
   }
 }
+
+/** The file with more authorities for the TLS clients of this process. "" if there is none. */
+export const extraAuthoritiesFile = (): string => process.env["NODE_EXTRA_CA_CERTS"] ?? ""

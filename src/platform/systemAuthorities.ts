@@ -2,6 +2,7 @@
 // runtimes would use a list of their own, which lacks the authorities that the operator has installed.
 import { existsSync, readFileSync } from "node:fs"
 import tls from "node:tls"
+import { extraAuthoritiesFile } from "../config/processFacts.ts"
 import { pemBlocks } from "./pem.ts"
 
 let known: ReadonlyArray<string> | undefined
@@ -11,7 +12,7 @@ let isDefaultSettled = false
 const authoritiesOf = (source: "system" | "bundled" | "extra"): ReadonlyArray<string> => {
   if (tls.getCACertificates !== undefined) return tls.getCACertificates(source)
   if (source === "bundled") return tls.rootCertificates
-  const file = source === "extra" ? process.env["NODE_EXTRA_CA_CERTS"] ?? "" : ""
+  const file = source === "extra" ? extraAuthoritiesFile() : ""
   return existsSync(file) ? pemBlocks(readFileSync(file, "utf8"), "CERTIFICATE") : []
 }
 
