@@ -19,11 +19,12 @@ EFFECT_RULES := {"name":"@effect/language-service"}
 ARGS ?=
 SUITE ?=
 WHAT ?= brokers
+TEST_NODE ?= node
 
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-long test-deno test-deno-all test-crash test-cluster test-failover simulate test-overload build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
+.PHONY: help run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
@@ -56,6 +57,11 @@ test-deno: $(READY) ## run the tests on Deno that depend on the runtime; ARGS=te
 
 test-deno-all: $(READY) ## run all tests on Deno
 	@$(TEST_ON_DENO) $(ARGS)
+
+test-node: $(READY) ## run the conformance tests against the built npm package on Node.js; TEST_NODE=/path/to/node
+	@$(BUN) scripts/release/npm/buildNpmPackage.ts
+	@EMQTTD_TEST_PACKAGE=1 $(TEST_ENVIRONMENT) $(TEST_NODE) node_modules/vitest/vitest.mjs $(VITEST_OPTIONS) \
+	  $(or $(ARGS),test/conformance test/listener/tls.test.ts test/platform/fetchAuthority.test.ts)
 
 test-crash: $(READY) ## run 30 rounds of kills and power cuts, under load and during upkeep; CRASH_SEED=7 runs one again
 	@CRASH_ROUNDS=$${CRASH_ROUNDS:-30} $(MAKE) --no-print-directory test ARGS="test/crash test/store/model.test.ts test/bridge/outages.test.ts"
