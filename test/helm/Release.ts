@@ -39,10 +39,12 @@ export class Release {
     return this.helm(["template", this.name, chart, "-f", "-"], typeof values === "string" ? values : asYaml(values))
   }
 
-  /** Throws for unknown and repeated fields, for invalid values, and for any warning. */
-  validate(values: object | string): void {
+  /** Returns the manifests. Throws for unknown and repeated fields, for invalid values, and for any warning. */
+  validate(values: object | string): string {
+    const manifests = this.render(values)
     const strictly = ["--dry-run=server", "--validate=strict", "--warnings-as-errors"]
-    this.kubectl(["create", ...strictly, "-f", "-"], this.render(values))
+    this.kubectl(["create", ...strictly, "-f", "-"], manifests)
+    return manifests
   }
 
   /** Installs or upgrades the release. */

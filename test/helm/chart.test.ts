@@ -10,7 +10,7 @@ import { parseSettings } from "../../src/config/parseSettings.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
 import { ApiServer, kubernetesMissing } from "./ApiServer.ts"
 import { environmentOf, instruction } from "./environmentOf.ts"
-import { selects } from "./objects.ts"
+import { selects, type Texts } from "./objects.ts"
 import { chart, Release } from "./Release.ts"
 
 if (kubernetesMissing !== undefined) console.log(`skipped: ${kubernetesMissing}`)
@@ -21,12 +21,11 @@ const postgres = { store: "postgres", postgres: { url: "postgres://emqttd:p%40ss
 const manual = fs.readFileSync(path.join(projectRoot, "docs/kubernetes.md"), "utf8")
 const examples = [...manual.matchAll(/^```yaml\n(.*?)^```$/gms)].map(([, text = ""]) => text)
 
-/** The settings that the broker reads from the file and the environment of a pod. */
-const settingsOf = (release: Release, address = "10.0.0.7") => {
-  const { name } = release.workload.metadata
-  const file = Result.getOrThrow(parseSettings("emqttd.toml", release.get("ConfigMap", name).data["emqttd.toml"] ?? ""))
-  const environment = environmentSource(environmentOf(release, { name: `${name}-0`, address }))
-  return Result.getOrThrowWith(decodeSettings([file, environment]), (faults) => new Error(JSON.stringify(faults)))
+/** The settings that the broker reads from a file and the environment. Throws if they have a fault. */
+const decoded = (toml: string, environment: Texts = {}) => {
+  assert.isNotEmpty(toml)
+  const sources = [Result.getOrThrow(parseSettings("emqttd.toml", toml)), environmentSource(environment)]
+  return Result.getOrThrowWith(decodeSettings(sources), (faults) => new Error(JSON.stringify(faults)))
 }
 
 it("the chart has the version of the broker, and the user of the image", () => {
@@ -67,6 +66,7 @@ describe.skipIf(kubernetesMissing !== undefined)("the chart", () => {
       service: { type: "LoadBalancer", nodePorts: { tcp: 31_883 }, loadBalancerSourceRanges: ["10.0.0.0/8"] },
       serviceMonitor: { enabled: true, labels: { release: "1" } },
       probes: { liveness: null },
+      settings: { authentication: null, log: null },
       podLabels: { on: "yes" },
       serviceAccountName: "broker",
       priorityClassName: "high",
@@ -81,11 +81,15 @@ describe.skipIf(kubernetesMissing !== undefined)("the chart", () => {
       extraVolumes: [{ name: "out", emptyDir: {} }],
       extraVolumeMounts: [{ name: "out", mountPath: "/out" }]
     }]
-  ])("is valid and restricted for %s", (_, values) => trial.validate(values))
+  ])("is valid and restricted for %s", (_, values) => assert.include(trial.validate(values), "kind: Service"))
 
   it("is valid for each example of the manual", () => {
     assert.isAbove(examples.length, 3)
-    for (const example of examples) trial.validate(example)
+    for (const example of examples) {
+      const [, file = ""] = /^ {2}emqttd\.toml: \|\n((?: {4}.*\n)+)/m.exec(trial.validate(example)) ?? []
+      const url = file.includes('"postgres"') ? { EMQTTD_STORE__URL: postgres.postgres.url } : {}
+      assert.isNotEmpty(decoded(file, url).listeners)
+    }
   })
 
   it("would not pass with a misspelt field, or with root", () => {
@@ -106,6 +110,7 @@ describe.skipIf(kubernetesMissing !== undefined)("the chart", () => {
     [{ settings: { listeners: { tls: { port: 8883 } } } }, /tls needs a certificate/],
     [{ settings: { listeners: { more: { port: 1883 } } } }, /tcp has the same port as the listener more/],
     [{ service: { ports: { wss: 443 } } }, /wss, which is no enabled listener/],
+    [{ settings: { outbound: { allow: [null] } } }, /cannot be written as TOML/],
     [{ settings: { http: { port: 80 } } }, /sets settings.http.port itself/],
     [{ settings: { node: { data_dir: "/data" } } }, /sets settings.node.data_dir itself/],
     [{ env: { EMQTTD_STORE__ENGINE: "memory" } }, /sets env.EMQTTD_STORE__ENGINE itself/]
@@ -149,7 +154,8 @@ describe.skipIf(kubernetesMissing !== undefined)("the chart", () => {
       service: { ports: { mqtt: 80 } },
       settings: { log: { format: "json" }, listeners: { tcp: { enabled: false }, ws: null, mqtt: { port: 1884 } } }
     })
-    const settings = settingsOf(release, "fd00::7")
+    const environment = environmentOf(release, { name: "true-emqttd-0", address: "fd00::7" })
+    const settings = decoded(release.get("ConfigMap", "true-emqttd").data["emqttd.toml"] ?? "", environment)
     const { labels } = release.pod.metadata
     assert.deepInclude(settings.cluster, {
       discovery: "true-emqttd-nodes.123.svc:4370",

@@ -68,19 +68,27 @@ const untilOneCluster = async (...nodes: ReadonlyArray<Pod>): Promise<void> => {
   }
 }
 
-const addUser = (pod: Pod, name = "ann") => pod.ctl(["users", "add", name], "secret-of-the-test\n")
-const login = (pod: Pod, name: string) =>
-  ["-h", pod.address, "-p", pod.port("tcp"), "-u", name, "-P", "secret-of-the-test", "-q", "1"] as const
+const startTogether = async (firstHost: number) => {
+  const nodes = await Promise.all([start(0, firstHost), start(1, firstHost + 1), start(2, firstHost + 2)])
+  publishPods()
+  for (const pod of nodes) await pod.untilReady()
+  await untilOneCluster(...nodes)
+  return nodes
+}
+
+const password = "secret-of-the-test"
+const addUser = (pod: Pod) => pod.ctl(["users", "add", "ann"], `${password}\n`)
+const login = (pod: Pod) => ["-h", pod.address, "-p", pod.port("tcp"), "-u", "ann", "-P", password, "-q", "1"]
 
 const publish = (pod: Pod, topic: string, text: string, ...flags: ReadonlyArray<string>) =>
-  network.client("mosquitto_pub", ...login(pod, "ann"), "-t", topic, "-m", text, ...flags)
+  network.client("mosquitto_pub", ...login(pod), "-t", topic, "-m", text, ...flags)
 
 const openSession = (pod: Pod, id: string) =>
-  network.client("mosquitto_sub", ...login(pod, "ann"), "-c", "-i", id, "-t", `to/${id}`, "-E")
+  network.client("mosquitto_sub", ...login(pod), "-c", "-i", id, "-t", `to/${id}`, "-E")
 
 /** The client does not subscribe to its topic again, so it needs its session. It tries again if it has to wait. */
 const resume = async (pod: Pod, id: string, count = 1): Promise<string> => {
-  const args = [...login(pod, "ann"), "-c", "-i", id, "-t", "other", "-C", `${count}`, "-W", "50"]
+  const args = [...login(pod), "-c", "-i", id, "-t", "other", "-C", `${count}`, "-W", "50"]
   let received = ""
   await eventually(
     `${id} is served`,
@@ -172,7 +180,7 @@ describe.runIf(isWanted)("the pods of the chart", { timeout: 240_000 }, () => {
         const other = nodes.at(index - 1) ?? pod
         const states = await network.client(
           "mosquitto_sub",
-          ...login(pod, "ann"),
+          ...login(pod),
           "-t",
           "state/#",
           "-C",
@@ -186,14 +194,10 @@ describe.runIf(isWanted)("the pods of the chart", { timeout: 240_000 }, () => {
       }
     })
 
-    it("start all at once, and one of them leaves for good", async () => {
+    it("start all at once, keep the sessions of a removed node, and return after a stop of all", async () => {
       await begin()
       release.install(cluster)
-      const nodes = await Promise.all([start(0, 10), start(1, 11), start(2, 12)])
-      const [first, second, third] = nodes
-      publishPods()
-      for (const pod of nodes) await pod.untilReady()
-      await untilOneCluster(...nodes)
+      const [first, second, third] = await startTogether(10)
       addUser(third)
       await openSession(third, "meter")
       await publish(third, "to/meter", "kept")
@@ -202,6 +206,11 @@ describe.runIf(isWanted)("the pods of the chart", { timeout: 240_000 }, () => {
       publishPods()
       await untilOneCluster(first, second)
       assert.strictEqual(await resume(first, "meter"), "kept\n")
+
+      await publish(second, "to/meter", "before the stop")
+      assert.deepStrictEqual(await Promise.all([first.stop(), second.stop()]), [0, 0])
+      const returned = await startTogether(20)
+      assert.strictEqual(await resume(returned[2], "meter"), "before the stop\n")
     })
 
     it("begin as one node, which keeps its data when it becomes a cluster", async () => {
@@ -215,11 +224,8 @@ describe.runIf(isWanted)("the pods of the chart", { timeout: 240_000 }, () => {
       assert.notMatch(single.log, /level=(warn|error)/)
 
       release.install(cluster)
-      const nodes = await Promise.all([start(2, 22), start(1, 21), start(0, 20)])
-      publishPods()
-      for (const pod of nodes) await pod.untilReady()
-      await untilOneCluster(...nodes)
-      assert.strictEqual(await resume(nodes[0], "meter"), "from the single node\n")
+      const nodes = await startTogether(20)
+      assert.strictEqual(await resume(nodes[2], "meter"), "from the single node\n")
     })
   })
 

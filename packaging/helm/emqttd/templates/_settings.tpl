@@ -55,7 +55,7 @@ cluster:
 - name: EMQTTD_HTTP__ADDRESS
   value: {{ include "emqttd.address" . | quote }}
 - name: EMQTTD_LOG__FORMAT
-  value: {{ dig "log" "format" "logfmt" .Values.settings | include "emqttd.variableText" }}
+  value: {{ (.Values.settings.log).format | default "logfmt" | toString | include "emqttd.variableText" }}
 {{- if .Values.cluster.enabled }}
 - name: POD_NAME
   valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -101,6 +101,11 @@ cluster:
 {{- end -}}
 {{- $defaults := include "emqttd.defaultSettings" . | fromYaml -}}
 {{- $fixed := include "emqttd.fixedSettings" . | fromYaml -}}
+{{- $text := mergeOverwrite $defaults $settings $fixed | toToml -}}
+{{- /* toToml returns its error in place of the text, which would begin with a table. */ -}}
+{{- if not (hasPrefix "[" $text) -}}
+  {{- fail (printf "The value settings cannot be written as TOML (%s)." $text) -}}
+{{- end -}}
 {{- /* Helm has only floating-point numbers, and would write the port 1883.0. */ -}}
-{{- regexReplaceAll "(?m)^( *\\w+ = \\d+)\\.0$" (mergeOverwrite $defaults $settings $fixed | toToml) "$1" -}}
+{{- regexReplaceAll "(?m)^( *\\w+ = \\d+)\\.0$" $text "$1" -}}
 {{- end -}}
