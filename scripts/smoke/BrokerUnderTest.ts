@@ -9,8 +9,14 @@ export interface Outcome {
   readonly stderr: string
 }
 
-/** The system chooses all ports. Store and data directory are the default ones. */
-const flags = ["--host", "127.0.0.1", "--port", "0", "--set", "http.port=0", "--set", "plugins.directory=plugins"]
+/** Store and data directory are the default ones. The system chooses all ports, and a plugin has time on a slow machine. */
+const flags = [
+  "listeners.tcp.address=127.0.0.1",
+  "listeners.tcp.port=0",
+  "http.port=0",
+  "plugins.directory=plugins",
+  "plugins.time_limit=1m"
+].flatMap((setting) => ["--set", setting])
 
 /** The executable must get neither settings of this machine nor the variable that makes it act as Bun. */
 const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(?:EMQTTD_|BUN_)/.test(name)))
