@@ -3,6 +3,7 @@
 // have been silent. One pause is not an overload.
 import { Effect } from "effect"
 import type { Overload } from "../listener/Overload.ts"
+import { untilNextRound } from "../otp/beats.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { StoredClock } from "./store/StoredClock.ts"
@@ -28,7 +29,6 @@ export const runClock = (
   clock: StoredClock
 ): Effect.Effect<never> =>
   Effect.suspend(() => {
-    let before = scheduler.refresh()
     let pausedBefore = false
     const delays = counters.times.eventLoopDelay
     const tick = (late: number) => {
@@ -43,14 +43,17 @@ export const runClock = (
       const set = clock.tick()
       if (set !== 0) log.warning("the system clock was set", { seconds: Math.round(set / 1000) })
       wheel.advance(now, (timed) => timed.onTimer())
-      before = scheduler.refresh()
     }
-    const next = Effect.suspend(() => {
-      const late = scheduler.refresh() - before - tickMillis
-      const ticked = Effect.sync(() => tick(late))
-      return late > pauseMillis ? Effect.andThen(socketsRead(scheduler), ticked) : ticked
+    const round = Effect.suspend(() => {
+      const before = scheduler.refresh()
+      const millis = untilNextRound(before, tickMillis)
+      return Effect.flatMap(Effect.sleep(millis), () => {
+        const late = scheduler.refresh() - before - millis
+        const ticked = Effect.sync(() => tick(late))
+        return late > pauseMillis ? Effect.andThen(socketsRead(scheduler), ticked) : ticked
+      })
     })
-    return Effect.forever(Effect.andThen(Effect.sleep(tickMillis), next))
+    return Effect.forever(round)
   })
 
 /** Data from a socket wakes an actor, which takes a turn of the scheduler. */

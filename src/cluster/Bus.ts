@@ -164,7 +164,7 @@ export interface BusPart {
   receive(peer: Peer, kind: FrameKind, body: Buffer): void
   /** Called when the queue to this peer has space again. */
   writable?(peer: Peer): void
-  /** Called about every 100 ms with the time in ms since 1970. */
+  /** Called every 100 to 200 ms with the time in ms since 1970. */
   tick?(now: number): void
 }
 

@@ -47,7 +47,7 @@ export class Cluster extends Actor {
     return true
   }
 
-  /** Called about every 100 ms. */
+  /** Called about every 100 ms, and every 200 ms in a large cluster. */
   onTimer(): void {
     this.tickDue = true
     this.wake()

@@ -179,6 +179,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   onChunk(chunk: Buffer): void {
     if (this.phase === Phase.Closed) return
     this.chunks.push(chunk)
+    if (this.phase === Phase.AwaitingConnect && this.services.router.remote.holdsConnect(this)) return
     this.wake()
     const times = this.services.counters.times.publish
     if (this.scheduler.now >= times.dueAt) times.arrived(this.scheduler)

@@ -70,6 +70,8 @@ export interface RemoteRoutes {
    * A subscription with this filter was added, changed or removed. Shared and "$local/" subscriptions are not reported.
    */
   changed(filter: string): void
+  /** Returns true if a new connection has to wait for a batch before it reads its CONNECT. Then it is woken later. */
+  holdsConnect(connection: { wake(): void }): boolean
   /** Returns true if the first SUBSCRIBE of a connection has to wait for a batch. Then `goOn` is called later. */
   holdsSubscribe(goOn: () => void): boolean
   /** A member has joined or left this shared group. With `size` 0 the group is gone. */
@@ -92,6 +94,7 @@ export const noRemoteRoutes: RemoteRoutes = {
   concerns: () => false,
   cannotKeep: () => false,
   changed: () => {},
+  holdsConnect: () => false,
   holdsSubscribe: () => false,
   groupChanged: () => {},
   otherMembers: noOtherMembers,

@@ -27,7 +27,7 @@ export const markingAlive = (dataDirectory: string, journal: Journal): Effect.Ef
     (now) => Effect.ignore(Effect.tryPromise(() => fs.lutimes(fileIn(dataDirectory), now / 1000, now / 1000)))
   )
   const failing = Effect.suspend(() =>
-    journal.failing === null ? Effect.sleep(100) : Effect.andThen(mark, Effect.sleep(beatMillis))
+    journal.failing === null ? Effect.sleep("1 second") : Effect.andThen(mark, Effect.sleep(beatMillis))
   )
   return Effect.forever(failing)
 }

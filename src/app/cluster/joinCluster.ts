@@ -6,6 +6,7 @@ import { discovering } from "../../cluster/discovery.ts"
 import type { Links } from "../../cluster/links/Links.ts"
 import { clusterAdvertises, clusterListensOn } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
+import { nextBeat } from "../../otp/beats.ts"
 import type { TreeNode } from "../../otp/ChildSpec.ts"
 import type { Timed } from "../../otp/TimerWheel.ts"
 import { markManagementPort } from "../../platform/limitedTo.ts"
@@ -22,6 +23,9 @@ import { shareStreams } from "./shareStreams.ts"
 import { startDelayedHandOver } from "./startDelayedHandOver.ts"
 import { type ReplicatedParts, startReplication } from "./startReplication.ts"
 import { startTakeover } from "./startTakeover.ts"
+
+/** A tick visits every part of the cluster and every peer. So a large cluster has fewer ticks. */
+const tickMillisFor = (peers: number): number => peers < 16 ? 100 : 200
 
 /** When the scope ends, the node stops listening and connecting. */
 export const joinCluster = Effect.fn("joinCluster")(function* (
@@ -55,8 +59,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   links.dialer.add(peers, scheduler.now)
   const timer: Timed = {
     onTimer: () => {
-      // The timer wheel rounds up to its next tick, every 100 ms. A deadline in 100 ms would miss that tick.
-      wheel.schedule(scheduler.now + 1, timer)
+      wheel.schedule(nextBeat(scheduler.now, tickMillisFor(links.peers.size)), timer)
       cluster.onTimer()
     }
   }

@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import type { Supervisor } from "../../otp/Supervisor.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import { untilNextRound } from "../../otp/beats.ts"
 import { markingAlive } from "../../store/aliveFile.ts"
 import { describePart, type Part } from "../../store/batchParts.ts"
 import { tickMillis } from "../../store/Outage.ts"
@@ -19,7 +20,7 @@ const upkeepPauseMillis = 50
 /** These are the first children of the tree, so they end last. */
 export const startStoreWorkers = (
   root: Supervisor,
-  { counters, log, settings }: Pick<Foundation, "counters" | "log" | "settings">,
+  { counters, log, scheduler, settings }: Pick<Foundation, "counters" | "log" | "scheduler" | "settings">,
   { engine, journal, reads }: DurableStore
 ): void => {
   if (engine === undefined) return
@@ -44,7 +45,8 @@ export const startStoreWorkers = (
       ...describePart(part)
     })
   }
-  const ticking = Effect.forever(Effect.andThen(Effect.sleep(tickMillis), Effect.sync(() => journal.tick())))
+  const nextTick = Effect.suspend(() => Effect.sleep(untilNextRound(scheduler.refresh(), tickMillis)))
+  const ticking = Effect.forever(Effect.andThen(nextTick, Effect.sync(() => journal.tick())))
   const children = {
     "store": writing(journal, engine, {
       retryMillis: retryIntervalMillis,

@@ -6,6 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process"
 import { availableParallelism } from "node:os"
 import { workerEnvironment } from "../../config/environment.ts"
 import { compilerEnvironment } from "../../platform/compiler.ts"
+import { memoryEnvironment } from "../../platform/memoryEnvironment.ts"
 import { selfCommand } from "../../platform/selfCommand.ts"
 
 /** The message that a worker sends when it listens. */
@@ -28,9 +29,10 @@ export class WorkerProcess {
   /** `worker` is its number, from 1 to `workers`. `args` are the parent's command line arguments. */
   constructor(worker: number, workers: number, args: ReadonlyArray<string>, events: WorkerEvents) {
     const self = selfCommand()
+    const cores = availableParallelism()
     this.child = spawn(self.program, [...self.args, ...args, "--set", `node.worker=${worker}`], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
-      env: { ...compilerEnvironment(workers, availableParallelism()), ...workerEnvironment() }
+      env: { ...compilerEnvironment(workers, cores), ...memoryEnvironment(workers, cores), ...workerEnvironment() }
     })
     const ended = (code: number | undefined, signal: string | undefined) => {
       if (this.isOver) return

@@ -2,6 +2,7 @@
 // only store the bytes and wake the cluster, which calls `work`.
 // Invariant: before both proofs are checked, no part gets data of the other node, and the link stores only short
 // frames. After the handshake the link only accepts encrypted records, unless TLS or a Unix socket protects it.
+import { nextBeat } from "../../otp/beats.ts"
 import { BrokenInvariant } from "../../otp/invariant.ts"
 import type { TcpSocket } from "../../platform/Tcp.ts"
 import { BodyReader } from "../BodyReader.ts"
@@ -124,6 +125,7 @@ export class Link {
   private creditedUpTo = 0
   private writtenBefore = 0
   private lastSpoke: number
+  private beatAt = 0
 
   constructor(owner: LinkOwner, role: Role, socket: TcpSocket, now: number) {
     this.owner = owner
@@ -206,16 +208,16 @@ export class Link {
     return more
   }
 
-  /** Sends a heartbeat if the link has been silent. */
+  /** Sends a heartbeat if the link has been silent. All links do so on the same beat. */
   tick(now: number, heartbeatMillis: number): void {
     if (this.phase !== "up") return
     if (this.queue.written !== this.writtenBefore) {
       this.writtenBefore = this.queue.written
       this.lastSpoke = now
-    } else if (now - this.lastSpoke >= heartbeatMillis) {
-      this.lastSpoke = now
-      this.tellCredit()
     }
+    if (now < this.beatAt) return
+    this.beatAt = nextBeat(now, heartbeatMillis)
+    if (now - this.lastSpoke >= heartbeatMillis / 4) this.tellCredit()
   }
 
   flush(): void {

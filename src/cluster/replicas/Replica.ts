@@ -3,6 +3,7 @@
 // at intervals. It is used twice: for retained messages and for records.
 // Invariants: a stamp is stored in the same batch as its change. A node that returns with old data overwrites nothing
 // newer.
+import { nextBeat } from "../../otp/beats.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
@@ -120,7 +121,7 @@ export class Replica<A> implements BusPart {
 
   linkUp({ name }: Peer): void {
     this.pending.set(name, new Set())
-    this.sendDigest(name)
+    this.sendDigest([name])
   }
 
   linkDown({ name }: Peer): void {
@@ -146,8 +147,8 @@ export class Replica<A> implements BusPart {
     this.flush()
     this.sweep()
     if (now < this.digestDueAt) return
-    this.digestDueAt = now + this.options.digestMillis
-    for (const name of this.options.bus.peers.keys()) this.sendDigest(name)
+    this.digestDueAt = nextBeat(now, this.options.digestMillis)
+    this.sendDigest(this.options.bus.peers.keys())
   }
 
   /** Called once in a turn of the cluster. */
@@ -206,8 +207,9 @@ export class Replica<A> implements BusPart {
     }
   }
 
-  private sendDigest(name: string): void {
-    this.options.bus.send(name, this.options.frames.digest, writeDigest(this.stamps.digest))
+  private sendDigest(peers: Iterable<string>): void {
+    const body = writeDigest(this.stamps.digest)
+    for (const name of peers) this.options.bus.send(name, this.options.frames.digest, body)
   }
 
   private sendBucket(name: string, bucket: number): void {

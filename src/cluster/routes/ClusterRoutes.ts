@@ -31,6 +31,7 @@ import { type ForwardCounts, Forwarder, type ForwarderOptions } from "../forward
 import { Redelivery, redeliveryKeys } from "../forward/Redelivery.ts"
 import { SessionGaps } from "../forward/SessionGaps.ts"
 import { AbsentSubscribers, type AbsentSubscribersOptions } from "./AbsentSubscribers.ts"
+import { ClientPacer } from "./ClientPacer.ts"
 import { HolderLists } from "./HolderLists.ts"
 import { QueueRelay } from "./QueueRelay.ts"
 import type { RemoteGroup } from "./RemoteGroup.ts"
@@ -38,7 +39,6 @@ import { RemoteTable } from "./RemoteTable.ts"
 import { backlogBit, groupState, isGroupKey } from "./routeKey.ts"
 import { type OwnFilters, RouteExchange } from "./RouteExchange.ts"
 import { here, type Nodes, SharedPick } from "./SharedPick.ts"
-import { SubscribePacer } from "./SubscribePacer.ts"
 import { setPlace } from "../../store/messagePlace.ts"
 
 type ClientIds = Pick<ReadonlySet<string>, "has">
@@ -140,7 +140,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   private readonly result = { receivers: 0, forward: null as Forward | null }
   private readonly options: ClusterRoutesOptions
   private readonly shared: SharedPick
-  private readonly pacer = new SubscribePacer()
+  private readonly connects = new ClientPacer()
+  private readonly subscribes = new ClientPacer()
   private router = noRouter
   private readonly streams: Array<PeerStream | undefined> = []
   /** The shared groups of this node, by key. */
@@ -376,8 +377,12 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     this.options.post(() => this.routes.flush())
   }
 
+  holdsConnect(connection: { wake(): void }): boolean {
+    return this.connects.holds(() => connection.wake(), this.options.bus.peers.size, this.options.now())
+  }
+
   holdsSubscribe(goOn: () => void): boolean {
-    return this.pacer.holds(goOn, this.options.bus.peers.size, this.options.now())
+    return this.subscribes.holds(goOn, this.options.bus.peers.size, this.options.now())
   }
 
   private touch(key: string): void {

@@ -4,6 +4,7 @@
 // peer sees in the digest that changes are missing, it requests them or the complete set.
 // Invariant: if a set does not change and the link is up, the peer's copy becomes equal to it, even after lost frames.
 import { Buffer } from "node:buffer"
+import { nextBeat } from "../../otp/beats.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
 import { AnnouncedFilters } from "./AnnouncedFilters.ts"
@@ -258,7 +259,7 @@ export class RouteExchange implements BusPart, MembersListener {
     this.flush()
     for (const peer of this.peers.values()) if (peer.transfer !== undefined) this.transfer(peer, peer.transfer)
     if (now < this.nextDigests) return
-    this.nextDigests = now + this.digestMillis
+    this.nextDigests = nextBeat(now, this.digestMillis)
     for (const name of this.bus.peers.keys()) if (this.peers.get(name)?.transfer === undefined) this.sendDigest(name)
   }
 

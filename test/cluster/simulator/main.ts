@@ -1,7 +1,7 @@
 // `make simulate`: plays runs of a simulated cluster, checks them and prints a report. docs/testing.md has the variables.
 // Exits with 1 if a promise was broken, and with 2 for a bad variable.
 import { modes } from "./modes.ts"
-import { realMillis, replacePlatform } from "./platform.ts"
+import { realMillis, replacePlatform, simulated } from "./platform.ts"
 import { sabotages } from "./sabotages.ts"
 import { transitions } from "../../../src/cluster/sessions/step.ts"
 
@@ -44,6 +44,7 @@ let failed = 0
 // One violation is enough to show a deliberate fault.
 while (played < seeds && !(SABOTAGE && failed > 0)) {
   const seed = first + played++
+  simulated.isCrowded = seed % 4 === 0
   const run = new Run(mode, seed, TRACE ? console.log : undefined)
   const { history, publishers, subscribers, world } = run
   const findings = await playAndCheck(run)

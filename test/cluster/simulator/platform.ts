@@ -11,7 +11,12 @@ export const realMillis = performance.now.bind(performance)
 const firstDate = Date.UTC(2030, 0, 1)
 
 /** The replaced modules use this. */
-export const simulated = { network: new Network(new World(0)), epochs: new Map<string, number>() }
+export const simulated = {
+  network: new Network(new World(0)),
+  epochs: new Map<string, number>(),
+  /** New clients wait for their batches, as on a busy node with many peers. */
+  isCrowded: false
+}
 
 const imports = `import { Effect } from "effect"; import { simulated } from ${JSON.stringify(import.meta.path)};`
 
@@ -25,6 +30,12 @@ const replacements: Record<string, (source: string) => string> = {
   "platform/connect.ts": (source) =>
     `${imports} ${source.replace("export const connect =", "const realConnect =")}
     export const connect = (...given) => simulated.network.connect(...given)`,
+  "cluster/routes/ClientPacer.ts": (source) =>
+    `${imports} ${source} const { holds } = ClientPacer.prototype
+    ClientPacer.prototype.holds = function (goOn, peers, now) {
+      if (simulated.isCrowded) this.clients = Infinity
+      return holds.call(this, goOn, simulated.isCrowded ? 26 : peers, now)
+    }`,
   "platform/memoryLimit.ts": () => "export const memoryLimit = () => 2 ** 40",
   "platform/openFileLimit.ts": () => "export const openFileLimit = () => Infinity",
   "store/aliveFile.ts": () =>

@@ -170,6 +170,8 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     await start(stage, b, c)
     assert.equal(await answerTo(stage, client, c), "refused")
     world.after(0, () => assert.equal(b.broker.clusteredNode.membership.remove(a.name), undefined), b.process)
+    // Otherwise the CONNECT could reach c before the removal.
+    await world.advance(100)
     assert.equal(await answerTo(stage, client, c), "new")
   },
 
