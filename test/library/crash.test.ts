@@ -17,7 +17,7 @@ it.skipIf(missingPostgres !== undefined)("a broker that loses its store closes i
   assert.oneOf(unstored.code, ["refused", "closed"])
   const crash = await failureOf(broker.closed)
   assert.strictEqual(crash.code, "crashed")
-  assert.match(crash.message, /^the broker cannot continue and has closed: store /)
+  assert.include(crash.message, "the database has gone back in time")
   assert.include(broker.errors.all, crash)
   await Promise.all([isClosed, broker.close()])
 })
