@@ -324,7 +324,7 @@ describe.skipIf(isExternal)("the retry interval", () => {
 })
 
 describe.skipIf(isExternal)("QoS 2 without PUBREL", () => {
-  const small = useBroker({ session: { maxAwaitingPubrel: 2 } })
+  const small = useBroker({ connection: { receiveMaximum: 2 }, session: { maxAwaitingPubrel: 2 } })
 
   it("more than session.max_awaiting_pubrel closes the connection of 3.1.1", async () => {
     const client = await small.connect(4)

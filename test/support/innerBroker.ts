@@ -4,10 +4,12 @@ import { Effect, Exit, Logger, References, Scope } from "effect"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import "../../packaging/npm/node20.js"
 import { Broker } from "../../src/app/Broker.ts"
 import type { LoadedSettings } from "../../src/config/loadSettings.ts"
 import { defaultListener, defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import type { Connection } from "../../src/connection/Connection.ts"
+import { missingSqlite } from "../../src/platform/sqlite.ts"
 import type { Session } from "../../src/session/Session.ts"
 import { type ConnectOptions, TestClient, type Version } from "./TestClient.ts"
 import { wireSettings } from "./Wire.ts"
@@ -35,6 +37,8 @@ export const startInnerBroker = async (
     http: { ...defaultSettings.http, enabled: false },
     log: { ...defaultSettings.log, level: "trace" }, // `lines` gets all levels
     node: { ...defaultSettings.node, dataDir },
+    // `make test-node` may run on Node.js 20.
+    store: { ...defaultSettings.store, ...missingSqlite() === undefined ? {} : { engine: "memory" } },
     listeners: [{ ...defaultListener, ...wireSettings(), address: "127.0.0.1", port: 0 }]
   })
   const lines: Array<string> = []
