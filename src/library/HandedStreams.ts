@@ -42,7 +42,9 @@ export class HandedStreams implements Tcp {
     if (!isDuplex(stream)) {
       throw new TypeError("handle: expected a Duplex of bytes. For a WebSocket of ws, call createWebSocketStream first")
     }
-    if (typeof from === "string" && isIP(from) === 0) throw new TypeError(`handle: ${shown(from)} is not an IP address`)
+    if (from !== undefined && (typeof from === "string" ? isIP(from) === 0 : !isRequest(from))) {
+      throw new TypeError(`handle: ${shown(from)} is not an IP address and not a request of node:http`)
+    }
     if (this.take === undefined || stream.destroyed) return void stream.destroy()
     stream.setNoDelay?.()
     // A stream may stay open after its peer has left. A socket of the broker does not.
@@ -56,6 +58,9 @@ export class HandedStreams implements Tcp {
 const isDuplex = (stream: unknown): stream is Handed =>
   Predicate.isObject(stream) && !stream["readableEncoding"] &&
   ["on", "write", "end", "destroy", "pause", "resume"].every((method) => typeof stream[method] === "function")
+
+const isRequest = (from: unknown): boolean =>
+  Predicate.isObject(from) && Predicate.isObject(from["socket"]) && Predicate.isObject(from["headers"])
 
 /** A proxy on this machine connects for others, and so does a browser that shows the page of another site. */
 const addressOf = ({ headers, socket: { remoteAddress = unknownAddress } }: UpgradeRequest): string => {

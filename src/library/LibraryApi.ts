@@ -74,8 +74,12 @@ export interface Broker {
   readonly urls: Readonly<Record<string, string>>
   /** The URL of the dashboard and the HTTP API. Undefined without the table `http`. */
   readonly httpUrl: string | undefined
-  /** Resolves when a client would get its acknowledgement. Text becomes UTF-8, and other objects than bytes JSON. */
-  publish(topic: string, payload: string | Uint8Array | object, options?: PublishOptions): Promise<void>
+  /** Resolves when a client would get its acknowledgement. Text becomes UTF-8, and all else but bytes JSON. */
+  publish(
+    topic: string,
+    payload: string | Uint8Array | number | boolean | object,
+    options?: PublishOptions
+  ): Promise<void>
   /** The handler gets the retained messages, then each new one. Returns a function that ends the subscription. */
   subscribe(topicFilter: string, handler: (message: Message) => unknown): () => void
   /** Returns a function that removes the listener. */

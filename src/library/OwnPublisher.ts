@@ -93,10 +93,10 @@ export class OwnPublisher implements Task {
   }
 
   private messageOf(topic: string, given: unknown, options: PublishOptions): Message {
-    const payload = payloadOf(given)
+    if (typeof topic !== "string") throw new TypeError("publish: expected the arguments (topic, payload, options)")
     const fault = topicFault(topic) ?? optionFault(options)
     if (fault !== undefined) throw new TypeError(`publish: ${fault}`)
-    if (payload === undefined) throw new TypeError("publish: payload is neither text, bytes nor JSON")
+    const payload = bytesOf(given)
     const { scheduler, topics } = this.services
     const { properties = null, qos = 0, retain = false } = options
     try {
@@ -116,12 +116,21 @@ export class OwnPublisher implements Task {
 const refused = ({ topic }: { readonly topic: string }, reasonCode: number, reason: string): BrokerError =>
   brokerError("refused", `the broker has refused the message to ${shown(topic)}: ${reason}`, { reasonCode })
 
+const bytesOf = (payload: unknown): Uint8Array => {
+  if (typeof payload === "string" && !payload.isWellFormed()) {
+    throw new TypeError("publish: the payload has half of a surrogate pair, which UTF-8 cannot hold")
+  }
+  const bytes = payloadOf(Number.isFinite(payload) || typeof payload === "boolean" ? String(payload) : payload)
+  if (bytes !== undefined) return bytes
+  throw new TypeError(`publish: the payload ${shown(payload)} is neither text, bytes nor a value that JSON can hold`)
+}
+
 const optionFault = (options: unknown): string | undefined => {
   if (!isFields(options)) return `the options are ${shown(options)}`
   const { properties = {}, qos = 0, retain = false, ...others } = options
   const [unknown] = Object.keys(others)
-  if (unknown !== undefined) return `there is no option ${shown(unknown)}`
-  if (!isQoS(qos)) return `qos is ${shown(qos)}`
-  if (typeof retain !== "boolean") return `retain is ${shown(retain)}`
+  if (unknown !== undefined) return `there is no option ${shown(unknown)}, only qos, retain and properties`
+  if (!isQoS(qos)) return `qos is ${shown(qos)}, but must be 0, 1 or 2`
+  if (typeof retain !== "boolean") return `retain is ${shown(retain)}, but must be true or false`
   return isFields(properties) ? propertyFault(properties) : `properties is ${shown(properties)}`
 }

@@ -11,7 +11,6 @@ import {
   ignore
 } from "../access/authentication/Authenticator.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import { shown } from "../plugin/readOutcome.ts"
 import type { Calls } from "./Calls.ts"
 import type { Credentials } from "./LibraryApi.ts"
 
@@ -61,7 +60,13 @@ const answerOf = (result: unknown, claims: Claims): Answer => {
   if (typeof userName === "string" && typeof superuser === "boolean" && Object.keys(others).length === 0) {
     return { ...allow, userName, superuser }
   }
-  // A text could be the password, as after `return isKnown && password`.
-  const got = typeof result === "string" ? "a text" : shown(result)
-  throw new TypeError(`it has returned ${got} instead of true, false, undefined or { userName, superuser }`)
+  throw new TypeError(`it has returned ${kindOf(result)} instead of true, false, undefined or { userName, superuser }`)
 }
+
+/** A value could be the password, as after `return isKnown && password`. */
+const kindOf = (result: unknown): string =>
+  Predicate.isObject(result)
+    ? `{ ${Object.entries(result).map(([key, value]) => `${key}: ${typeof value}`).join(", ")} }`
+    : result === null
+    ? "null"
+    : `a ${typeof result}`

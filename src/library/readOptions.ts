@@ -8,8 +8,9 @@ import { join } from "node:path"
 import { bridgeWarnings } from "../config/bridgeWarnings.ts"
 import { decodeSettings, formatFault, type SettingFault } from "../config/decodeSettings.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
-import type { Settings } from "../config/Settings.ts"
+import { sections, type Settings } from "../config/Settings.ts"
 import { fileSource, isTree, mergeTrees, type Tree, valueAt } from "../config/SettingsSource.ts"
+import { nearest } from "../config/suggest.ts"
 import { brokerError } from "./brokerError.ts"
 import { handleListener } from "./HandedStreams.ts"
 import type { BrokerFunctions, BrokerOptions } from "./LibraryApi.ts"
@@ -35,7 +36,10 @@ export const readOptions = (options: BrokerOptions): ReadOptions => {
   const isTemporary = !wantsFiles(given)
   const source = fileSource(origin, mergeTrees(defaultsFor(given, functions, isTemporary), given), new Map())
   const decoded = decodeSettings([source])
-  const faults = [...functionFaults(functions), ...Result.merge(Result.map(decoded, unsupported))]
+  const ofTables = Result.merge(Result.map(decoded, unsupported)).map((fault) =>
+    withFunctionName(fault, given, functions)
+  )
+  const faults = [...functionFaults(functions), ...ofTables]
   if (Result.isFailure(decoded) || faults.length > 0) throw invalid(faults)
   const loaded = {
     settings: decoded.success,
@@ -91,6 +95,14 @@ const functionFaults = (functions: BrokerFunctions): ReadonlyArray<SettingFault>
   Object.entries(functions)
     .filter(([, value]) => value !== undefined && typeof value !== "function")
     .map(([path]) => ({ origin, path, message: "expected a function" }))
+
+/** The decoder knows only the names of tables, and would suggest `authorization` for `authorise`. */
+const withFunctionName = (fault: SettingFault, given: Tree, functions: BrokerFunctions): SettingFault => {
+  const near = typeof given[fault.path] === "function" && !(fault.path in sections)
+    ? nearest(fault.path, Object.keys(functions))
+    : undefined
+  return near === undefined ? fault : { ...fault, message: `unknown key; did you mean ${near}?` }
+}
 
 /** Finds the settings that only the command `emqttd` can follow. */
 const unsupported = ({ listeners, node }: Settings): ReadonlyArray<SettingFault> => {

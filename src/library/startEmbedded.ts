@@ -28,6 +28,7 @@ import type { Broker, BrokerError, BrokerOptions } from "./LibraryApi.ts"
 import { listenerUrls } from "./listenerUrls.ts"
 import { OwnPublisher } from "./OwnPublisher.ts"
 import { type ReadOptions, readOptions } from "./readOptions.ts"
+import { realClock, realScheduler } from "./realTimers.ts"
 import { subscribeOwn } from "./subscribeOwn.ts"
 
 export const startEmbedded = async (given: BrokerOptions): Promise<Broker> => {
@@ -44,9 +45,10 @@ export const startEmbedded = async (given: BrokerOptions): Promise<Broker> => {
     transports: new Map([[handleListener, streams]]),
     exportsTelemetry: false
   })
+  const services = Layer.mergeAll(log.layer, parts, realClock)
   const scope = Scope.makeUnsafe()
   const run = <A, E>(effect: Effect.Effect<A, E, Scope.Scope>) =>
-    Effect.runPromiseExit(effect.pipe(Scope.provide(scope), Effect.provide(Layer.mergeAll(log.layer, parts))))
+    Effect.runPromiseExit(effect.pipe(Scope.provide(scope), Effect.provide(services)), { scheduler: realScheduler })
   const free = async (): Promise<void> => {
     const freed = await run(Scope.close(scope, Exit.void))
     calls.close()
@@ -130,11 +132,12 @@ const live = Effect.fnUntraced(function* (node: Node, asked: Promise<void>, publ
   }
 })
 
-const failure = (code: BrokerError["code"], what: string, cause: Cause.Cause<unknown>): BrokerError =>
-  // Only a defect is passed on, for its stack. The broker's own errors are internal classes.
-  brokerError(code, `${what}: ${errorMessage(Cause.squash(cause))}`, {
-    cause: cause.reasons.find(Cause.isDieReason)?.defect
-  })
+/** Only a defect is passed on as the cause, for its stack. The broker's own failures are internal. */
+const failure = (code: BrokerError["code"], what: string, cause: Cause.Cause<{ readonly message: string }>) => {
+  const defect = cause.reasons.find(Cause.isDieReason)?.defect
+  const reason = cause.reasons.find(Cause.isFailReason)?.error.message ?? errorMessage(Cause.squash(cause))
+  return brokerError(code, `${what}: ${reason}`, { cause: defect })
+}
 
 const startFailure = (cause: Cause.Cause<{ readonly message: string; readonly exitCode?: number }>): BrokerError => {
   const found = Cause.findErrorOption(cause)

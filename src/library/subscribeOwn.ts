@@ -77,7 +77,7 @@ export const subscribeOwn = (
 const subscriptionOf = (topicFilter: unknown): Subscription => {
   const parsed = typeof topicFilter === "string" ? parseSharedFilter(topicFilter) : undefined
   if (typeof topicFilter !== "string" || parsed === undefined || !validateTopicFilter(parsed.filter)) {
-    throw new TypeError(`subscribe: ${shown(topicFilter)} is not a topic filter`)
+    throw new TypeError(`subscribe: ${shown(topicFilter)} is not one topic filter, such as "plant/#"`)
   }
   if (isStreamFilter(parsed.filter)) throw new TypeError("subscribe: only an MQTT client can read a stream")
   return {

@@ -16,13 +16,17 @@ export const isPromise = (value: unknown): value is PromiseLike<unknown> =>
 
 export const isQoS = (value: unknown): value is 0 | 1 | 2 => value === 0 || value === 1 || value === 2
 
+/** The JSON of a Map, a Blob, a promise or an error is "{}", whatever it contains. */
+const hasJson = (value: object): boolean =>
+  Array.isArray(value) || "toJSON" in value || Object.prototype.toString.call(value) === "[object Object]"
+
 /** Returns undefined if no payload can be made of the value. */
 export const payloadOf = (value: unknown): Uint8Array | undefined => {
   if (typeof value === "string") return Buffer.from(value)
   if (value instanceof Uint8Array) return value
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
   if (value instanceof ArrayBuffer) return new Uint8Array(value)
-  if (typeof value !== "object" || value === null) return undefined
+  if (typeof value !== "object" || value === null || !hasJson(value)) return undefined
   try {
     return Buffer.from(JSON.stringify(value))
   } catch {
@@ -97,21 +101,40 @@ const isText = (value: unknown): boolean =>
 
 const isPair = (value: unknown): boolean => Array.isArray(value) && value.length === 2 && value.every(isText)
 
-const propertyChecks: { readonly [Name in keyof Properties]-?: (value: unknown) => boolean } = {
-  payloadFormatIndicator: (value) => value === 0 || value === 1,
-  messageExpiryInterval: (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 0xffff_ffff,
-  responseTopic: (value) => typeof value === "string" && validateTopicName(value),
-  correlationData: (value) => value instanceof Uint8Array && value.length <= 65_535,
-  contentType: isText,
-  userProperties: (value) => Array.isArray(value) && value.every(isPair)
+interface PropertyCheck {
+  readonly expected: string
+  readonly accepts: (value: unknown) => boolean
+}
+
+const propertyChecks: { readonly [Name in keyof Properties]-?: PropertyCheck } = {
+  payloadFormatIndicator: { expected: "0 or 1", accepts: (value) => value === 0 || value === 1 },
+  messageExpiryInterval: {
+    expected: "a whole number of seconds",
+    accepts: (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 0xffff_ffff
+  },
+  responseTopic: {
+    expected: "a topic name",
+    accepts: (value) => typeof value === "string" && validateTopicName(value)
+  },
+  correlationData: {
+    expected: "a Uint8Array of at most 65,535 bytes",
+    accepts: (value) => value instanceof Uint8Array && value.length <= 65_535
+  },
+  contentType: { expected: "a text of at most 65,535 bytes", accepts: isText },
+  userProperties: {
+    expected: `a list of pairs, as in [["name", "value"]]`,
+    accepts: (value) => Array.isArray(value) && value.every(isPair)
+  }
 }
 
 export const propertyFault = (properties: Fields): string | undefined => {
-  const checks = new Map<string, (value: unknown) => boolean>(Object.entries(propertyChecks))
+  const checks = new Map<string, PropertyCheck>(Object.entries(propertyChecks))
   for (const [name, value] of Object.entries(properties)) {
     const check = checks.get(name)
     if (check === undefined) return `there is no property ${shown(name)}`
-    if (value !== undefined && !check(value)) return `the property ${name} is ${shown(value)}`
+    if (value !== undefined && !check.accepts(value)) {
+      return `the property ${name} is ${shown(value)}, but must be ${check.expected}`
+    }
   }
   return undefined
 }

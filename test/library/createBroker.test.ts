@@ -5,6 +5,7 @@ import { execFile } from "node:child_process"
 import * as fs from "node:fs"
 import { join } from "node:path"
 import { promisify } from "node:util"
+import { onTestFinished, vi } from "vitest"
 import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { type BrokerOptions, createBroker, type LogLine } from "../../src/library/index.ts"
@@ -28,7 +29,7 @@ describe("the settings", () => {
   })
 
   it.each([
-    [{ authorizePublish: () => true }, "authorizePublish: unknown key"],
+    [{ authorizePublish: () => true }, "authorizePublish: unknown key; did you mean authorize?"],
     [{ authenticate: true }, "authenticate: expected a function"],
     [{ node: { watchdog: "1m" } }, `node.watchdog: expected "never"`],
     [{ node: { workers: 2 } }, "node.workers: expected 1"],
@@ -104,6 +105,15 @@ describe("close", () => {
     assert.throws(() => broker.subscribe("t", () => {}), "closed")
     assert.deepStrictEqual(broker.errors.all, [])
     assert.strictEqual((await failureOf(connect(broker.url))).code as string, "ECONNREFUSED")
+  })
+
+  it("does not wait for timers that the caller's test has replaced", async () => {
+    vi.useFakeTimers()
+    onTestFinished(() => void vi.useRealTimers())
+    const broker = await createBroker()
+    await broker.publish("t", "", { qos: 1 })
+    assert.strictEqual(vi.getTimerCount(), 0)
+    await broker.close()
   })
 
   it("stores the messages that were published before it, for the next broker with this data directory", async () => {

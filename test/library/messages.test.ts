@@ -14,19 +14,28 @@ describe("publish", () => {
     )
     await client.subscribeAsync("t")
     const bytes = Uint8Array.of(0, 255, 128, 1)
-    const all = ["", "é", { a: 1 }, bytes.subarray(1, 3), bytes.buffer, new DataView(bytes.buffer, 2)]
+    const all = ["", 1.5, "é", { a: 1 }, bytes.subarray(1, 3), bytes.buffer, new DataView(bytes.buffer, 2)]
     const published = all.map((payload) => broker.publish("t", payload))
     bytes.fill(7)
     await Promise.all([...published, broker.publish("t", "", { qos: 2, properties: { contentType: "x/y" } })])
-    assert.deepStrictEqual(await packets.first(7), [
-      ...["", "c3a9", "7b2261223a317d", "ff80", "00ff8001", "8001"].map((hex) => [hex, undefined] as const),
+    assert.deepStrictEqual(await packets.first(8), [
+      ...["", "312e35", "c3a9", "7b2261223a317d", "ff80", "00ff8001", "8001"].map((hex) => [hex, undefined] as const),
       ["", "x/y"]
     ])
   })
 
   it("rejects wrong arguments, and what the broker would refuse from a client", async () => {
     const broker = await start({ connection: { max_packet_size: "1KiB" }, retain: { max_payload: 10 } })
-    const wrong = [["a/#", ""], ["$SYS/a", ""], ["a", 5], ["a", "", { qos: 3 }], ["a", "", { retained: true }]] as const
+    const wrong = [
+      ["a/#", ""],
+      ["$SYS/a", ""],
+      ["a", NaN],
+      ["a", new Map([[1, 2]])],
+      ["a", Promise.resolve("")],
+      ["a", "\ud800"],
+      ["a", "", { qos: 3 }],
+      ["a", "", { retained: true }]
+    ] as const
     for (const [topic, payload, options] of wrong) {
       assert.instanceOf(await failureOf(broker.publish(topic, payload as string, options as PublishOptions)), TypeError)
     }

@@ -32,7 +32,7 @@ export const takeLock = ({ file, name }: Pick<OpenOptions, "file" | "name">): Da
     throw trouble.kind === "locked"
       ? new StoreTrouble(
         "locked",
-        `store ${name}: another emqttd uses this store; stop it, or start this one with another --data`
+        `store ${name}: another emqttd uses this store; stop it, or start this one with another --data or node.data_dir`
       )
       : trouble
   }
