@@ -4,6 +4,7 @@ import { Effect, Exit, Logger, References, Scope } from "effect"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+// oxlint-disable-next-line import/no-unassigned-import
 import "../../packaging/npm/node20.js"
 import { Broker } from "../../src/app/Broker.ts"
 import type { LoadedSettings } from "../../src/config/loadSettings.ts"
