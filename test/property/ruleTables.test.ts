@@ -4,6 +4,7 @@ import { type Entry, packetsOf, publishBit, subscribeBit } from "../../src/acces
 import { anyQoS, type Subject } from "../../src/access/rules/Rule.ts"
 import type { Permissions } from "../../src/access/rules/Permissions.ts"
 import { RuleSet } from "../../src/access/rules/RuleSet.ts"
+import { isPersonal } from "../../src/access/rules/substitute.ts"
 import { TopicIndex } from "../../src/access/rules/TopicIndex.ts"
 import { TopicList } from "../../src/access/rules/TopicList.ts"
 import { permissionsOf, rulesOf, subjectOf } from "../access/rules/asking.ts"
@@ -32,9 +33,12 @@ const entryBy = (random: Random, order: number): Entry => {
   const exact = placeholders === "none" && random(2) === 0
   const action = pick(random, ["publish", "subscribe", "pubsub"] as const)
   const qos = random(4) === 0 ? 1 + random(7) : anyQoS
+  const allowed = random(2) === 0
+  const topic = random(20) === 0 ? undefined : { filter, exact, placeholders }
   return {
-    decision: { allowed: random(2) === 0, file: "f", line: order, by: "" },
-    topic: random(20) === 0 ? undefined : { filter, exact, placeholders },
+    decision: { allowed, file: "f", line: order, by: "" },
+    topic,
+    isPersonal: topic !== undefined && isPersonal(topic),
     who: random(4) === 0 ? { _tag: "Client", clientId: pick(random, names) } : undefined,
     packets: packetsOf({ action, qos, retain: undefined }),
     order
