@@ -228,12 +228,12 @@ export class Supervisor {
     if (child.recovery !== undefined) child.recovery.startedAt = this.now()
     const fiber = start instanceof Actor ? start.live(this.fork) : this.fork(Effect.scoped(start))
     child.fiber = fiber
-    fiber.addObserver((exit) => {
-      if (child.fiber === fiber) this.ended(child, exit)
-    })
+    // A closure would keep three scopes in memory for each child.
+    fiber.addObserver(this.ended.bind(this, child, fiber))
   }
 
-  private ended(child: Child, exit: Exit.Exit<unknown, unknown>): void {
+  private ended(child: Child, fiber: Fiber.Fiber<unknown, unknown>, exit: Exit.Exit<unknown, unknown>): void {
+    if (child.fiber !== fiber) return
     child.fiber = undefined
     const cause = Exit.isFailure(exit) && !Cause.hasInterruptsOnly(exit.cause) ? exit.cause : undefined
     if (child.status === "stopping") {
