@@ -29,7 +29,7 @@ const availableBytes = (): number =>
   Number(/MemAvailable:\s*(\d+)/.exec(fs.readFileSync("/proc/meminfo", "utf8"))?.[1]) * 1024
 
 /** Two generators may still be adding clients, and each client needs some memory for its message. */
-const hasMemoryFor = (held: number): boolean => availableBytes() > 1e9 + held * 1_000
+const hasMemoryFor = (held: number): boolean => availableBytes() > 1e9 + held * 3_500
 /** Below this the run ends at once, before the kernel ends some process. */
 const leastBytes = 250e6
 

@@ -20,10 +20,10 @@ import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Sessions } from "../session/Sessions.ts"
 
 /**
- * The listener collects young garbage each time the number of connections has grown by this much. That takes about 4
- * ms.
+ * The listener collects young garbage each time the number of connections has grown by this much. A collection visits
+ * every socket, so the steps grow with their number.
  */
-const connectionsPerCollection = 512
+const connectionsPerCollection = (connections: number): number => Math.max(512, connections >> 5)
 
 export interface ListenerOptions {
   readonly settings: ListenerSettings
@@ -61,7 +61,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
   private serial = 0
   private refusing = 0
   private rate: TokenBucket | undefined = undefined
-  private tidyAt = connectionsPerCollection
+  private tidyAt = connectionsPerCollection(0)
 
   constructor(options: ListenerOptions) {
     this.options = options
@@ -254,9 +254,10 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
    */
   private tidyUp(): void {
     const count = this.connections.size
-    this.tidyAt = Math.min(this.tidyAt, count + connectionsPerCollection)
+    const next = count + connectionsPerCollection(count)
+    this.tidyAt = Math.min(this.tidyAt, next)
     if (count < this.tidyAt) return
-    this.tidyAt = count + connectionsPerCollection
+    this.tidyAt = next
     collectYoung()
   }
 

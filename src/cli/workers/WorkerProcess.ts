@@ -32,7 +32,11 @@ export class WorkerProcess {
     const cores = availableParallelism()
     this.child = spawn(self.program, [...self.args, ...args, "--set", `node.worker=${worker}`], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
-      env: { ...compilerEnvironment(workers, cores), ...memoryEnvironment(workers, cores), ...workerEnvironment() }
+      env: {
+        ...compilerEnvironment(workers, cores),
+        ...memoryEnvironment(worker, workers, cores),
+        ...workerEnvironment()
+      }
     })
     const ended = (code: number | undefined, signal: string | undefined) => {
       if (this.isOver) return
