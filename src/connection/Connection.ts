@@ -59,7 +59,7 @@ const notAccepted = {
   endsWithSession: false
 }
 
-/** A connection has 39 fields, including those of Actor. From the 41st on, Bun needs 256 bytes more for each client. */
+/** A connection has 38 fields, including those of Actor. With a 39th, Bun needs 112 bytes more for each client. */
 export class Connection extends Actor implements ConnectingClient, FollowedClient, Publisher, Timed {
   readonly services: ConnectionServices
   readonly socket: TcpSocket

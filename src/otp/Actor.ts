@@ -5,7 +5,7 @@
  * Invariant: `receive` never runs inside a sender's stack and never twice at once. If it throws, only this actor
  * crashes, as a defect of its fiber.
  */
-import { Effect, Exit, type Fiber } from "effect"
+import { Effect, Exit, Fiber } from "effect"
 import type { Scheduler, Task } from "./Scheduler.ts"
 
 /** Starts a fiber and runs it until it has to wait, as `Effect.runFork` does. */
@@ -16,10 +16,12 @@ type Resume = (exit: Exit.Exit<void>) => void
 /** Resumes the fiber that has parked last. */
 let lastParked: Resume | undefined = undefined
 
-/** All actors share this effect. One effect for each of them would take 200 bytes more. */
 const parked = Effect.callback<void>((resume) => {
   lastParked = resume
 })
+
+/** The fiber of a life knows its actor. */
+type Life = Fiber.Fiber<unknown, unknown> & { actor?: Actor }
 
 const idle = 0
 const patient = 1
@@ -27,11 +29,16 @@ const queued = 2
 const urgent = 3
 
 export abstract class Actor implements Task {
+  /** The program of every life. One effect for each actor would take 350 bytes more. */
+  private static readonly life = Effect.onExitPrimitive(parked, (exit) => {
+    const fiber: Life | undefined = Fiber.getCurrent()
+    return void fiber?.actor?.finalize(exit)
+  })
+
   readonly name: string
   protected readonly scheduler: Scheduler
   private queueing: typeof idle | typeof patient | typeof queued | typeof urgent = idle
   private over = false
-  private wasStopped = false
   /** Ends the fiber of the present life. */
   private resume: Resume | undefined = undefined
   /** The end of an actor that had no fiber yet. The first fiber reports it. */
@@ -56,11 +63,6 @@ export abstract class Actor implements Task {
   /** True between two lives and after the last one. False before the first life, when an actor can already be woken. */
   get ended(): boolean {
     return this.over
-  }
-
-  /** True if the last life ended by `stop`, and not by a crash or an interruption. */
-  get stopped(): boolean {
-    return this.wasStopped
   }
 
   /** Schedules one run of `receive`, however often it is called before that run. Does nothing after the actor's end. */
@@ -106,7 +108,6 @@ export abstract class Actor implements Task {
 
   /** Ends the life normally. */
   stop(): void {
-    this.wasStopped = true
     this.end(Exit.void)
   }
 
@@ -119,14 +120,15 @@ export abstract class Actor implements Task {
     this.unreported = undefined
     if (unreported !== undefined) return fork(unreported)
     if (this.resume !== undefined) return fork(Effect.die(new Error(`${this.name} is alive already`)))
-    const fiber = fork(Effect.onExitPrimitive(parked, (exit) => void this.finalize(exit)))
+    const fiber: Life & Fiber.Fiber<void> = fork(Actor.life)
+    fiber.actor = this
     this.resume = lastParked
     if (this.over) this.restart()
     return fiber
   }
 
   private restart(): void {
-    this.over = this.wasStopped = false
+    this.over = false
     try {
       this.restarted()
     } catch (defect) {

@@ -9,6 +9,8 @@ import type { Scheduler } from "./Scheduler.ts"
 
 export abstract class MailboxActor<M> extends Actor {
   readonly mailbox: Mailbox<M>
+  /** True if the last life ended by `stop`, and not by a crash or an interruption. */
+  private stopped = false
 
   constructor(name: string, scheduler: Scheduler, capacity: number) {
     super(name, scheduler)
@@ -30,8 +32,13 @@ export abstract class MailboxActor<M> extends Actor {
   }
 
   override stop(): void {
+    this.stopped = true
     super.stop()
     this.mailbox.clear()
+  }
+
+  protected override restarted(): void {
+    this.stopped = false
   }
 
   protected override receive(): void {
