@@ -1,7 +1,8 @@
 // `make bench WHAT=connections`: many clients with a subscription each on one machine, and then a message to each of them.
 // Workers and load generators have at most 19,000 connections each, so a limit of 20,000 open files is enough. No further
 // generator starts when the memory of the machine runs low, and the table has the number of clients that were held.
-// Environment: CLIENTS=500000, RATE=1500, WORKERS; BASE=/path/to/emqttd measures that executable too.
+// Environment: CLIENTS=500000, RATE (1500; 1200 for more clients), WORKERS.
+// BASE=/path/to/emqttd measures that executable too.
 // Only a run without RATE, WORKERS, EMQTTD and BASE, and with at least 500,000 clients, writes docs/benchmarks.md.
 import { execFile, spawn } from "node:child_process"
 import * as fs from "node:fs"
@@ -20,10 +21,13 @@ const clients = Number(process.env["CLIENTS"] ?? 500_000)
 const generators = Math.ceil(clients / 19_000)
 const workers = Number(process.env["WORKERS"] ?? Math.max(2, generators))
 /** New clients in a second. With 0 they come as fast as the broker takes them, and the machine has no time to spare. */
-const rate = Number(process.env["RATE"] ?? 1_500)
+const rate = Number(process.env["RATE"] ?? (clients > 500_000 ? 1_200 : 1_500))
 const base = process.env["BASE"]
 /** For 30 s after the last worker has joined, each worker tells all others of each new client. */
 const settleMillis = 33_000
+
+/** The first generator is slower, because all workers compile their code at the beginning. */
+const rateOf = (generator: number): number => generator === 0 ? rate / 2 : rate
 
 const availableBytes = (): number =>
   Number(/MemAvailable:\s*(\d+)/.exec(fs.readFileSync("/proc/meminfo", "utf8"))?.[1]) * 1024
@@ -70,7 +74,7 @@ const startGenerator = (index: number, port: number) => {
     window: 1_000,
     keepalive: 3_600,
     "at-once": 2_000,
-    rate,
+    rate: rateOf(index),
     "max-secs": 3_600
   }
   const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)])
@@ -93,8 +97,8 @@ const sizeOf = (fleet: Fleet): number => fleet.reduce((sum, { conns }) => sum + 
 const connectAll = async (fleet: Fleet, port: number): Promise<void> => {
   while (fleet.length < generators && hasMemoryFor(sizeOf(fleet))) {
     const generator = startGenerator(fleet.length, port)
-    fleet.push(generator)
-    await (rate > 0 ? pause(generator.conns / rate * 1000) : generator.says("served"))
+    const ownRate = rateOf(fleet.push(generator) - 1)
+    await (rate > 0 ? pause(generator.conns / ownRate * 1000) : generator.says("served"))
     await fleet.at(-2)?.says("served")
   }
   await fleet.at(-1)?.says("served")

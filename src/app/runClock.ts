@@ -1,7 +1,8 @@
-// The clock of a node ticks ten times a second. Each tick wakes the parts whose deadlines have passed. After a pause of
-// the whole process (a snapshot, a migration, a slow disk) the sockets are read first, so that clients do not seem to
-// have been silent. One pause is not an overload.
+// The clock of a node usually ticks ten times a second. Each tick wakes the parts whose deadlines have passed. After a
+// pause of the whole process (a snapshot, a migration, a slow disk) the sockets are read first, so that clients do not
+// seem to have been silent. One pause is not an overload.
 import { Effect } from "effect"
+import { slowdownOf, tickMillisAt } from "../config/crowding.ts"
 import type { Overload } from "../listener/Overload.ts"
 import { untilNextRound } from "../otp/beats.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
@@ -9,9 +10,8 @@ import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { StoredClock } from "./store/StoredClock.ts"
 import type { SlowActors } from "./SlowActors.ts"
 
-export const tickMillis = 100
-/** A tick that is later than this means that the whole process was paused. */
-const pauseMillis = 500
+/** A tick that is late by more than this number of ticks means that the whole process was paused. */
+const pauseTicks = 5
 /** The time of one poll for new data. Deno reads its sockets in another thread, which needs some milliseconds. */
 const roundMillis = 20
 /** After this many rounds without data from a socket, all sockets have been read. */
@@ -20,15 +20,17 @@ const quietRounds = 5
 const mostRounds = 50
 
 export const runClock = (
-  { bans, counters, log, scheduler, wheel }: Pick<
+  { bans, counters, log, scheduler, settings, wheel }: Pick<
     ConnectionServices,
-    "bans" | "counters" | "log" | "scheduler" | "wheel"
+    "bans" | "counters" | "log" | "scheduler" | "settings" | "wheel"
   >,
   overload: Overload,
   slowActors: SlowActors,
   clock: StoredClock
 ): Effect.Effect<never> =>
   Effect.suspend(() => {
+    const tickMillis = tickMillisAt(slowdownOf(settings))
+    const pauseMillis = pauseTicks * tickMillis
     let pausedBefore = false
     const delays = counters.times.eventLoopDelay
     const tick = (late: number) => {

@@ -4,6 +4,7 @@
 // worker can compute the addresses of the others.
 import * as path from "node:path"
 import { isWindows } from "../platform/windows/isWindows.ts"
+import { withPatience } from "./crowding.ts"
 import { clusterListensOn, nodeNameOf } from "./nodeAddresses.ts"
 import { type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"
@@ -94,7 +95,7 @@ export const workerSettings = (settings: Settings): Settings => {
   const { worker, workers } = node
   if (worker === 0) return settings
   const others = Array.from({ length: workers }, (_, index) => index + 1).filter((one) => one !== worker)
-  return {
+  return withPatience({
     ...settings,
     // In a cluster on the network the name comes from the address, as without workers. So it differs between machines.
     node: { ...node, name: nameOf(nodeNameOf(settings), worker), dataDir: workerDirectory(node.dataDir, worker) },
@@ -107,7 +108,7 @@ export const workerSettings = (settings: Settings): Settings => {
     store: storeOfWorker(settings, worker),
     // Only one process can listen on a Unix socket.
     listeners: listeners.map((one) => worker > 1 && one.address.startsWith("unix:") ? { ...one, enabled: false } : one)
-  }
+  })
 }
 
 /** The settings that a worker of this node has, or would have. */

@@ -15,6 +15,9 @@ export const memoryEnvironment = (worker: number, workers: number, cores: number
     BUN_JSC_useWarmUpMarkedBlocks: "0",
     // Bun would collect each second, and each collection visits all sockets. Growth of the heap still starts one.
     BUN_GC_TIMER_INTERVAL: "30000",
-    // All heaps grow alike. With the same limit, which is 2 by default, all workers would collect them at the same time.
-    BUN_JSC_heapGrowthMaxIncrease: (1.5 + worker / workers).toFixed(3)
+    // A heap may grow by 30 to 60 % until the next collection, and not by 200 %. All heaps grow alike, so with the same
+    // limit all workers would collect them at the same time.
+    BUN_JSC_heapGrowthMaxIncrease: (0.3 + 0.3 * worker / workers).toFixed(3),
+    // With so little room, every second collection would be a full one.
+    BUN_JSC_minEdenToOldGenerationRatio: "0.06"
   }

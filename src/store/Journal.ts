@@ -399,6 +399,11 @@ export class Journal implements Task {
     if (this.beating || (this.lazy > 0 && (gatherMillis === 0 || now - wentAt >= gatherMillis))) this.flushSoon()
   }
 
+  /** False if `tick` may come late, because no time limit depends on it. */
+  get needsEachTick(): boolean {
+    return this.handed !== null || this.gatherMillis > 0
+  }
+
   /** Calls back when all changes so far are committed. */
   whenIdle(callback: () => void): void {
     if (!this.gathered.isEmpty) this.barrier()

@@ -36,6 +36,22 @@ describe("ClientPacer", () => {
     assert.strictEqual(began.size, 1)
   })
 
+  it.each([[1, 100, 200], [8, 12, 1_000]])(
+    "a slowdown of %i lets %i pass, and holds the next for %i ms",
+    (slowdown, burst, millis) => {
+      vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] })
+      const pacer = new ClientPacer(slowdown, 2)
+      let released = 0
+      let passed = 0
+      while (!pacer.holds(() => released++, 52, 0)) passed++
+      assert.strictEqual(passed, burst)
+      vi.advanceTimersByTime(millis - 1)
+      assert.strictEqual(released, 0)
+      vi.advanceTimersByTime(10)
+      assert.strictEqual(released, 1)
+    }
+  )
+
   it("a full batch does not wait for its beat", () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] })
     const pacer = new ClientPacer()

@@ -28,6 +28,7 @@ export class Swarmer {
   constructor(network: MemoryNetwork, name: string, epoch: number, options: SwarmOptions) {
     this.node = network.node(name, epoch)
     this.membership = new Membership({
+      tickMillis: 100,
       bus: this.node,
       address: `${name}:4370`,
       now: network.now,

@@ -1,6 +1,7 @@
 // So many clients connect to five workers or nodes that they are served in batches (ClientPacer.ts).
 // FORMER names the executable of the former release, for the mixed cluster.
 import { afterEach, assert, describe, it } from "@effect/vitest"
+import { readFileSync } from "node:fs"
 import process from "node:process"
 import { workerDirectory } from "../../src/config/workerSettings.ts"
 import { EmqttdProcess, run } from "../cli/EmqttdProcess.ts"
@@ -9,11 +10,14 @@ import { freePort } from "../support/freePort.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { NodeFarm } from "./ClusterNode.ts"
 
-/** Each of five nodes gets more than its burst. */
+/** Each of six nodes gets more than its burst. */
 const ids = Array.from({ length: 750 }, (_, index) => `device-${index}`)
 /** A busy machine must not cause refusals or dead members. */
 const patient = ["overload.max_event_loop_lag=0s", "cluster.suspicion_timeout=1m", "cluster.claim_timeout=1m"]
   .flatMap((setting) => ["--set", setting])
+
+/** Six workers on one core slow their pace down (config/crowding.ts). */
+const onOneCore = ["taskset", "-c", /Cpus_allowed_list:\s*(\d+)/.exec(readFileSync("/proc/self/status", "utf8"))[1]]
 
 let farm: NodeFarm
 let parent: EmqttdProcess | undefined
@@ -50,19 +54,25 @@ const reachAll = async (port: number, data: ReadonlyArray<string>, clients: Read
 }
 
 describe("a crowd of new clients", { timeout: 240_000 }, () => {
-  it("is served although a worker dies in the middle, and each client gets its message", async () => {
+  it.each([
+    { count: 5, where: "all cores", within: [] },
+    { count: 6, where: "one core", within: onOneCore }
+  ])("is served by $count workers on $where although one dies, and gets its messages", async ({ count, within }) => {
     farm = new NodeFarm()
     const port = await freePort()
     const place = ["--host", "127.0.0.1", "--port", `${port}`, "--data", farm.directory, "--log-format", "logfmt"]
-    parent = new EmqttdProcess(["--workers", "5", ...place, ...patient], { cwd: farm.directory })
-    await parent.told(/(?:cluster: link up[^]*?){20}/)
+    parent = new EmqttdProcess(["--workers", `${count}`, ...place, ...patient], { cwd: farm.directory, within })
+    const linksUp = (links: number) => new RegExp(`(?:cluster: link up[^]*?){${links}}`)
+    await parent.told(linksUp(count * (count - 1)))
     await parent.told(/all workers are ready/)
     const { workers } = JSON.parse((await run(["ctl", "status", "--json", "--data", farm.directory])).stdout)
+    const variables = readFileSync(`/proc/${workers[0].process}/environ`, "utf8")
+    if (within.length > 0) assert.include(variables, "BUN_GC_TIMER_INTERVAL=")
     const attempts = ids.map((id) => subscribed(port, id).catch(() => undefined))
     await attempts[ids.length * 0.8]
     process.kill(workers[4].process, "SIGKILL")
     await parent.told(/(?:is ready" worker=5[^]*){2}/)
-    await parent.told(/(?:cluster: link up[^]*?){28}/)
+    await parent.told(linksUp((count + 2) * (count - 1)))
     const survivors = await Promise.all(
       attempts.map(async (attempt) => {
         const client = await attempt
@@ -72,7 +82,7 @@ describe("a crowd of new clients", { timeout: 240_000 }, () => {
     assert.include(survivors, undefined)
     assert.isAbove(survivors.filter(Boolean).length, ids.length / 2)
     const clients = await Promise.all(ids.map((id, at) => survivors[at] ?? subscribed(port, id)))
-    await reachAll(port, [1, 2, 3, 4, 5].map((worker) => workerDirectory(farm.directory, worker)), clients)
+    await reachAll(port, workers.map(({ worker }) => workerDirectory(farm.directory, worker)), clients)
   })
 
   it("changes between nodes of this and the former release, and keeps one connection each", async (context) => {

@@ -17,6 +17,7 @@ import type { Links } from "../../cluster/links/Links.ts"
 import type { Membership } from "../../cluster/membership/Membership.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
+import { slowdownOf } from "../../config/crowding.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import type { Core } from "../startCore.ts"
 
@@ -42,6 +43,7 @@ export const makeClusterRoutes = (
     members: membership,
     strategy: settings.shared.strategy,
     topicCache: settings.router.topicCache,
+    slowdown: slowdownOf(settings),
     post: (task) => void cluster.post(task),
     forgetAfterMillis: settings.cluster.forgetAfterMillis,
     journal,

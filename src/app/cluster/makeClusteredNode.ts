@@ -10,6 +10,7 @@ import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
 import { Refusal, versionsSpoken } from "../../cluster/links/handshake.ts"
 import { Links } from "../../cluster/links/Links.ts"
 import { Membership } from "../../cluster/membership/Membership.ts"
+import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { formatDuration } from "../../config/Quantity.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
@@ -56,6 +57,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     bus: links,
     address: "",
     now: scheduler.refresh(),
+    tickMillis: tickMillisAt(slowdownOf(settings)),
     random: Math.random,
     onAddress: (name, text) => {
       const address = text === undefined ? undefined : nodeAddressOf(text)

@@ -7,6 +7,7 @@ import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.t
 import type { Ownership } from "../../cluster/sessions/Ownership.ts"
 import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
+import { slowdownOf } from "../../config/crowding.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { type OwnerTable, Stage } from "../../store/shared/OwnerTable.ts"
 import type { Core } from "../startCore.ts"
@@ -56,6 +57,7 @@ const sharedOptions = ({ clusteredNode, core: { services, sessions }, reconciler
   sessions,
   reconciler,
   now: () => services.scheduler.now,
+  slowdown: slowdownOf(services.settings),
   claimMillis: services.settings.cluster.claimTimeoutMillis,
   counts: services.counters
 })

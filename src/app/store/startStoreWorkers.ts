@@ -6,6 +6,7 @@ import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { untilNextRound } from "../../otp/beats.ts"
 import { markingAlive } from "../../store/aliveFile.ts"
 import { describePart, type Part } from "../../store/batchParts.ts"
+import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { tickMillis } from "../../store/Outage.ts"
 import { Quota } from "../../store/Quota.ts"
 import { reading } from "../../store/StoreReads.ts"
@@ -45,7 +46,10 @@ export const startStoreWorkers = (
       ...describePart(part)
     })
   }
-  const nextTick = Effect.suspend(() => Effect.sleep(untilNextRound(scheduler.refresh(), tickMillis)))
+  const quietMillis = tickMillisAt(slowdownOf(settings))
+  const nextTick = Effect.suspend(() =>
+    Effect.sleep(untilNextRound(scheduler.refresh(), journal.needsEachTick ? tickMillis : quietMillis))
+  )
   const ticking = Effect.forever(Effect.andThen(nextTick, Effect.sync(() => journal.tick())))
   const children = {
     "store": writing(journal, engine, {

@@ -23,6 +23,8 @@ export interface MembershipOptions {
   /** host:port at which other nodes reach this one. */
   readonly address: string
   readonly now: number
+  /** The interval of the node's clock. */
+  readonly tickMillis: number
   readonly probeIntervalMillis: number
   readonly probeTimeoutMillis: number
   readonly suspicionTimeoutMillis: number
@@ -40,7 +42,6 @@ export interface MembershipOptions {
   readonly onSameName?: (epoch: number) => void
 }
 
-const tickMillis = 100
 /** Pause between two rounds of gossip. Each round goes to `gossipTo` nodes. */
 const gossipMillis = 200
 const gossipTo = 3
@@ -268,7 +269,7 @@ export class Membership implements BusPart, Members {
 
   tick(now: number): void {
     // If this node itself was paused, the others must not count as dead.
-    const late = Math.max(0, now - this.now - 2 * tickMillis)
+    const late = Math.max(0, now - this.now - 2 * this.options.tickMillis)
     this.now = now
     this.probes.tick(
       now,

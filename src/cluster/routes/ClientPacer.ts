@@ -2,6 +2,7 @@
 // one holds first SUBSCRIBE packets. All claims and routes of a batch reach each peer in one write, and all nodes begin
 // their batches on the same beat. The SUBACK is delayed too, so the client never relies on a route that was not sent.
 // Invariants: nobody waits on a quiet node or in a small cluster. Nobody waits for longer than one beat.
+import { tickMillisAt } from "../../config/crowding.ts"
 import { untilBeat } from "../../otp/beats.ts"
 
 /** A node that has been quiet serves this many clients without a pause. */
@@ -12,29 +13,40 @@ export const fullBatch = 500
 const framesPerMilli = 0.25
 /** With fewer peers, the frames cost less than the connection itself. */
 const fewestPeers = 4
-const longestBeatMillis = 200
-
-/** Each node writes to each peer, so the beat grows with the square of their number. */
-const beatMillis = (peers: number): number => Math.min(longestBeatMillis, Math.ceil(peers * peers / 2))
+const usualBeatMillis = 200
 
 export class ClientPacer {
+  private readonly slowdown: number
+  private readonly longestBeatMillis: number
   private waiting: Array<() => void> = []
   private timer: ReturnType<typeof setTimeout> | undefined = undefined
-  /** Recent clients. The number falls with the time. */
+  /** Recent clients, each multiplied by the slowdown. The number falls with the time. */
   private clients = 0
   private countedAt = 0
+
+  /** Crowded workers (config/crowding.ts) are under load sooner, and their beat takes this number of their ticks. */
+  constructor(slowdown = 1, ticks = 1) {
+    this.slowdown = slowdown
+    this.longestBeatMillis = Math.max(usualBeatMillis, ticks * tickMillisAt(slowdown))
+  }
 
   /** Returns true if the client has to wait. Then `goOn` is called when its batch begins. */
   holds(goOn: () => void, peers: number, now: number): boolean {
     if (peers < fewestPeers) return false
     const left = Math.max(0, this.clients - (now - this.countedAt) * framesPerMilli / peers)
     // The count stops a little above the burst, so the pauses end soon after the load.
-    this.clients = Math.min(left + 1, burstClients + 10)
+    this.clients = Math.min(left + this.slowdown, burstClients + 10)
     this.countedAt = now
     if (this.clients <= burstClients) return false
     if (this.waiting.length === fullBatch) this.release()
-    if (this.waiting.push(goOn) === 1) this.timer = setTimeout(this.release, untilBeat(now, beatMillis(peers)))
+    if (this.waiting.push(goOn) === 1) this.timer = setTimeout(this.release, untilBeat(now, this.beatMillis(peers)))
     return true
+  }
+
+  /** Each node writes to each peer, so the beat grows with the square of their number. */
+  private beatMillis(peers: number): number {
+    const millis = Math.ceil(peers * peers / 2)
+    return millis < usualBeatMillis ? millis : this.longestBeatMillis
   }
 
   private readonly release = (): void => {

@@ -73,6 +73,8 @@ export interface ClusterRoutesOptions extends
   readonly strategy: SharedStrategy
   readonly topicCache?: number
   readonly random?: Random
+  /** See config/crowding.ts. */
+  readonly slowdown?: number
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
   /** How long this node keeps messages for a silent member that it knew before its own start. */
@@ -140,8 +142,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   private readonly result = { receivers: 0, forward: null as Forward | null }
   private readonly options: ClusterRoutesOptions
   private readonly shared: SharedPick
-  private readonly connects = new ClientPacer()
-  private readonly subscribes = new ClientPacer()
+  private readonly connects: ClientPacer
+  private readonly subscribes: ClientPacer
   private router = noRouter
   private readonly streams: Array<PeerStream | undefined> = []
   /** The shared groups of this node, by key. */
@@ -163,7 +165,10 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   constructor(options: ClusterRoutesOptions) {
     this.options = options
-    const { bus, post, random, strategy, topicCache } = options
+    const { bus, post, random, slowdown, strategy, topicCache } = options
+    this.connects = new ClientPacer(slowdown)
+    // A claim goes to one peer, but routes go to all.
+    this.subscribes = new ClientPacer(slowdown, 2)
     this.shared = new SharedPick(strategy, random ?? Math.random, this)
     const table = new RemoteTable(topicCache === undefined ? {} : { topicCache })
     table.onGroup = (group, there) => this.remoteGroup(group, there)

@@ -42,12 +42,14 @@ export interface ClaimsOptions {
   /** ms since 1970. */
   readonly now: () => number
   readonly claimMillis: number
+  /** Members may take this many times as long as usual (config/crowding.ts). */
+  readonly slowdown?: number
   readonly view: Pick<DirectoryView, "memberFor">
   readonly directory: ClaimRoutes
 }
 
 /** If a member does not answer within this time, in ms, it may be frozen although the holder still works. */
-const patienceMillis = 500
+const usualPatienceMillis = 500
 /** The time limit for a claim that only the holder can answer, in ms. */
 const searchMillis = 300
 /** A search goes to all peers. Without a limit, searches would add to an overload that delays the answers. */
@@ -60,18 +62,20 @@ export class Claims {
   private readonly claims = new Map<number, OpenClaim>()
   /** The number of open claims of each client id. */
   private readonly counts = new Map<string, number>()
+  private readonly patienceMillis: number
   private last = 0
   private searchesLeft = searchesPerTick
 
   constructor(options: ClaimsOptions) {
     this.options = options
+    this.patienceMillis = usualPatienceMillis * (options.slowdown ?? 1)
   }
 
   open(clientId: string, wanted: Wanted, mark: string | null, done: (granted: Granted) => void): void {
     const { claimMillis, directory, now, view } = this.options
     const member = view.memberFor(clientId)
     // A claim for one user is never sent as a search, because the holder would not check the user.
-    const searchAt = mark === null ? now() + patienceMillis : Infinity
+    const searchAt = mark === null ? now() + this.patienceMillis : Infinity
     const request = this.add({ clientId, wanted, mark, member, deadline: now() + claimMillis, searchAt, done })
     directory.askMember(request, member)
   }
@@ -90,7 +94,7 @@ export class Claims {
     const claim = this.claims.get(request)
     if (claim?.lastDeadline === undefined) return
     claim.searchAt = this.options.now()
-    claim.deadline = Math.min(claim.lastDeadline, claim.searchAt + patienceMillis)
+    claim.deadline = Math.min(claim.lastDeadline, claim.searchAt + this.patienceMillis)
   }
 
   private add(claim: OpenClaim): number {
@@ -153,7 +157,7 @@ export class Claims {
     for (const [request, claim] of this.claims) {
       if (now >= claim.deadline) this.options.directory.answerHere(request)
       else if (now >= claim.searchAt && this.searchesLeft-- > 0) {
-        claim.searchAt = now + 2 * patienceMillis
+        claim.searchAt = now + 2 * this.patienceMillis
         this.options.directory.askAll(request)
       }
     }

@@ -7,7 +7,7 @@ import { invariant } from "../../../otp/invariant.ts"
 import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../../Bus.ts"
 import type { HybridClock } from "../../HybridClock.ts"
 import { Announcing } from "./Announcing.ts"
-import { type ClaimRoutes, Claims, type Granted } from "./Claims.ts"
+import { type ClaimRoutes, Claims, type ClaimsOptions, type Granted } from "./Claims.ts"
 import { type Claim, type DirectoryOrders, DirectoryTable } from "./DirectoryTable.ts"
 import { readNames, readYield, Wanted, writeYield, type Yield } from "../orderFrames.ts"
 import { DirectoryView } from "./DirectoryView.ts"
@@ -32,7 +32,7 @@ const sweptPerSlice = 10_000
 /** The table waits this many times `moveMillis` for the end of a move, because the claimant may need several steps. */
 const movesWaitedFor = 3
 
-export interface DirectoryOptions extends Pick<UserQuestionsOptions, "judge"> {
+export interface DirectoryOptions extends Pick<UserQuestionsOptions, "judge">, Pick<ClaimsOptions, "slowdown"> {
   readonly bus: Bus
   readonly members: Members
   readonly clock: HybridClock

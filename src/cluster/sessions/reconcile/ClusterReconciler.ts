@@ -1,6 +1,7 @@
 // Puts the parts of this folder together for the sessions of one node, and decides whether a will is still valid.
 // The registry and the sessions call the methods of Reconciler in their own turns.
 // Invariant: while the cluster is settled, the only work here for a CONNECT is to copy its will.
+import { slowdownOf } from "../../../config/crowding.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { Place } from "../../../router/RemoteRoutes.ts"
 import { ReceiptKeepers } from "../../../session/move/ReceiptKeepers.ts"
@@ -61,7 +62,12 @@ export class ClusterReconciler implements Reconciler, BusPart {
       onNews: (clientId) => sessions.reconcile(clientId)
     })
     this.awaited = new AwaitedMembers({ ...options, facts })
-    this.consultation = new Consultation({ ...options, absences, facts })
+    this.consultation = new Consultation({
+      ...options,
+      absences,
+      facts,
+      slowdown: slowdownOf(options.services.settings)
+    })
     this.receipts = new ReceiptKeepers(options.now, cluster.maxReceiptBlocks, counters)
     this.copies = new WillCopies({
       ...options,

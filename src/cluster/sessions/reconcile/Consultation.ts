@@ -1,6 +1,7 @@
 // After its start and after a pause of its process, a node asks its peers for the facts that it has missed. Until they
 // have answered, it publishes no will, and neither resumes a session nor gives one away.
 // Invariant: a consultation ends after `longestMillis`, so a node without peers still serves its clients.
+import { tickMillisAt } from "../../../config/crowding.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../../Bus.ts"
 import type { Absences } from "./Absences.ts"
@@ -11,7 +12,6 @@ const longestMillis = 3_000
 const pauseMillis = 1_500
 /** After a pause, the sockets are read within this time, in ms. */
 const rereadMillis = 200
-const tickMillis = 100
 
 export interface ConsultationOptions {
   readonly bus: Bus
@@ -19,6 +19,8 @@ export interface ConsultationOptions {
   readonly absences: Pick<Absences, "absent" | "missesMembers">
   readonly facts: Pick<ReplicatedFacts, "hasSentAll">
   readonly now: () => number
+  /** The other nodes wait this many times as long before they suspect this one (config/crowding.ts). */
+  readonly slowdown: number
 }
 
 export class Consultation implements BusPart {
@@ -103,10 +105,10 @@ export class Consultation implements BusPart {
 
   /** Sockets are read before the first tick after a pause. So each question about the consultation checks the time. */
   private noticePause(): void {
-    const { bus, now } = this.options
-    if (now() - this.tickedAt < pauseMillis) return
+    const { bus, now, slowdown } = this.options
+    if (now() - this.tickedAt < pauseMillis * slowdown) return
     // The pause may have begun up to one tick after the last tick.
-    this.pause = { from: this.tickedAt + tickMillis, until: now() }
+    this.pause = { from: this.tickedAt + tickMillisAt(slowdown), until: now() }
     this.tickedAt = this.endsAt = Infinity
     this.round++
     this.answered.clear()

@@ -1,0 +1,37 @@
+// Workers that share a core with many others answer late, and each wake-up finds the caches of the processor cold. So
+// they do regular work less often, and wait longer for each other. Plain functions of the settings of one worker.
+// Invariant: all members of a cluster have the same slowdown. So a node with members on other machines has none.
+import { availableParallelism } from "node:os"
+import type { Settings } from "./Settings.ts"
+
+const workersPerStep = 3
+/** A node's clock ticks at this interval, in ms. */
+export const tickMillis = 100
+const longestTickMillis = 500
+
+/** The factor is 1 with up to five workers for each core, 2 with six, 3 with nine, and so on. */
+export const slowdownOf = ({ cluster, node }: Settings, cores = availableParallelism()): number => {
+  const hasOnlyWorkers = node.worker > 0 && cluster.listen.startsWith("unix:") && cluster.advertise === "" &&
+    cluster.discovery === "" && cluster.peers.length === node.workers - 1
+  return hasOnlyWorkers ? Math.max(1, Math.floor(node.workers / cores / workersPerStep)) : 1
+}
+
+export const tickMillisAt = (slowdown: number): number => Math.min(longestTickMillis, tickMillis * slowdown)
+
+/** Without longer time limits, a busy worker would count as lost, and the repair would make all others busy too. */
+export const withPatience = (settings: Settings, slowdown = slowdownOf(settings)): Settings => {
+  const { cluster, overload } = settings
+  return slowdown === 1 ? settings : {
+    ...settings,
+    cluster: {
+      ...cluster,
+      probeIntervalMillis: cluster.probeIntervalMillis * slowdown,
+      probeTimeoutMillis: cluster.probeTimeoutMillis * slowdown,
+      // A worker of an earlier release closes a link that is silent for five of its own intervals.
+      heartbeatIntervalMillis: cluster.heartbeatIntervalMillis * Math.min(4, slowdown),
+      connectTimeoutMillis: cluster.connectTimeoutMillis * slowdown,
+      claimTimeoutMillis: cluster.claimTimeoutMillis * slowdown
+    },
+    overload: { ...overload, maxEventLoopLagMillis: overload.maxEventLoopLagMillis * slowdown }
+  }
+}

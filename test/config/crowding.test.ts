@@ -1,0 +1,71 @@
+import { assert, describe, it } from "@effect/vitest"
+import { availableParallelism } from "node:os"
+import { Claims } from "../../src/cluster/sessions/gossip/Claims.ts"
+import { Consultation } from "../../src/cluster/sessions/reconcile/Consultation.ts"
+import { slowdownOf, tickMillisAt } from "../../src/config/crowding.ts"
+import { defaultSettings } from "../../src/config/Settings.ts"
+import { workerSettings } from "../../src/config/workerSettings.ts"
+
+const worker = (workers: number, cluster = {}) =>
+  workerSettings({
+    ...defaultSettings,
+    node: { ...defaultSettings.node, workers, worker: 1 },
+    cluster: { ...defaultSettings.cluster, ...cluster }
+  })
+
+describe("workers that share their cores", () => {
+  it.each([[2, 1, 100], [11, 1, 100], [12, 2, 200], [27, 4, 400], [53, 8, 500]])(
+    "%i on two cores are %i times as slow, and tick every %i ms",
+    (workers, slowdown, millis) => {
+      assert.strictEqual(slowdownOf(worker(workers), 2), slowdown)
+      assert.strictEqual(tickMillisAt(slowdown), millis)
+    }
+  )
+
+  it.each([
+    { listen: "10.0.0.1:4370" },
+    { peers: ["10.0.0.2"] },
+    { peers: ["unix:/run/other.sock"] },
+    { discovery: "dns:brokers" }
+  ])("keep their pace beside other nodes: %o", (cluster) => {
+    assert.strictEqual(slowdownOf(worker(53, cluster), 2), 1)
+  })
+
+  it("wait longer for each other, and still send heartbeats in time for a worker of an earlier release", () => {
+    const { cluster, overload } = worker(24 * availableParallelism())
+    assert.include(cluster, { probeTimeoutMillis: 4_000, claimTimeoutMillis: 40_000, connectTimeoutMillis: 40_000 })
+    assert.strictEqual(overload.maxEventLoopLagMillis, 8_000)
+    assert.strictEqual(cluster.heartbeatIntervalMillis, 8_000)
+    assert.strictEqual(worker(2).cluster.probeTimeoutMillis, 500)
+  })
+
+  it.each([[1, 500], [8, 4_000]])("with a slowdown of %i, a claim goes to all after %i ms", (slowdown, millis) => {
+    const searches = []
+    const directory = { askMember: () => {}, askAll: (request) => searches.push(request), answerHere: assert.fail }
+    const claims = new Claims({
+      now: () => 0,
+      claimMillis: 40_000,
+      slowdown,
+      view: { memberFor: () => "b" },
+      directory
+    })
+    claims.open("meter", 0, null, assert.fail)
+    claims.tick(millis - 1)
+    assert.isEmpty(searches)
+    claims.tick(millis)
+    assert.lengthOf(searches, 1)
+  })
+
+  it.each([[1, 1_500], [8, 12_000]])("with a slowdown of %i, %i ms without a tick are a pause", (slowdown, millis) => {
+    let now = 0
+    const bus = { peers: new Map([["b", { name: "b", version: 2 }]]), send: () => true }
+    const absences = { absent: new Set(), missesMembers: false }
+    const consultation = new Consultation({ bus, absences, slowdown, now: () => now })
+    consultation.tick(now)
+    consultation.end()
+    now = millis - 1
+    assert.isFalse(consultation.isOpen)
+    now = millis
+    assert.isTrue(consultation.isOpen)
+  })
+})
