@@ -10,8 +10,8 @@ export const deferCompiler = (): void => setPolicy(50)
 export const resumeCompiler = (): void => setPolicy(1)
 
 /**
- * With more workers than cores, each compiles the same code, and no core is free for that. So a function has to run 16
+ * With more workers than cores, each compiles the same code, and no core is free for that. So a function has to run ten
  * times as much before the most expensive compiler optimises it. Bun reads this option only from the environment.
  */
 export const compilerEnvironment = (workers: number, cores: number): Readonly<Record<string, string>> =>
-  workers > cores ? { BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1024000" } : {}
+  workers > cores ? { BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "640000" } : {}
