@@ -3,7 +3,7 @@
 // generator starts when the memory of the machine runs low, and the table has the number of clients that were held.
 // Environment: CLIENTS=500000, RATE (1500; 1200 for more clients), WORKERS.
 // BASE=/path/to/emqttd measures that executable too.
-// Only a run without RATE, WORKERS, EMQTTD and BASE, and with at least 500,000 clients, writes docs/benchmarks.md.
+// Only a run without RATE, WORKERS, EMQTTD and BASE, and with at least 1,000,000 clients, writes docs/benchmarks.md.
 import { execFile, spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -25,9 +25,6 @@ const rate = Number(process.env["RATE"] ?? (clients > 500_000 ? 1_200 : 1_500))
 const base = process.env["BASE"]
 /** For 30 s after the last worker has joined, each worker tells all others of each new client. */
 const settleMillis = 33_000
-
-/** The first generator is slower, because all workers compile their code at the beginning. */
-const rateOf = (generator: number): number => generator === 0 ? rate / 2 : rate
 
 const availableBytes = (): number =>
   Number(/MemAvailable:\s*(\d+)/.exec(fs.readFileSync("/proc/meminfo", "utf8"))?.[1]) * 1024
@@ -64,6 +61,8 @@ const secondsOf = async (work: () => Promise<unknown>): Promise<number> => (awai
 
 const startGenerator = (index: number, port: number) => {
   const conns = Math.floor((clients + index) / generators)
+  // The first generator is slower, because all workers compile their code at the beginning.
+  const ownRate = index === 0 ? rate / 2 : rate
   const options = {
     port,
     conns,
@@ -74,7 +73,7 @@ const startGenerator = (index: number, port: number) => {
     window: 1_000,
     keepalive: 3_600,
     "at-once": 2_000,
-    rate: rateOf(index),
+    rate: ownRate,
     "max-secs": 3_600
   }
   const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)])
@@ -86,7 +85,7 @@ const startGenerator = (index: number, port: number) => {
       if (child.exitCode !== null || child.signalCode !== null) throw new Error(`loadgen has ended: ${said}`)
     }
   }
-  return { child, conns, says, output: text(child.stdout) }
+  return { child, conns, ownRate, says, output: text(child.stdout) }
 }
 
 type Fleet = Array<ReturnType<typeof startGenerator>>
@@ -97,8 +96,8 @@ const sizeOf = (fleet: Fleet): number => fleet.reduce((sum, { conns }) => sum + 
 const connectAll = async (fleet: Fleet, port: number): Promise<void> => {
   while (fleet.length < generators && hasMemoryFor(sizeOf(fleet))) {
     const generator = startGenerator(fleet.length, port)
-    const ownRate = rateOf(fleet.push(generator) - 1)
-    await (rate > 0 ? pause(generator.conns / ownRate * 1000) : generator.says("served"))
+    fleet.push(generator)
+    await (rate > 0 ? pause(generator.conns / generator.ownRate * 1000) : generator.says("served"))
     await fleet.at(-2)?.says("served")
   }
   await fleet.at(-1)?.says("served")
@@ -216,6 +215,6 @@ const table = [
 ].join("\n")
 console.log(table)
 if (former !== undefined) console.log(`\nCPU time for each client: ${(own.micros / former.micros).toFixed(2)} × BASE`)
-if (clients >= 500_000 && ["RATE", "WORKERS", "EMQTTD", "BASE"].every((name) => process.env[name] === undefined)) {
+if (clients >= 1_000_000 && ["RATE", "WORKERS", "EMQTTD", "BASE"].every((name) => process.env[name] === undefined)) {
   writeSection("benchmarks.md", "bench WHAT=connections", table)
 }

@@ -19,7 +19,8 @@ export const slowdownOf = ({ cluster, node }: Settings, cores = availableParalle
 export const tickMillisAt = (slowdown: number): number => Math.min(longestTickMillis, tickMillis * slowdown)
 
 /** Without longer time limits, a busy worker would count as lost, and the repair would make all others busy too. */
-export const withPatience = (settings: Settings, slowdown = slowdownOf(settings)): Settings => {
+export const withPatience = (settings: Settings): Settings => {
+  const slowdown = slowdownOf(settings)
   const { cluster, overload } = settings
   return slowdown === 1 ? settings : {
     ...settings,
