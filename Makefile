@@ -3,10 +3,10 @@
 BIN := node_modules/.bin
 BUN := $(BIN)/bun
 DENO := $(BIN)/deno
-VITEST_OPTIONS := run --config test/vitest.config.ts --root . --reporter=default --reporter=./test/tally.ts
+VITEST_OPTIONS := run --config test/vitest.config.ts --root . --reporter=default --reporter=./test/runner/tally.ts
 # Brokers that tests start as processes would all want the default port of the HTTP API.
 TEST_ENVIRONMENT := EMQTTD_HTTP__ENABLED=false
-TEST_ON_BUN := $(TEST_ENVIRONMENT) $(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS)
+TEST_ON_BUN := $(TEST_ENVIRONMENT) BUN_JSC_useFTLJIT=0 $(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS)
 TEST_ON_DENO := $(TEST_ENVIRONMENT) $(DENO) run -A npm:vitest $(VITEST_OPTIONS)
 READY := node_modules/.package-lock.json
 # Deno would ask its maker's server for a newer version.

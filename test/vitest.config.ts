@@ -1,24 +1,34 @@
 import { defineConfig } from "vitest/config"
-import { denoTests } from "./denoTests.ts"
-import { longTests } from "./longTests.ts"
+import { filesOfPart } from "./runner/lists.ts"
+import { LongestFirst } from "./runner/times.ts"
 
-/** The Makefile sets "short", "long" or "deno". Without the variable, any file can run. */
-const part = process.env["TEST_PART"]
+const onBun = process.versions["bun"] !== undefined
+const onNode = !onBun && process.versions["deno"] === undefined
 
-// Bun 1.4 cannot start vitest's `forks` pool and Deno 2.9 cannot run its `threads` pool: each runtime gets the pool it has.
-// Files share the modules that a worker has loaded, which halves the work of a run. So a test must leave nothing behind: it stops what it starts and
-// restores the environment.
-// The time-outs end only tests that hang: a test that waits for an event may take long on a slow, busy machine.
 export default defineConfig({
   test: {
-    include: part === "long" ? longTests : part === "deno" ? denoTests : ["test/**/*.test.ts"],
-    exclude: part === "short" ? longTests : [],
-    pool: process.versions["bun"] ? "threads" : "forks",
-    maxWorkers: 2,
+    ...filesOfPart(process.env["TEST_PART"]),
+    // Bun 1.4 cannot start the pool `forks`, and Deno 2.9 cannot run `threads`.
+    pool: onBun ? "threads" : "forks",
+    // Many tests mostly wait, so there are more workers than a small machine has cores.
+    maxWorkers: 4,
+    sequence: { sequencer: LongestFirst },
+    // Files share the modules that a worker has loaded. So a test must leave nothing behind: it stops what it starts and
+    // restores the environment.
     isolate: false,
-    // Tests start hundreds of processes that live for seconds. The optimising compiler of Bun would take half of their
-    // time and pay off only later.
-    env: { BUN_JSC_useDFGJIT: "0" },
+    // Bun and Deno load TypeScript themselves, which saves a third of the time. `vi.mock` does not work that way.
+    experimental: { viteModuleRunner: onNode, nodeLoader: false },
+    globalSetup: "test/runner/globalSetup.ts",
+    setupFiles: onBun ? ["test/runner/setup.ts"] : [],
+    // Tests start thousands of processes that live for seconds. Compiling their code would take a third of their time,
+    // and pay off only later.
+    env: {
+      BUN_JSC_useDFGJIT: "0",
+      BUN_JSC_thresholdForJITAfterWarmUp: "10000",
+      BUN_JSC_thresholdForJITSoon: "2000",
+      BUN_JSC_numberOfGCMarkers: "1"
+    },
+    // These end only tests that hang. A test that waits for an event may take long on a slow, busy machine.
     testTimeout: 120_000,
     hookTimeout: 120_000
   }

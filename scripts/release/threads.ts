@@ -1,4 +1,4 @@
-/** Modules that run in their own thread need their own entry point in each bundle (see src/platform/threadUrl.ts). */
+/** Modules that run in their own thread need their own entry point in each bundle (see src/platform/threads.ts). */
 export const threads = [
   "src/store/sqlite/writer.ts",
   "src/store/backup/copierThread.ts",

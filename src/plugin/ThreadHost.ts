@@ -3,11 +3,11 @@
 // thread takes the other calls.
 // Invariants: each call is answered once. If no thread can be started, the host tries again until its scope ends.
 import { Deferred, Effect, Latch } from "effect"
-import { Worker } from "node:worker_threads"
+import type { Worker } from "node:worker_threads"
 import type { Origin } from "../mqtt/Origin.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { canInterruptThreads } from "../platform/busyThreads.ts"
-import { threadUrl } from "../platform/threadUrl.ts"
+import { threads } from "../platform/threads.ts"
 import { packCalls } from "./batch.ts"
 import {
   failed,
@@ -159,9 +159,9 @@ export class ThreadHost implements PluginHost {
 
   /** Finishes when the thread has loaded the plugin. */
   private startThread(): Effect.Effect<void, PluginFault> {
-    const url = threadUrl(import.meta.url, "./pluginThread.ts")
     const workerData: ThreadData = { start: this.start(), progress: this.progress }
-    return Effect.try({ try: () => new Worker(url, { workerData }), catch: PluginFault.of }).pipe(
+    const start = () => threads.start(import.meta.url, "./pluginThread.ts", workerData)
+    return Effect.try({ try: start, catch: PluginFault.of }).pipe(
       Effect.flatMap((thread) => Effect.callback<void, PluginFault>((resume) => this.follow(thread, resume))),
       withinLoadTime(`it was not loaded within ${loadMillis / 1_000} seconds`)
     )

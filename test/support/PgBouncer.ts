@@ -19,7 +19,7 @@ export class PgBouncer {
     this.process = child
   }
 
-  /** `url` is the address of a PostgresServer. */
+  /** `url` is the address of a PostgresDatabase. */
   static async start(url: string, poolSize = 4): Promise<PgBouncer> {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-pgbouncer-"))
     const serverFolder = new URL(url).searchParams.get("host") ?? ""
@@ -28,7 +28,7 @@ export class PgBouncer {
     fs.writeFileSync(
       settings,
       `[databases]
-postgres = host=${serverFolder} user=emqttd
+postgres = host=${serverFolder} dbname=${new URL(url).pathname.slice(1)} user=emqttd
 [pgbouncer]
 listen_addr =
 listen_port = 5432

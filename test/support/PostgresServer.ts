@@ -1,9 +1,12 @@
-// Runs Debian's PostgreSQL for tests. It listens on a socket in a temporary folder, and with certificates also on a
-// loopback port. It leaves no files behind.
-import { spawn, spawnSync } from "node:child_process"
+// Debian's PostgreSQL for tests. Most tests take a `PostgresDatabase` on the server that the whole run shares. A test
+// that stops, breaks or reconfigures a server starts a `PostgresServer`. A server listens on a socket in a temporary
+// folder, and with certificates also on a loopback port. It leaves no files behind.
+import { execFileSync, spawn, spawnSync } from "node:child_process"
+import { randomBytes } from "node:crypto"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import { oncePerRun, stopAfterRun } from "./runDirectory.ts"
 import type { ServerCertificates } from "./serverProcess.ts"
 
 const installed = "/usr/lib/postgresql"
@@ -20,9 +23,7 @@ export const missingPostgres = postgresBinaries === undefined || !hasUser
   ? "PostgreSQL is missing: apt-get install postgresql"
   : undefined
 
-/** Makes a temporary folder in which the server may write. */
-export const folderForPostgres = (): string => {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-pg-"))
+const giveToPostgres = (directory: string): string => {
   if (isRoot) {
     const [uid = "0", gid = "0"] = ["-u", "-g"].map((flag) => spawnSync("id", [flag, "postgres"]).stdout.toString())
     fs.chownSync(directory, Number(uid), Number(gid))
@@ -30,26 +31,115 @@ export const folderForPostgres = (): string => {
   return directory
 }
 
+/** Makes a temporary folder in which the server may write. */
+export const folderForPostgres = (): string => giveToPostgres(fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-pg-")))
+
 export const postmasterIn = (data: string): number =>
   Number.parseInt(fs.readFileSync(path.join(data, "postmaster.pid"), "utf8"))
 
-export class PostgresServer {
+const run = (cwd: string, program: string, args: ReadonlyArray<string>): string => {
+  const [command = "", ...before] = [...unprivileged, path.join(postgresBinaries ?? "", program)]
+  const { status, stderr, stdout } = spawnSync(command, [...before, ...args], {
+    cwd,
+    encoding: "utf8",
+    // pg_ctl leaves the server running, and the server would keep inherited output open.
+    stdio: program === "pg_ctl" ? "ignore" : "pipe",
+    env: process.env
+  })
+  if (status !== 0) throw new Error(`${program} ${args.join(" ")}: status ${status}\n${stdout ?? ""}${stderr ?? ""}`)
+  return stdout ?? ""
+}
+
+/** Fills `directory/data`. initdb runs once, because a copy of its result takes a tenth of the time. */
+const initialize = (directory: string): void => {
+  const template = oncePerRun("postgres-template", (folder) => {
+    run(giveToPostgres(folder), "initdb", ["-D", "data", "-U", "emqttd", "-A", "trust", "-E", "UTF8", "--no-sync"])
+  })
+  execFileSync("cp", ["-a", path.join(template, "data"), directory])
+}
+
+const startIn = (directory: string, options: string): void => {
+  run(directory, "pg_ctl", ["start", "-w", "-t", "60", "-D", "data", "-o", `-k ${directory} ${options}`, "-l", "log"])
+}
+
+export class PostgresDatabase {
+  /** The folder with the socket of the server. */
   readonly directory: string
+  readonly name: string
+
+  protected constructor(directory: string, name: string) {
+    this.directory = directory
+    this.name = name
+  }
+
+  /**
+   * Creates an empty database, which lives until the run ends. Roles, `pg_locks` and `pg_stat_activity` belong to the
+   * whole server, so give roles unique names and filter by `current_database()`.
+   */
+  static create(): PostgresDatabase {
+    const directory = oncePerRun("postgres", (folder) => {
+      initialize(giveToPostgres(folder))
+      startIn(folder, "-c listen_addresses= -c fsync=off -c max_connections=300")
+      stopAfterRun(postmasterIn(path.join(folder, "data")))
+    })
+    const name = `test_${randomBytes(6).toString("hex")}`
+    new PostgresDatabase(directory, "postgres").query(`CREATE DATABASE ${name} TEMPLATE template0`)
+    return new PostgresDatabase(directory, name)
+  }
+
+  /** Each schema is a separate store. */
+  url(schema: string): string {
+    return `postgres://emqttd@localhost/${this.name}?host=${encodeURIComponent(this.directory)}&schema=${schema}`
+  }
+
+  /** A server with TLS needs its port, which is a part of the name of its socket. */
+  query(sql: string, port = 5432): string {
+    return run(this.directory, "psql", [...this.login, "-p", `${port}`, "-Atc", sql]).trim()
+  }
+
+  /** Runs the SQL in a transaction that stays open until `end`. */
+  hold(sql: string): { readonly end: () => void } {
+    const psql = path.join(postgresBinaries ?? "", "psql")
+    const { stdin } = spawn(psql, this.login, { stdio: ["pipe", "ignore", "inherit"] })
+    stdin.write(`BEGIN; ${sql};\n`)
+    return { end: () => stdin.end() }
+  }
+
+  /** The SQL that makes this schema again, without comments and without commands that only some versions of psql have. */
+  dump(schema: string): string {
+    const sql = run(this.directory, "pg_dump", [...this.login, "-n", schema, "--no-owner"])
+    return sql.replaceAll(/^(?:--|\\(?:un)?restrict |SET ).*\n/gm, "")
+  }
+
+  /** Runs SQL of any length, such as a dump. */
+  load(sql: string): void {
+    const file = path.join(this.directory, `${this.name}.sql`)
+    fs.writeFileSync(file, sql)
+    fs.chmodSync(file, 0o644)
+    run(this.directory, "psql", [...this.login, "-qv", "ON_ERROR_STOP=1", "-f", file])
+  }
+
+  private get login(): Array<string> {
+    return ["-h", this.directory, "-U", "emqttd", "-d", this.name]
+  }
+}
+
+export class PostgresServer extends PostgresDatabase {
   private readonly data: string
   private network = "-c listen_addresses="
   private readonly fsync: "on" | "off"
 
-  private constructor(directory: string, fsync: "on" | "off") {
-    this.directory = directory
+  private constructor(fsync: "on" | "off") {
+    super(folderForPostgres(), "postgres")
     this.fsync = fsync
-    this.data = path.join(directory, "data")
+    this.data = path.join(this.directory, "data")
   }
 
   /** With `tls`, the server also listens on the given port. Only measurements need `fsync`. */
   static start(tls?: ServerCertificates & { readonly port: number }, fsync: "on" | "off" = "off"): PostgresServer {
-    const directory = folderForPostgres()
-    const server = new PostgresServer(directory, fsync)
-    server.run("initdb", ["-D", server.data, "-U", "emqttd", "-A", "trust", "-E", "UTF8", "--no-sync"])
+    const server = new PostgresServer(fsync)
+    const { directory } = server
+    initialize(directory)
     if (tls !== undefined) {
       const { gid, uid } = fs.statSync(directory)
       // PostgreSQL rejects a key that other users can read.
@@ -74,85 +164,24 @@ export class PostgresServer {
 
   /** Starts a server that follows this one until it is promoted. */
   startStandby(): PostgresServer {
-    const standby = new PostgresServer(folderForPostgres(), this.fsync)
-    standby.run("pg_basebackup", ["-h", this.directory, "-U", "emqttd", "-D", standby.data, "-RN", "-c", "fast"])
+    const standby = new PostgresServer(this.fsync)
+    run(standby.directory, "pg_basebackup", ["-h", this.directory, "-U", "emqttd", "-D", "data", "-RN", "-c", "fast"])
     standby.resume()
     return standby
   }
 
-  /** Each schema is a separate store. */
-  url(schema: string): string {
-    return `postgres://emqttd@localhost/postgres?host=${encodeURIComponent(this.directory)}&schema=${schema}`
-  }
-
   /** Starts the server again after `pause`. It keeps its data. */
   resume(): void {
-    const options = `-k ${this.directory} ${this.network} -c fsync=${this.fsync} -c max_connections=50`
-    this.run("pg_ctl", [
-      "start",
-      "-w",
-      "-t",
-      "60",
-      "-D",
-      this.data,
-      "-o",
-      options,
-      "-l",
-      path.join(this.directory, "log")
-    ])
+    startIn(this.directory, `${this.network} -c fsync=${this.fsync} -c max_connections=50`)
   }
 
   /** Ends the server at once, like a power failure. */
   pause(): void {
-    this.run("pg_ctl", ["stop", "-w", "-m", "immediate", "-D", this.data])
-  }
-
-  /** A server with TLS needs its port, which is a part of the name of its socket. */
-  query(sql: string, port = 5432): string {
-    return this.run("psql", ["-h", this.directory, "-p", `${port}`, "-U", "emqttd", "-d", "postgres", "-Atc", sql])
-      .trim()
-  }
-
-  /** Runs the SQL in a transaction that stays open until `end`. */
-  hold(sql: string): { readonly end: () => void } {
-    const psql = path.join(postgresBinaries ?? "", "psql")
-    const { stdin } = spawn(psql, ["-h", this.directory, "-U", "emqttd", "postgres"], {
-      stdio: ["pipe", "ignore", "inherit"]
-    })
-    stdin.write(`BEGIN; ${sql};\n`)
-    return { end: () => stdin.end() }
-  }
-
-  /** The SQL that makes this schema again, without comments and without commands that only some versions of psql have. */
-  dump(schema: string): string {
-    const sql = this.run("pg_dump", ["-h", this.directory, "-U", "emqttd", "-n", schema, "--no-owner", "postgres"])
-    return sql.replaceAll(/^(?:--|\\(?:un)?restrict |SET ).*\n/gm, "")
-  }
-
-  /** Runs SQL of any length, such as a dump. */
-  load(sql: string): void {
-    const file = path.join(this.directory, "load.sql")
-    fs.writeFileSync(file, sql)
-    fs.chmodSync(file, 0o644)
-    this.run("psql", ["-h", this.directory, "-U", "emqttd", "-d", "postgres", "-qv", "ON_ERROR_STOP=1", "-f", file])
+    run(this.directory, "pg_ctl", ["stop", "-w", "-m", "immediate", "-D", "data"])
   }
 
   stop(): void {
     if (fs.existsSync(path.join(this.data, "postmaster.pid"))) this.pause()
     fs.rmSync(this.directory, { recursive: true, force: true })
-  }
-
-  private run(program: string, args: ReadonlyArray<string>): string {
-    const [command = "", ...before] = [...unprivileged, path.join(postgresBinaries ?? "", program)]
-    // pg_ctl leaves the server running, and the server would keep inherited output open.
-    const detached = program === "pg_ctl"
-    const { status, stderr, stdout } = spawnSync(command, [...before, ...args], {
-      cwd: this.directory,
-      encoding: "utf8",
-      stdio: detached ? "ignore" : "pipe",
-      env: process.env
-    })
-    if (status !== 0) throw new Error(`${program} ${args.join(" ")}: status ${status}\n${stdout ?? ""}${stderr ?? ""}`)
-    return stdout ?? ""
   }
 }

@@ -5,7 +5,7 @@ import { dashboardFiles } from "../../../src/web/dashboard/dashboardFiles.ts"
 import { root } from "../compile.ts"
 import { threads } from "../threads.ts"
 
-/** All modules stand in one folder (see src/platform/threadUrl.ts). They are not minified, so stack traces can be read. */
+/** All modules stand in one folder (see src/platform/threads.ts). They are not minified, so stack traces can be read. */
 const build = (outdir: string, entries: ReadonlyArray<string>, options: Partial<Bun.BuildConfig>) =>
   Bun.build({
     entrypoints: entries.map((entry) => path.join(root, entry)),

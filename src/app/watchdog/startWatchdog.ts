@@ -1,8 +1,7 @@
 // Starts the watchdog. The event loop counts beats in shared memory, and a thread ends the process when they stop. Then
 // systemd, the container's runtime or the parent of the workers starts the broker again.
 import { Effect, type Scope } from "effect"
-import { Worker } from "node:worker_threads"
-import { threadUrl } from "../../platform/threadUrl.ts"
+import { threads } from "../../platform/threads.ts"
 import type { Foundation } from "../makeFoundation.ts"
 
 /** The data of the thread. */
@@ -29,8 +28,7 @@ export const startWatchdog = Effect.fnUntraced(function* (
     limitMillis,
     isJson: settings.log.format === "json"
   }
-  const url = threadUrl(import.meta.url, "./watchdogThread.ts")
-  const thread = new Worker(url, { workerData: watch })
+  const thread = threads.start(import.meta.url, "./watchdogThread.ts", watch)
   thread.unref()
   thread.on("error", (error) => log.error("the watchdog has failed", { reason: String(error) }))
   const timer = setInterval(() => Atomics.add(watch.beats, 0, 1), watch.checkMillis)

@@ -3,9 +3,9 @@
 // Invariant: the copy has no name once it is complete, so it vanishes with `end` or with the process.
 import { Deferred, Effect } from "effect"
 import * as fs from "node:fs"
-import { Worker } from "node:worker_threads"
+import type { Worker } from "node:worker_threads"
 import { errorMessage } from "../../platform/errors.ts"
-import { threadUrl } from "../../platform/threadUrl.ts"
+import { threads } from "../../platform/threads.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import { failureOf } from "../sqlite/openReader.ts"
 import { pieceBytes, removeDatabase } from "./backupFile.ts"
@@ -47,8 +47,7 @@ export class LiveCopy {
 
   constructor(file: string, options: Pick<CopyJob, "files" | "hasSecrets">) {
     this.job = { file, to: `${file}.backup`, ...options }
-    const url = threadUrl(import.meta.url, "./copierThread.ts")
-    this.thread = new Worker(url, { workerData: this.job })
+    this.thread = threads.start(import.meta.url, "./copierThread.ts", this.job)
     this.thread.on("message", (report: CopyReport) => this.hear(report))
     this.thread.on("error", (error) => this.finish(errorMessage(error)))
     this.thread.on("exit", () => this.finish("the copy has ended"))

@@ -3,10 +3,10 @@
 // Invariant: if the thread dies, its open requests fail, and the next request starts a new thread.
 import { Effect } from "effect"
 import * as path from "node:path"
-import { Worker } from "node:worker_threads"
+import type { Worker } from "node:worker_threads"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { missingSqlite } from "../../platform/sqlite.ts"
-import { threadUrl } from "../../platform/threadUrl.ts"
+import { threads } from "../../platform/threads.ts"
 import { invariant } from "../../otp/invariant.ts"
 import {
   type Changes,
@@ -94,7 +94,7 @@ class Writer {
   }
 
   private start(): Worker {
-    const thread = new Worker(threadUrl(import.meta.url, "./writer.ts"))
+    const thread = threads.start(import.meta.url, "./writer.ts")
     thread.on("message", (message: FromWriter) => this.hear(message))
     thread.on("error", (error) => this.died(thread, error instanceof Error ? error.message : String(error)))
     thread.on("exit", (code) => this.died(thread, `exit code ${code}`))

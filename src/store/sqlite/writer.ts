@@ -34,7 +34,7 @@ const answerTo = (ask: Ask): Answer => {
       clearTimeout(idle)
       clearTimeout(quiet)
       store.close()
-      store = opened = undefined
+      store = opened = idle = undefined
       return null
     default:
       return store.read(ask)

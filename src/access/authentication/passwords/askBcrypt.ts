@@ -2,8 +2,8 @@
 // The thread starts with the first question, and the process does not wait for it to end.
 // Invariant: every question is answered, even if the thread dies.
 import { Effect } from "effect"
-import { Worker } from "node:worker_threads"
-import { threadUrl } from "../../../platform/threadUrl.ts"
+import type { Worker } from "node:worker_threads"
+import { threads } from "../../../platform/threads.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../Authenticator.ts"
 
 export interface BcryptQuestion {
@@ -33,7 +33,7 @@ class BcryptThread {
   }
 
   private start(): Worker {
-    const thread = new Worker(threadUrl(import.meta.url, "./bcryptThread.ts"))
+    const thread = threads.start(import.meta.url, "./bcryptThread.ts")
     thread.on("message", ({ id, right }: BcryptAnswer) => {
       const resume = this.asked.get(id)
       this.asked.delete(id)

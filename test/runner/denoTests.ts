@@ -43,3 +43,4 @@ const groups = {
 }
 
 export const denoTests = Object.values(groups).flat().map((pattern) => `test/${pattern}.test.ts`)
+export const denoTestsOfRelease = denoTests

@@ -2,10 +2,11 @@
 import { assert, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { denoTests } from "./denoTests.ts"
+import { denoTests, denoTestsOfRelease } from "./denoTests.ts"
+import { root, usersOfReleaseCheck } from "./lists.ts"
 import { longTests } from "./longTests.ts"
+import { releaseTests } from "./releaseTests.ts"
 
-const root = path.resolve(import.meta.dirname, "..")
 const filesOf = (pattern: string): ReadonlyArray<string> => fs.globSync(pattern, { cwd: root })
 
 /** Turns `a/{b,c}` into `a/b` and `a/c`. */
@@ -15,14 +16,20 @@ const alternativesOf = (pattern: string): ReadonlyArray<string> => {
   return choices.split(",").flatMap((choice) => alternativesOf(pattern.replace(braces, choice)))
 }
 
-it.each(Object.entries({ denoTests, longTests }))("each entry of %s names a file that exists", (_, list) => {
+const lists = { denoTests, denoTestsOfRelease, longTests, releaseTests }
+
+it.each(Object.entries(lists))("each entry of %s names a file that exists", (_, list) => {
   assert.deepStrictEqual(list.flatMap(alternativesOf).filter((pattern) => filesOf(pattern).length === 0), [])
 })
 
 it("denoTests has each test that asks for its runtime", () => {
   const asksForRuntime = /\b(runtimeName|onBun|canInterruptThreads)\b|process\.versions\[/
-  const known = new Set([...denoTests.flatMap(alternativesOf).flatMap(filesOf), "test/testLists.test.ts"])
+  const known = new Set([...denoTests.flatMap(alternativesOf).flatMap(filesOf), "test/runner/testLists.test.ts"])
   const missing = filesOf("test/**/*.test.ts")
     .filter((file) => !known.has(file) && asksForRuntime.test(fs.readFileSync(path.join(root, file), "utf8")))
   assert.deepStrictEqual(missing, [])
+})
+
+it("only test files ask whether this is the release check, so that it runs each of them", () => {
+  assert.deepStrictEqual(usersOfReleaseCheck().filter((file) => !file.endsWith(".test.ts")), [])
 })

@@ -6,7 +6,6 @@ const groups = {
   "browsers and packages": [
     "dashboard/{fiveJobs,forms,topicView,operator,page}",
     "e2e/websocket",
-    "helm/*",
     "release/*",
     "web/dashboard"
   ],
@@ -35,9 +34,9 @@ const groups = {
     "messageRules/cluster",
     "sparkplug/brokers",
     "stream/clusterBrokers",
-    "cluster/{adoption*,allNodes,*[bB]rokers,chaos,ctl,failures,hopping,memberHealth,*[pP]rocesses}",
+    "cluster/{adoption*,allNodes,*[bB]rokers,chaos,ctl,databaseOwnership,hopping,memberHealth,*[pP]rocesses}",
     "cluster/{returning,rotation,simulation,strangers,systemTopics,takeover,worker*}",
-    "cluster/{failover,net}/*",
+    "cluster/{failover,net,simulator}/*",
     "settings/processes",
     "**/workers"
   ],

@@ -1,6 +1,8 @@
-// A vitest reporter that ends a run with the lines that scripts read: why tests were skipped, `failed: ...` for each
-// failure, and `N passed, N failed`. A file that could not be loaded and an error outside any test count as failures.
+// A vitest reporter that ends a run with the times of its files and with the lines that scripts read: why tests were
+// skipped, `failed: ...` for each failure, and `N passed, N failed`. A file that could not be loaded and an error outside
+// any test count as failures. With TEST_STRICT=1, so does a skipped test, unless it does not apply here.
 import type { Reporter, TestModule } from "vitest/node"
+import { measuredTimes, recordedTimes, saveTimes, timesReport } from "./times.ts"
 
 interface Problem {
   readonly message: string
@@ -26,16 +28,25 @@ export default class Tally implements Reporter {
       }
       for (const test of module.children.allTests()) {
         const result = test.result()
+        const place = `${file} > ${test.fullName}`
         if (result.state === "passed") passed++
-        else if (result.state === "failed") failures.push(describe(`${file} > ${test.fullName}`, result.errors[0]))
-        else if (result.state === "skipped") {
-          const reason = result.note ?? "marked as skipped"
-          skipped.set(reason, (skipped.get(reason) ?? 0) + 1)
+        else if (result.state === "failed") failures.push(describe(place, result.errors[0]))
+        else if (result.state === "pending") failures.push(`${place}: did not finish`)
+        else {
+          const { isInapplicable } = test.meta()
+          const reason = result.note ?? (isInapplicable ? "does not apply to this run" : "a program may be missing")
+          if (process.env["TEST_STRICT"] === "1" && !isInapplicable) failures.push(`${place}: skipped: ${reason}`)
+          else skipped.set(reason, (skipped.get(reason) ?? 0) + 1)
         }
       }
     }
+    const part = process.env["TEST_PART"]
+    const times = measuredTimes(modules)
+    console.log(timesReport(times, recordedTimes(part)))
+    if (part !== undefined) saveTimes(part, times)
     for (const [reason, count] of skipped) console.log(`skipped ${count}: ${reason}`)
     for (const failure of failures) console.log(`failed: ${failure}`)
     console.log(`${passed} passed, ${failures.length} failed`)
+    if (failures.length > 0) process.exitCode = 1
   }
 }

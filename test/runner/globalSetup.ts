@@ -1,0 +1,1 @@
+export { openRunDirectory as setup } from "../support/runDirectory.ts"

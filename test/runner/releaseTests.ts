@@ -1,0 +1,10 @@
+// The test files that only `make release-check` runs: slow checks of packages and of the Helm chart, and long chaos runs.
+// Each area keeps a test with real parts in CI. A file that runs in both imports test/support/releaseCheck.ts instead.
+
+const groups = {
+  "packages": ["release/{deno,npmPackage,packages}"],
+  "the Helm chart": ["helm/*"],
+  "long chaos runs": ["cluster/failures"]
+}
+
+export const releaseTests = Object.values(groups).flat().map((pattern) => `test/${pattern}.test.ts`)
