@@ -1,8 +1,8 @@
-// Stands between a broker and a PostgresServer, as HAProxy or a network does. It can lead to another server, and lose data.
+// Stands between a broker and PostgreSQL, as HAProxy or a network does. It can lead to another server, and lose data.
 import { once } from "node:events"
 import { connect, createServer, type Socket } from "node:net"
 import { join } from "node:path"
-import type { PostgresServer } from "./PostgresServer.ts"
+import type { PostgresDatabase } from "./PostgresServer.ts"
 
 interface Relayed {
   readonly sockets: readonly [client: Socket, server: Socket]
@@ -11,15 +11,15 @@ interface Relayed {
 
 export class DatabaseRelay {
   /** New connections go to this server. */
-  target: PostgresServer
+  target: PostgresDatabase
   private readonly relayed: Array<Relayed> = []
   private readonly listener = createServer((client) => this.relay(client))
 
-  private constructor(target: PostgresServer) {
+  private constructor(target: PostgresDatabase) {
     this.target = target
   }
 
-  static async start(target: PostgresServer): Promise<DatabaseRelay> {
+  static async start(target: PostgresDatabase): Promise<DatabaseRelay> {
     const relay = new DatabaseRelay(target)
     await once(relay.listener.listen(0, "127.0.0.1"), "listening")
     return relay
@@ -31,7 +31,7 @@ export class DatabaseRelay {
   }
 
   url(schema: string): string {
-    return `postgres://emqttd@${this.host}/postgres?schema=${schema}`
+    return `postgres://emqttd@${this.host}/${this.target.name}?schema=${schema}`
   }
 
   /** The present connections lose this from now on. Neither end learns that the other one has closed. */
