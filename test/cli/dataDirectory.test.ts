@@ -4,6 +4,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { claimDataDirectory } from "../../src/cli/dataDirectory.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
 
 let directory = ""
@@ -33,7 +34,7 @@ const args = (data: string) => ["--host", "127.0.0.1", "--port", "0", "--data", 
 // As in a container, where such a directory is used with a warning.
 const environment = { KUBERNETES_SERVICE_HOST: "127.0.0.1" }
 
-describe.skipIf(!isRoot)("a data directory of another user", () => {
+describe("a data directory of another user", onlyIf(isRoot), () => {
   it("is used with a warning in a container, and the links in it are not followed", async () => {
     const data = foreignData("links", ["cluster-epoch.new", "store.alive"])
     const emqttd = new EmqttdProcess(

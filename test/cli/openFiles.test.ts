@@ -3,10 +3,11 @@ import { assert, describe, it } from "@effect/vitest"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { onlyIf } from "../support/applicable.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess } from "./EmqttdProcess.ts"
 
-describe.skipIf(process.platform !== "linux")("with ulimit -n 1024 and four listeners", () => {
+describe("with ulimit -n 1024 and four listeners", onlyIf(process.platform === "linux"), () => {
   it("the log says so, and one listener takes 600 clients", async () => {
     const folder = mkdtempSync(join(tmpdir(), "emqttd-files-"))
     const file = join(folder, "emqttd.toml")

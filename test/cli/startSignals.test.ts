@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import { onlyIf } from "../support/applicable.ts"
 import { freePort } from "../support/freePort.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess } from "./EmqttdProcess.ts"
@@ -30,7 +31,7 @@ const withEndlessPlugin = (): ReadonlyArray<string> => {
   return ["--set", "plugins.directory=plugins", "--set", "plugin_settings.slow.in_process=true"]
 }
 
-describe.skipIf(process.platform === "win32")("a signal during the start", () => {
+describe("a signal during the start", onlyIf(process.platform !== "win32"), () => {
   it("SIGTERM after the listeners have opened disconnects its clients in order", async () => {
     const emqttd = started = new EmqttdProcess([], { cwd: directory, program: "test/cli/neverReady.ts" })
     const [, open] = await emqttd.told(/port (\d+) is open/)

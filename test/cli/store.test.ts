@@ -7,6 +7,7 @@ import { defaultSettings } from "../../src/config/Settings.ts"
 import { restoreBackup } from "../../src/store/backup/restoreBackup.ts"
 import { bytes, changes, delivery, message, session, subscription } from "../store/rows.ts"
 import { type SqliteFolder, sqliteFolder } from "../store/sqliteFolder.ts"
+import { skipUnless } from "../support/applicable.ts"
 import { run } from "./EmqttdProcess.ts"
 
 const filled = Effect.gen(function* () {
@@ -119,7 +120,7 @@ describe("emqttd store", () => {
 
   it.live("restore and import as root leave files that the service can read", (context) =>
     Effect.gen(function* () {
-      if (process.getuid?.() !== 0) return context.skip("only root can give files away")
+      skipUnless(context, process.getuid?.() === 0, "only root can give files away")
       const [service, group] = [120, 121]
       const folder = yield* filled
       const copy = path.join(folder.directory, "copy.sqlite")

@@ -7,6 +7,7 @@ import * as os from "node:os"
 import * as path from "node:path"
 import { serviceEnvironment } from "../../src/config/environment.ts"
 import { socketAddress } from "../../src/platform/notifySocket.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { EmqttdProcess } from "./EmqttdProcess.ts"
 
 const receiver = `
@@ -18,11 +19,7 @@ print("bound", flush=True)
 while True: print(s.recv(4096).decode().replace("\\n", "|"), flush=True)
 `
 
-const missing = process.platform !== "linux"
-  ? "systemd is Linux's"
-  : spawnSync("python3", ["--version"]).status === 0
-  ? undefined
-  : "python3 not found"
+const missing = spawnSync("python3", ["--version"]).status === 0 ? undefined : "python3 not found"
 
 let directory = ""
 beforeAll(() => {
@@ -73,7 +70,7 @@ const start = (environment: { readonly [name: string]: string }) => {
   return emqttd
 }
 
-describe("the service manager's socket", () => {
+describe("the service manager's socket", onlyIf(process.platform === "linux"), () => {
   beforeEach((context) => context.skip(missing !== undefined, missing))
 
   it.each(["a path", "an abstract name"])(

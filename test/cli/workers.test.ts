@@ -7,6 +7,7 @@ import * as path from "node:path"
 import { once } from "node:events"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { nodeOfWorker, workerSettings, workersFault } from "../../src/config/workerSettings.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
 import { isAlive, until, WorkerNode } from "./WorkerNode.ts"
@@ -198,8 +199,9 @@ describe("workers", { timeout: 300_000 }, () => {
     expect(nobody.stderr).toMatch(/^emqttd: no node answers on .*emqttd\.sock\. Start it/)
   })
 
-  it.skipIf(process.platform !== "linux")(
+  it(
     "SIGHUP reaches all of them, also one that has only just been started",
+    onlyIf(process.platform === "linux"),
     async () => {
       const node = await start()
       const { process: parent } = node
@@ -219,8 +221,9 @@ describe("workers", { timeout: 300_000 }, () => {
     }
   )
 
-  it.skipIf(process.platform !== "linux")(
+  it(
     "a parent that is killed while its workers start leaves none behind",
+    onlyIf(process.platform === "linux"),
     async () => {
       node = await WorkerNode.begin()
       const { process: parent } = node

@@ -6,6 +6,7 @@ import * as net from "node:net"
 import * as path from "node:path"
 import { gzipSync } from "node:zlib"
 import { startBroker } from "../../scripts/dashboard/startBroker.ts"
+import { skipUnless } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
 import { basic, startHttpBroker } from "../support/httpBroker.ts"
 import { programAt } from "../support/serverProcess.ts"
@@ -222,8 +223,9 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${peer.address().port}"], topic
 })
 
 it("one worker answers for the topics, routes, rates and load of both", async (context) => {
-  context.skip(
-    process.platform !== "linux" || process.versions["deno"] !== undefined,
+  skipUnless(
+    context,
+    process.platform === "linux" && process.versions["deno"] === undefined,
     "workers are tested with Bun on Linux"
   )
   const { api, connect, stop } = await startBroker("", {}, ["--workers", "2"])

@@ -8,6 +8,7 @@ import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { WorkerNode } from "../cli/WorkerNode.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { httpPort, startHttpBroker } from "../http/httpBroker.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { freePort } from "../support/freePort.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
@@ -133,7 +134,7 @@ describe("health checks", () => {
     120_000
   )
 
-  it.skipIf(process.platform !== "linux")("wait for all workers at the start, and not after a crash", async () => {
+  it("wait for all workers at the start, and not after a crash", onlyIf(process.platform === "linux"), async () => {
     const port = await freePort()
     const node = await WorkerNode.begin("--set", "http.enabled=true", "--set", `http.port=${port}`)
     try {
@@ -156,7 +157,7 @@ describe("health checks", () => {
     } finally {
       node.close()
     }
-  }, 120_000)
+  })
 
   it.each([["", "the store takes"], ["worker-2", "the store of the worker"]])(
     "fail while the store in the folder '%s' of a node with workers is down",

@@ -7,6 +7,7 @@ import { join } from "node:path"
 import { createServer } from "node:tls"
 import { defaultListener } from "../../../src/config/Settings.ts"
 import { runtimeName } from "../../../src/platform/runtimeName.ts"
+import { onlyIf } from "../../support/applicable.ts"
 import { brokerProgram } from "../../support/brokerCommand.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { freePort } from "../../support/freePort.ts"
@@ -116,8 +117,9 @@ describe("a connection", () => {
 })
 
 // Deno itself refuses such arguments.
-describe.skipIf(process.platform !== "linux" || runtimeName.startsWith("deno"))(
+describe(
   "an argument that is not UTF-8",
+  onlyIf(process.platform === "linux" && !runtimeName.startsWith("deno")),
   () => {
     /** Only a shell can give such an argument. `$a` and `$b` differ in a byte that is not UTF-8. */
     const inShell = (words: string) => {

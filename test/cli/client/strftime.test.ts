@@ -2,6 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { spawnSync } from "node:child_process"
 import { strftime } from "../../../src/cli/client/strftime.ts"
+import { onlyIf } from "../../support/applicable.ts"
 
 const letters = [..."aAbBcCdDeFgGhHIjklmMpPrRsSTuUVwWxXyYzZ"]
 const theirs = (seconds: number): string =>
@@ -11,7 +12,7 @@ const theirs = (seconds: number): string =>
   }).stdout?.trim()
 const isGnu = /^\w{3}\|/.test(theirs(0) ?? "")
 
-describe.skipIf(!isGnu)("strftime", () => {
+describe("strftime", onlyIf(isGnu), () => {
   // The ends of years, where weeks belong to another year, midnight, noon and a leap day.
   it.each([
     "2020-02-29T12:00:00Z",
