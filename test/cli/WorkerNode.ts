@@ -6,6 +6,7 @@ import type { Status } from "../../src/manage/node/api.ts"
 import { freePort } from "../support/freePort.ts"
 import { type ConnectOptions, TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess, type Ended, run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 
 export type WorkersStatus = Status & {
   readonly workers: ReadonlyArray<Status & { readonly worker: number }>
@@ -76,8 +77,12 @@ export class WorkerNode {
     return run(["ctl", ...args, "--data", this.directory])
   }
 
+  ctlInProcess(...args: ReadonlyArray<string>): Promise<Ended> {
+    return runInProcess(["ctl", ...args, "--data", this.directory])
+  }
+
   async status(): Promise<WorkersStatus> {
-    const { stderr, stdout } = await this.ctl("status", "--json")
+    const { stderr, stdout } = await this.ctlInProcess("status", "--json")
     if (stdout === "") throw new Error(stderr)
     return JSON.parse(stdout)
   }

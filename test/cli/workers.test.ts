@@ -10,6 +10,7 @@ import { nodeOfWorker, workerSettings, workersFault } from "../../src/config/wor
 import { onlyIf } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 import { isAlive, until, WorkerNode } from "./WorkerNode.ts"
 
 let node: WorkerNode | undefined
@@ -98,8 +99,8 @@ describe("workers", { timeout: 300_000 }, () => {
     }
     const list = await node.ctl("clients", "list")
     for (const client of all) expect(list.stdout).toContain(client.clientId)
-    expect((await node.ctl("clients", "kick", all.at(-1)?.clientId ?? "")).code).toBe(0)
-    expect(await node.ctl("clients", "kick", "nobody")).toMatchObject({ code: 1 })
+    expect((await node.ctlInProcess("clients", "kick", all.at(-1)?.clientId ?? "")).code).toBe(0)
+    expect(await node.ctlInProcess("clients", "kick", "nobody")).toMatchObject({ code: 1 })
     const joined = await node.ctl("cluster", "join", "127.0.0.1:4370")
     expect(joined.code).toBe(1)
     expect(joined.stderr).toMatch(/a cluster on the network needs cluster\.listen/)
@@ -118,15 +119,15 @@ describe("workers", { timeout: 300_000 }, () => {
     const added = await run(["ctl", "users", "add", "bob", ...data], { input: "sesame\n" })
     expect(added).toMatchObject({ code: 0, stdout: "added: bob\n" })
     const second = ["--socket", path.join(node.directory, "worker-2", "emqttd.sock")]
-    await until(async () => (await run(["ctl", "users", "list", ...second])).stdout.includes("bob"))
+    await until(async () => (await runInProcess(["ctl", "users", "list", ...second])).stdout.includes("bob"))
     const all = await node.spread((id) => node.connect(id, { username: "bob", password: Buffer.from("sesame") }))
     const changed = await run(["ctl", "users", "password", "bob", "--kick", ...data], { input: "open\n" })
     expect(changed).toMatchObject({ code: 0, stdout: "password changed: bob\n" })
     for (const client of all) await client.receive("disconnect", { reasonCode: 0x98 })
     const again = await node.spread((id) => node.connect(id, { username: "bob", password: Buffer.from("open") }))
-    expect(await node.ctl("users", "delete", "bob", "--kick")).toMatchObject({ code: 0, stdout: "deleted: bob\n" })
+    expect(await node.ctlInProcess("users", "delete", "bob", "--kick")).toMatchObject({ code: 0, stdout: "deleted: bob\n" })
     for (const client of again) await client.receive("disconnect", { reasonCode: 0x98 })
-    expect(await node.ctl("users", "delete", "bob", "--kick")).toMatchObject({ code: 1 })
+    expect(await node.ctlInProcess("users", "delete", "bob", "--kick")).toMatchObject({ code: 1 })
   })
 
   it("one that is killed is started again, and costs the clients of the other nothing", async () => {
@@ -165,28 +166,28 @@ describe("workers", { timeout: 300_000 }, () => {
       const reason = new RegExp(
         `^emqttd: worker ${away} of the node does not answer on .*\\. It is starting, or restarting`
       )
-      const status = await node.ctl("status")
+      const status = await node.ctlInProcess("status")
       expect(status).toMatchObject({ code: 0 })
       expect(status.stderr).toMatch(reason)
       expect(status.stdout).toMatch(/^health +ok$/m)
       expect(status.stdout).toMatch(new RegExp(`^${away} +does not answer `, "m"))
       // What all have alike any of them says; what all have to do wants all.
-      expect(await node.ctl("bans", "list")).toMatchObject({ code: 0, stderr: "" })
+      expect(await node.ctlInProcess("bans", "list")).toMatchObject({ code: 0, stderr: "" })
       if (away === 2) {
         const { missing, workers } = await node.status()
         expect(missing).toMatchObject([{ worker: away }])
         expect(workers).toMatchObject([{ worker: 3 - away }])
-        const list = await node.ctl("clients", "list", "--json")
+        const list = await node.ctlInProcess("clients", "list", "--json")
         expect(list.stderr).toMatch(reason)
         const there = JSON.parse(list.stdout).clients.length
         expect(there).toBeGreaterThan(0)
         expect(there).toBeLessThan(clients.length)
         await run(["ctl", "users", "add", "bob", "--data", node.directory], { input: "sesame\n" })
-        const kicked = await node.ctl("users", "delete", "bob", "--kick")
+        const kicked = await node.ctlInProcess("users", "delete", "bob", "--kick")
         expect(kicked.code).toBe(0)
         expect(kicked.stderr).toMatch(reason)
-        expect(await node.ctl("reload")).toMatchObject({ code: 69, stdout: "" })
-        const stopped = await node.ctl("listeners", "stop", "tcp")
+        expect(await node.ctlInProcess("reload")).toMatchObject({ code: 69, stdout: "" })
+        const stopped = await node.ctlInProcess("listeners", "stop", "tcp")
         expect(stopped.code).toBe(69)
         expect(stopped.stderr).toMatch(reason)
       }
@@ -194,7 +195,7 @@ describe("workers", { timeout: 300_000 }, () => {
     }
     node.process.signal("SIGKILL")
     await until(() => !pids.some(isAlive))
-    const nobody = await node.ctl("status")
+    const nobody = await node.ctlInProcess("status")
     expect(nobody).toMatchObject({ code: 69, stdout: "" })
     expect(nobody.stderr).toMatch(/^emqttd: no node answers on .*emqttd\.sock\. Start it/)
   })
