@@ -1,11 +1,12 @@
 // Runs Debian's MariaDB for tests. It listens on a socket in a temporary folder, and with certificates also on a free
 // loopback port. It leaves no files behind.
-import { type ChildProcess, spawn, spawnSync } from "node:child_process"
+import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { ended, programAt, type ServerCertificates, untilSocket } from "./serverProcess.ts"
 import { freePort } from "./freePort.ts"
+import { oncePerRun } from "./runDirectory.ts"
 
 const server = programAt("mariadbd")
 const install = programAt("mariadb-install-db")
@@ -16,6 +17,31 @@ const isRoot = process.getuid?.() === 0
 export const missingMariaDb = server === undefined || install === undefined || client === undefined
   ? "MariaDB is missing: apt-get install mariadb-server"
   : undefined
+
+/** Small files and caches make a start cheap. */
+const commonOptions = [
+  "--innodb-buffer-pool-size=8M",
+  "--innodb-log-file-size=8M",
+  "--innodb-undo-tablespaces=0",
+  "--aria-pagecache-buffer-size=4M",
+  "--key-buffer-size=4M",
+  ...(isRoot ? ["--user=root"] : [])
+]
+
+/** Fills `directory/data`. The installation runs once, because a copy of its result is much faster. */
+const initialize = (directory: string): void => {
+  const template = oncePerRun("mariadb-template", (folder) => {
+    execFileSync(install ?? "", [
+      "--no-defaults",
+      `--datadir=${path.join(folder, "data")}`,
+      "--auth-root-authentication-method=normal",
+      "--skip-test-db",
+      "--skip-name-resolve",
+      ...commonOptions
+    ], { stdio: "pipe" })
+  })
+  execFileSync("cp", ["-a", path.join(template, "data"), directory])
+}
 
 export class MariaDbServer {
   readonly socket: string
@@ -37,17 +63,7 @@ export class MariaDbServer {
 
   static async start(certificates?: ServerCertificates): Promise<MariaDbServer> {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-my-"))
-    const data = path.join(directory, "data")
-    const installing = spawn(install ?? "", [
-      "--no-defaults",
-      `--datadir=${data}`,
-      "--auth-root-authentication-method=normal",
-      "--skip-test-db",
-      "--skip-name-resolve",
-      ...(isRoot ? ["--user=root"] : [])
-    ], { stdio: "ignore" })
-    const status = await new Promise((resolve) => installing.once("exit", resolve))
-    if (status !== 0) throw new Error(`mariadb-install-db: status ${String(status)}`)
+    initialize(directory)
     const running = new MariaDbServer(directory, certificates === undefined ? 0 : await freePort(), certificates)
     await running.resume()
     running.query("CREATE DATABASE emqttd CHARACTER SET utf8mb4")
@@ -66,8 +82,7 @@ export class MariaDbServer {
       ...this.network,
       "--skip-log-bin",
       "--innodb-flush-log-at-trx-commit=0",
-      "--innodb-buffer-pool-size=8M",
-      ...(isRoot ? ["--user=root"] : [])
+      ...commonOptions
     ], { stdio: "ignore" })
     await untilSocket(this.process, this.socket)
   }

@@ -24,11 +24,11 @@ beforeAll(async () => {
   const made = certificates()
   const files = { ca: made.file("ca.crt"), cert: made.file("server.crt"), key: made.file("server.key") }
   const port = await freePort()
-  const installing = MariaDbServer.start(files)
+  const starting = MariaDbServer.start(files)
   const postgres = PostgresServer.start({ ...files, port })
   stops.push(() => postgres.stop())
   postgresUrl = `postgres://emqttd@localhost:${port}/postgres`
-  const mysql = await installing
+  const mysql = await starting
   stops.push(() => mysql.stop())
   mysql.query("create user broker@'%' require ssl")
   mysqlUrl = `mysql://broker@localhost:${mysql.port}/`
