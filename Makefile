@@ -24,74 +24,85 @@ TEST_NODE ?= node
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
+.PHONY: help help-all release-check test-release conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
 
-help: ## list the targets
+# A description follows `##` if `make help` shows the target, and `#-` if only `make help-all` does.
+describe = awk -F ':.*$(1) ' '/^[a-z0-9-]+:.*$(1) / { printf "  %-14s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+
+help:
 	@echo 'usage: make TARGET'
 	@echo
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
-	@echo
-	@echo 'examples:'
-	@echo '  make run ARGS="--port 1884 --log-level debug"'
-	@echo '  make test ARGS=test/router'
-	@echo '  RUNS=1 ONLY=qos0,fanout make bench'
-	@echo '  make bench WHAT=check BASE=/path/to/other/emqttd'
-	@echo '  make profile ARGS="qos1"'
-	@echo '  make interop SUITE=../paho.mqtt.testing'
+	@$(call describe,##)
 
 run: $(READY) ## start the broker on Bun; ARGS="--port 1884" is passed on
 	@exec $(BUN) src/main.ts $(ARGS)
 
-run-deno: $(READY) ## start the broker on Deno
+run-deno: $(READY) #- start the broker on Deno
 	@exec $(DENO) run -A src/main.ts $(ARGS)
 
 # Without ARGS, tests start dist/emqttd, because it starts in half the time of the source.
-test: $(if $(ARGS),$(READY),build) ## run the short tests on Bun; ARGS=test/router runs any files, also long ones
+test: $(if $(ARGS),$(READY),dist/emqttd) ## run the short tests on Bun; ARGS=test/router runs any files, also long ones
 	@$(if $(ARGS),,TEST_PART=short EMQTTD_BINARY=dist/emqttd) $(TEST_ON_BUN) $(ARGS)
 
-test-long: build ## run the other tests on Bun: browsers, packages, commands, databases, real clusters, kills
+test-long: dist/emqttd ## run the other tests on Bun: browsers, packages, commands, databases, real clusters, kills
 	@TEST_PART=long EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $(ARGS)
 
 test-deno: $(READY) ## run the tests on Deno that depend on the runtime; ARGS=test/router runs any files
-	@$(if $(ARGS),,TEST_PART=deno) $(TEST_ON_DENO) $(ARGS)
+	@$(if $(ARGS),,TEST_PART=$${TEST_PART:-deno}) $(TEST_ON_DENO) $(ARGS)
 
-test-deno-all: $(READY) ## run all tests on Deno
+release-check: ## run the slow checks that a release needs beside CI: packages, Helm, other platforms, long chaos runs
+	@.ci/run --release
+
+test-release: dist/emqttd #- run the test files of the release check on Bun
+	@TEST_PART=release RELEASE_CHECK=1 HELM_PODS=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $(ARGS)
+
+conformance: $(READY) #- run the conformance tests over each transport on Bun and Deno, into docs/conformance.md
+	@$(BUN) scripts/conformance/runPairs.ts; status=$$?; $(BUN) scripts/conformance/build.ts && exit $$status
+
+record-times: #- keep the times of the last runs in test/runner/times, to compare later runs with them
+	@cp dist/times/*.tsv test/runner/times/
+
+test-deno-all: $(READY) #- run all tests on Deno
 	@$(TEST_ON_DENO) $(ARGS)
 
-test-node: $(READY) ## run the conformance tests against the built npm package on Node.js; TEST_NODE=/path/to/node
+test-node: $(READY) #- run the conformance tests against the built npm package on Node.js; TEST_NODE=/path/to/node
 	@$(BUN) scripts/release/npm/buildNpmPackage.ts
 	@EMQTTD_TEST_PACKAGE=1 $(TEST_ENVIRONMENT) $(TEST_NODE) node_modules/vitest/vitest.mjs $(VITEST_OPTIONS) \
 	  $(or $(ARGS),test/conformance test/listener/tls.test.ts test/platform/fetchAuthority.test.ts)
 
-test-crash: $(READY) ## run 30 rounds of kills and power cuts, under load and during upkeep; CRASH_SEED=7 runs one again
+test-crash: $(READY) #- run 30 rounds of kills and power cuts, under load and during upkeep; CRASH_SEED=7 runs one again
 	@CRASH_ROUNDS=$${CRASH_ROUNDS:-30} $(MAKE) --no-print-directory test ARGS="test/crash test/store/model.test.ts test/bridge/outages.test.ts"
 
-test-cluster: $(READY) ## kill, restart and split real clusters under load; CLUSTER_SEED=7 CLUSTER_ROUNDS=3
+test-cluster: $(READY) #- kill, restart and split real clusters under load; CLUSTER_SEED=7 CLUSTER_ROUNDS=3
 	@CLUSTER_ROUNDS=$${CLUSTER_ROUNDS:-3} $(MAKE) --no-print-directory test ARGS="test/cluster $(ARGS)"
 
-test-failover: build ## kill, freeze, restart and upgrade nodes behind HAProxy: SEEDS=5 FORMER=/path/to/emqttd; CASE=frozen SEED=3
+test-failover: build #- kill, freeze, restart and upgrade nodes behind HAProxy: SEEDS=5 FORMER=/path/to/emqttd; CASE=frozen SEED=3
 	@FAILOVER=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=3 test/cluster/failover $(ARGS)
 
-simulate: $(READY) ## simulate clusters with faults: SEEDS=10000; SEED=7 TRACE=1 shows one run
+simulate: $(READY) #- simulate clusters with faults: SEEDS=10000; SEED=7 TRACE=1 shows one run
 	@$(BUN) test/cluster/simulator/main.ts
 
 build: $(READY) ## build the executable dist/emqttd, its manual pages and its licence files
 	@$(BUN) scripts/release/compile.ts
 	@$(BUN) scripts/release/papers.ts
 
-test-binary: build ## run the end-to-end tests on dist/emqttd
+# The folders count too, because they change when a file is removed.
+dist/emqttd: $(READY) package.json LICENSE $(shell find src scripts/release etc packaging)
+	@$(MAKE) --no-print-directory build
+
+test-binary: build #- run the end-to-end tests on dist/emqttd
 	@EMQTTD_BINARY=dist/emqttd $(MAKE) --no-print-directory test ARGS="test/e2e test/cli test/release $(ARGS)"
 
-test-helm: build ## check the Helm chart with a real API server, and run its pods as processes (docs/kubernetes.md)
+test-helm: build #- check the Helm chart with a real API server, and run its pods as processes (docs/kubernetes.md)
 	@HELM_PODS=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) test/helm $(ARGS)
 
-smoke: build dist/smoke.js ## try dist/emqttd: start, a durable message through a kill, ctl, dashboard, a plugin, clean stop
+smoke: dist/emqttd dist/smoke.js #- try dist/emqttd: start, a durable message through a kill, ctl, dashboard, a plugin, clean stop
 	@BUN_BE_BUN=1 dist/emqttd dist/smoke.js
 
-smoke-arm64: dist/smoke.js ## run the smoke test for Linux arm64 under qemu-user
+smoke-arm64: dist/smoke.js #- run the smoke test for Linux arm64 under qemu-user
 	@$(BUN) scripts/smoke/foreign.ts linux-arm64
 
-smoke-windows: dist/smoke.js ## run the smoke test for Windows under Wine
+smoke-windows: dist/smoke.js #- run the smoke test for Windows under Wine
 	@$(BUN) scripts/smoke/foreign.ts windows-x64
 
 dist/smoke.js: $(READY)
@@ -100,10 +111,10 @@ dist/smoke.js: $(READY)
 release: $(READY) ## build archives for all platforms into dist/release; ARGS="linux-x64 macos-arm64" for some
 	@$(BUN) scripts/release/release.ts $(ARGS)
 
-test-overload: $(READY) ## check that connected clients are served during attacks, 30 s each
+test-overload: $(READY) #- check that connected clients are served during attacks, 30 s each
 	@EMQTTD_OVERLOAD_SECONDS=30 $(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS) test/broker/overload
 
-packages: build ## build a .deb and an .rpm of dist/emqttd into dist/packages
+packages: build #- build a .deb and an .rpm of dist/emqttd into dist/packages
 	@$(BUN) scripts/release/packages.ts
 
 check: $(READY) ## check types, lint, Effect diagnostics, format, architecture, conformance table
@@ -205,10 +216,10 @@ bench-streams: build #: measure ranges, charts, replay, memory and disk of a lar
 bench-overload: $(READY) #: measure the latency of connected clients under attack, into docs/overload.md (SECONDS=30)
 	@$(BUN) scripts/overload/overload.ts
 
-profile: $(READY) ## record a CPU profile of the broker under a scenario: make profile ARGS=qos1
+profile: $(READY) #- record a CPU profile of the broker under a scenario: make profile ARGS=qos1
 	@$(BUN) scripts/bench/profile.ts $(ARGS)
 
-interop: $(READY) ## run the Eclipse Paho suite: make interop SUITE=<clone of eclipse/paho.mqtt.testing>
+interop: $(READY) #- run the Eclipse Paho suite: make interop SUITE=<clone of eclipse/paho.mqtt.testing>
 	@test -n "$(SUITE)" || { \
 	  echo 'interop: say where the suite is: make interop SUITE=<folder>, a clone of eclipse/paho.mqtt.testing' >&2; exit 2; }
 	@$(BUN) scripts/interop/interop.ts "$(SUITE)"
@@ -221,6 +232,10 @@ fmt: $(READY) ## format the sources
 
 clean: ## remove what was installed, built and measured (not data/)
 	rm -rf node_modules dist coverage
+
+help-all: help ## also list the other targets
+	@echo
+	@$(call describe,#-)
 
 # Installs the packages if the lockfile has changed. If npm ignores install scripts, this rule runs Bun's script itself.
 $(READY): package-lock.json

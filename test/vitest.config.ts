@@ -10,8 +10,9 @@ export default defineConfig({
     ...filesOfPart(process.env["TEST_PART"]),
     // Bun 1.4 cannot start the pool `forks`, and Deno 2.9 cannot run `threads`.
     pool: onBun ? "threads" : "forks",
-    // Many tests mostly wait, so there are more workers than a small machine has cores.
-    maxWorkers: 4,
+    // Many tests mostly wait, so there are more workers than a small machine has cores. On Deno and Node.js, each worker
+    // needs seconds to load the source.
+    maxWorkers: onBun ? 4 : 2,
     sequence: { sequencer: LongestFirst },
     // Files share the modules that a worker has loaded. So a test must leave nothing behind: it stops what it starts and
     // restores the environment.

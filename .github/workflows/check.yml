@@ -47,6 +47,11 @@ jobs:
       - run: .ci/run "$STEP"
         env:
           STEP: ${{ matrix.step }}
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        if: ${{ !cancelled() }}
+        with:
+          name: times-${{ matrix.step }}
+          path: dist/times
 
   # Builds the executable on other systems, and checks that it starts and serves clients there.
   elsewhere:

@@ -1,5 +1,6 @@
 # A tag v1.2.3 makes a release: all executables, packages, checksums and documents of `make release`, and the container image.
-# Nothing is published before each executable has passed the smoke test on its own system. A start by hand publishes nothing.
+# Nothing is published before `make release-check` has passed, and each executable its smoke test on its own system.
+# A start by hand publishes nothing.
 # The jobs that run the project's code and its dependencies can only read. The job that publishes runs neither.
 name: release
 on:
@@ -41,6 +42,20 @@ jobs:
           if-no-files-found: error
           compression-level: 0
           retention-days: 7
+
+  release-check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: 22
+          package-manager-cache: false
+      # The pods of the Helm chart and the nodes of the chaos runs need network namespaces, and so root.
+      - run: sudo env "PATH=$PATH" make release-check
 
   smoke:
     needs: build
@@ -118,7 +133,7 @@ jobs:
 
   publish:
     if: github.event_name == 'push'
-    needs: [smoke, packages]
+    needs: [release-check, smoke, packages]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

@@ -1,4 +1,4 @@
-// Writes docs/conformance.md from the JSON files with statements in this folder and the clause tags in src/**/*.ts and
+// Writes docs/conformance.md from the statements and results in this folder, and from the clause tags in src/**/*.ts and
 // test/**/*.test.ts. It fails and lists the gaps if a statement has no line in src or no test, or if a tag names an
 // unknown statement. With --check it writes nothing, and also fails if the document is out of date.
 
@@ -24,7 +24,7 @@ for (const file of filesUnder("src", ".ts")) conformance.addPlaces(scanSource(fi
 for (const file of filesUnder("test", ".test.ts")) conformance.addProofs(scanTest(file, read(file)))
 
 const gaps = conformance.gaps()
-const text = render(conformance)
+const text = render(conformance, JSON.parse(read("scripts/conformance/results.json")))
 if (process.argv.includes("--check")) {
   // The check ignores line numbers. The next build corrects them.
   const withoutLines = (table: string) => table.replaceAll(/(:|#L)\d+/g, "")

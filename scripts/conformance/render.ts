@@ -2,6 +2,7 @@
 // chapters. Used by build.ts.
 // Invariant: every row has four cells, and none is empty.
 
+import type { Results } from "./runPairs.ts"
 import type { Conformance, Place, Proof, Row } from "./scan.ts"
 
 export interface Version {
@@ -84,7 +85,19 @@ const tableOf = (rows: ReadonlyArray<Row>): string =>
 const proven = (row: Row): boolean => row.places.length > 0 && row.proofs.length > 0
 const applies = (row: Row): boolean => row.statement.reason === undefined
 
-export const render = (conformance: Conformance): string => {
+const resultsTable = (results: Results): ReadonlyArray<string> => {
+  const row = (cells: ReadonlyArray<string>) => `| ${cells.join(" | ")} |`
+  const transports = Object.keys(Object.values(results)[0] ?? {})
+  return [
+    row(["runtime", ...transports]),
+    row(["---", ...transports.map(() => "---")]),
+    ...Object.entries(results).map(([runtime, tallies]) =>
+      row([runtime, ...Object.values(tallies).map(({ failed, passed }) => `${passed} passed, ${failed} failed`)])
+    )
+  ]
+}
+
+export const render = (conformance: Conformance, results: Results): string => {
   const sections = versions.map((version) => ({
     version,
     rows: Array.from(conformance.rows.values()).filter((row) => row.statement.id.startsWith(version.prefix))
@@ -126,13 +139,10 @@ export const render = (conformance: Conformance): string => {
     "",
     "The numbers are those of the standards. MQTT 5.0 has no statement 2.2.1-1.",
     "",
-    "All tests in `test/conformance` run over each transport on both runtimes (see `EMQTTD_TEST_TRANSPORT` in",
-    "[testing.md](testing.md)). The WebSocket tests split and join packets across frames and fragments.",
+    "`make conformance` runs the tests in `test/conformance` over [each transport](testing.md#other-transports) on both runtimes,",
+    "and writes its results here. It is a part of `make release-check`.",
     "",
-    "| | TCP | TLS | WebSocket | WebSocket over TLS |",
-    "| --- | --- | --- | --- | --- |",
-    "| Bun | all pass | all pass | all pass | all pass |",
-    "| Deno | all pass | all pass | all pass | all pass |",
+    ...resultsTable(results),
     "",
     bodies.join("\n\n"),
     ""

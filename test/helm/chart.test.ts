@@ -1,17 +1,13 @@
 // The Helm chart, checked by Helm and by a real API server. pods.test.ts runs its pods.
-import packageJson from "../../package.json" with { type: "json" }
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { Result } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { decodeSettings } from "../../src/config/decodeSettings.ts"
-import { environmentSource } from "../../src/config/environment.ts"
-import { parseSettings } from "../../src/config/parseSettings.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
 import { ApiServer, kubernetesMissing } from "./ApiServer.ts"
-import { environmentOf, instruction } from "./environmentOf.ts"
-import { selects, type Texts } from "./objects.ts"
-import { chart, Release } from "./Release.ts"
+import { decoded } from "./decoded.ts"
+import { environmentOf } from "./environmentOf.ts"
+import { selects } from "./objects.ts"
+import { Release } from "./Release.ts"
 
 if (kubernetesMissing !== undefined) console.log(`skipped: ${kubernetesMissing}`)
 
@@ -20,19 +16,6 @@ const postgres = { store: "postgres", postgres: { url: "postgres://emqttd:p%40ss
 
 const manual = fs.readFileSync(path.join(projectRoot, "docs/kubernetes.md"), "utf8")
 const examples = [...manual.matchAll(/^```yaml\n(.*?)^```$/gms)].map(([, text = ""]) => text)
-
-/** The settings that the broker reads from a file and the environment. Throws if they have a fault. */
-const decoded = (toml: string, environment: Texts = {}) => {
-  assert.isNotEmpty(toml)
-  const sources = [Result.getOrThrow(parseSettings("emqttd.toml", toml)), environmentSource(environment)]
-  return Result.getOrThrowWith(decodeSettings(sources), (faults) => new Error(JSON.stringify(faults)))
-}
-
-it("the chart has the version of the broker, and the user of the image", () => {
-  const read = (file: string) => fs.readFileSync(path.join(chart, file), "utf8")
-  assert.include(read("Chart.yaml"), `version: ${packageJson.version}\nappVersion: "${packageJson.version}"\n`)
-  assert.include(read("values.yaml"), `runAsUser: ${/--gid (\d+)/.exec(instruction("RUN"))?.[1]}\n`)
-})
 
 describe.skipIf(kubernetesMissing !== undefined)("the chart", () => {
   let server: ApiServer
@@ -45,10 +28,6 @@ describe.skipIf(kubernetesMissing !== undefined)("the chart", () => {
     trial = new Release(server, "trial")
   })
   afterAll(() => server.stop())
-
-  it("passes the linter of Helm", () => {
-    assert.include(server.run("helm", ["lint", "--strict", chart]), "0 chart(s) failed")
-  })
 
   it.each([
     ["one node with SQLite", {}],

@@ -5,6 +5,7 @@ import { networkMissing } from "../cluster/net/Network.ts"
 import { certificates } from "../support/certificates.ts"
 import { eventually } from "../support/eventually.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { ApiServer, kubernetesMissing } from "./ApiServer.ts"
 import { selects } from "./objects.ts"
 import { Pod } from "./Pod.ts"
@@ -12,7 +13,6 @@ import { PodNetwork, postgresHost } from "./PodNetwork.ts"
 import { Release } from "./Release.ts"
 
 const isWanted = process.env["HELM_PODS"] !== undefined
-if (!isWanted) console.log("skipped: `make test-helm` runs the pods of the chart")
 
 let server: ApiServer
 let postgres: PostgresServer
@@ -97,7 +97,7 @@ const resume = async (pod: Pod, id: string, count = 1): Promise<string> => {
   return received
 }
 
-describe.runIf(isWanted)("the pods of the chart", { timeout: 240_000 }, () => {
+describe("the pods of the chart", { timeout: 240_000, ...onlyIf(isWanted) }, () => {
   beforeAll(async () => {
     assert.isUndefined(kubernetesMissing ?? networkMissing ?? missingPostgres)
     server = new ApiServer()

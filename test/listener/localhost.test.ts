@@ -4,6 +4,7 @@ import { createServer } from "node:net"
 import { networkInterfaces } from "node:os"
 import { defaultListener } from "../../src/config/Settings.ts"
 import { RawClient } from "../platform/RawClient.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { connectBytes } from "../support/packets.ts"
 
@@ -25,7 +26,7 @@ const connack = async (port: number, host: string): Promise<string> => {
   return client.bytes.toString("hex")
 }
 
-describe.skipIf(!hasIpv6)("a listener with the default address", () => {
+describe("a listener with the default address", onlyIf(hasIpv6), () => {
   it("accepts clients on 127.0.0.1 and ::1, and both count as local", async () => {
     const port = await start()
     assert.deepStrictEqual(await Promise.all(["127.0.0.1", "::1"].map((host) => connack(port, host))), [

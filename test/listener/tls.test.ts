@@ -11,6 +11,7 @@ import { defaultListener, defaultSettings, type ListenerSettings } from "../../s
 import { readCertificates } from "../../src/listener/certificateFiles.ts"
 import { runtimeName } from "../../src/platform/runtimeName.ts"
 import { RawClient } from "../platform/RawClient.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { type CertificateName, Certificates, certificates, opensslMissing } from "../support/certificates.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
@@ -288,14 +289,15 @@ describe.skipIf(opensslMissing !== undefined)("client certificates", () => {
     }
   })
 
-  it.skipIf(onDeno)("one that is on the list of revoked ones is not good", async () => {
+  it("one that is on the list of revoked ones is not good", onlyIf(!onDeno), async () => {
     const broker = await withCa({ clientCertificate: "required", crl: certificates().file("crl.pem") })
     await (await mqtt(broker, as("client"))).ping()
     await refused(broker, as("revoked"))
   })
 
-  it.skipIf(onDeno)(
+  it(
     "one that is revoked while its client is connected: the client goes with the next reload",
+    onlyIf(!onDeno),
     async () => {
       const crl = certificates().file("crl-in-force.pem")
       copyFileSync(certificates().file("crl-empty.pem"), crl)
@@ -310,7 +312,7 @@ describe.skipIf(opensslMissing !== undefined)("client certificates", () => {
     }
   )
 
-  it.runIf(onDeno)("a list of revoked ones that Deno would not read keeps the listener closed", async () => {
+  it("a list of revoked ones that Deno would not read keeps the listener closed", onlyIf(onDeno), async () => {
     const failed = await withCa({ clientCertificate: "required", crl: certificates().file("crl.pem") })
       .then(() => "started", (error: unknown) => String(error))
     assert.include(failed, "listener tls: crl: Deno does not support revocation lists. Run emqttd with Bun.")

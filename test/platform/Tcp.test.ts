@@ -25,6 +25,7 @@ import {
 import { tcpBun } from "../../src/platform/TcpBun.ts"
 import { tcpNode } from "../../src/platform/TcpNode.ts"
 import { makeTls } from "../../src/platform/Tls.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { Happenings, RawClient } from "./RawClient.ts"
 
@@ -409,7 +410,10 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.isFalse(late.connected)
       }))
 
-    it.effect.skipIf(isUnix)("IPv6", () =>
+    /** A test that does not apply to a Unix socket. */
+    const onPort = (name, test, skip = false) => it.effect(name, test, { skip, ...onlyIf(!isUnix) })
+
+    onPort("IPv6", () =>
       Effect.gen(function* () {
         const server = new Server()
         const listener = yield* implementation.listen({ ...loopback, address: "::1" }, server)
@@ -436,7 +440,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         )
       }))
 
-    it.effect.skipIf(isUnix)("AddressNotAvailable", () =>
+    onPort("AddressNotAvailable", () =>
       Effect.gen(function* () {
         // TEST-NET-1: no machine has it.
         const error = yield* Effect.flip(implementation.listen({ ...loopback, address: "192.0.2.1" }, new Server()))
@@ -444,7 +448,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.match(error.message, /^cannot listen on 192\.0\.2\.1:0: /)
       }))
 
-    it.effect.skipIf(isUnix)("a host name that nobody knows", () =>
+    onPort("a host name that nobody knows", () =>
       Effect.gen(function* () {
         // RFC 6761: no name under .invalid is ever there.
         const error = yield* Effect.flip(implementation.listen({ ...loopback, address: "no.invalid" }, new Server()))
@@ -454,20 +458,20 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         )
       }))
 
-    it.effect.skipIf(isUnix)("Other: a port that is none", () =>
+    onPort("Other: a port that is none", () =>
       Effect.gen(function* () {
         const port = yield* Effect.flip(implementation.listen({ ...loopback, port: 70000 }, new Server()))
         assert.strictEqual(port.reason, "Other")
         assert.match(port.message, /^cannot listen on 127\.0\.0\.1:70000: /)
       }))
 
-    it.effect.skipIf(isUnix || !hasSs)("its backlog is the one that was asked for", () =>
+    onPort("its backlog is the one that was asked for", () =>
       Effect.gen(function* () {
         const { port } = yield* implementation.listen({ ...options(), backlog: 700 }, new Server())
         assert.match(socketsOf(port, "-l"), /^LISTEN +0 +700 /)
-      }))
+      }), !hasSs)
 
-    it.effect.skipIf(isUnix || !hasSs)(
+    onPort(
       "the kernel probes a silent connection only where keep alive is on",
       () =>
         Effect.gen(function* () {
@@ -488,7 +492,8 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
             }
             client.socket.destroy()
           }
-        })
+        }),
+      !hasSs
     )
   })
 }

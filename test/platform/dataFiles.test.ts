@@ -10,6 +10,7 @@ import {
   readDataFile,
   replaceDataFile
 } from "../../src/platform/dataFiles.ts"
+import { onlyIf } from "../support/applicable.ts"
 
 let top = ""
 let folder = ""
@@ -65,7 +66,7 @@ describe("files in the data directory", () => {
     assert.throws(() => checkDataFile(folder), /this is a directory/)
   })
 
-  it.skipIf(!isRoot)("SQLite may not follow another user's link", () => {
+  it("SQLite may not follow another user's link", onlyIf(isRoot), () => {
     const link = linkTo(victim, "foreign")
     fs.lchownSync(link, 65534, 65534)
     const calledBy = (sudoUser: number | undefined) => () => ({ sudoUser, isContainer: false })
@@ -74,7 +75,8 @@ describe("files in the data directory", () => {
     checkDataFile(link, calledBy(65534))
   })
 
-  it.skipIf(!isRoot || !hasSetpriv)("root that may not open the files of others keeps what it creates", () => {
+  it("root that may not open the files of others keeps what it creates", onlyIf(isRoot), (context) => {
+    context.skip(!hasSetpriv, "setpriv not found")
     fs.chownSync(folder, 120, 121)
     fs.chmodSync(folder, 0o777)
     const file = path.join(folder, "new")
@@ -89,8 +91,9 @@ process.stdout.write(readDataFile(${JSON.stringify(file)}) ?? "")`
     assert.strictEqual(fs.statSync(file).uid, 0)
   })
 
-  it.skipIf(!isRoot)(
+  it(
     "what root creates belongs to the owner of the directory, and what it replaces to the old owner",
+    onlyIf(isRoot),
     () => {
       const file = path.join(folder, "epoch")
       fs.chownSync(folder, 120, 121)

@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import { onlyIf } from "../support/applicable.ts"
 
 const script = (name: string): string => path.resolve(import.meta.dirname, "../../.ci", name)
 const refusal = "#!/bin/sh\nexit 101\n"
@@ -33,7 +34,7 @@ const install = (ending: string, ownPolicy?: string) => {
   }
 }
 
-describe.runIf(process.platform === "linux")(".ci/install", () => {
+describe(".ci/install", onlyIf(process.platform === "linux"), () => {
   it.each([
     ["success", "exit 0", 0],
     ["a failure", "exit 100", 100],
@@ -54,10 +55,14 @@ describe.runIf(process.platform === "linux")(".ci/install", () => {
 })
 
 describe(".ci/run", () => {
-  const run = (argument: string) => spawnSync(script("run"), [argument], { encoding: "utf8" })
+  const run = (...args: Array<string>) => spawnSync(script("run"), args, { encoding: "utf8" })
 
   it("lists its steps for the workflow", () => {
     assert.includeMembers(run("--list").stdout.split("\n"), ["check", "test", "test-long", "test-deno"])
+  })
+
+  it("has other steps for the release check", () => {
+    assert.includeMembers(run("--release", "--list").stdout.split("\n"), ["test-release", "conformance", "smoke-arm64"])
   })
 
   it("refuses an unknown step", () => {

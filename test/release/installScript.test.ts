@@ -7,6 +7,7 @@ import * as path from "node:path"
 import { checksumsOf } from "../../scripts/release/checksums.ts"
 import { archiveName, writeArchive } from "../../scripts/release/archive.ts"
 import { targets } from "../../scripts/release/targets.ts"
+import { skipUnless } from "../support/applicable.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
 
 const script = path.join(projectRoot, "scripts/install.sh")
@@ -17,7 +18,7 @@ let folder = ""
 let from = ""
 let prefix = ""
 beforeEach((context) => {
-  context.skip(process.platform !== "linux", "the archives are packed with GNU tar")
+  skipUnless(context, process.platform === "linux", "the archives are packed with GNU tar")
   folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-install-"))
   from = path.join(folder, "from")
   prefix = path.join(folder, "prefix")

@@ -8,8 +8,9 @@ import * as path from "node:path"
 import packageJson from "../../package.json" with { type: "json" }
 import { libraries } from "../../scripts/release/bundled.ts"
 import { packNpmPackage } from "../../scripts/release/npm/packNpmPackage.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import promised from "./npmPackage/exports.json" with { type: "json" }
 import { otherEffect, Project, run } from "./npmPackage/Project.ts"
 import { tryBroker } from "./npmPackage/tryBroker.ts"
@@ -27,19 +28,16 @@ console.error("the broker is ready")`
 
 // The tests choose their runtimes themselves. On a busy machine, npm may need minutes.
 const isDeno = process.versions["deno"] !== undefined
-describe.skipIf(isDeno)("the npm package", { timeout: 600_000 }, () => {
+describe("the npm package", { timeout: 600_000, ...onlyIf(!isDeno) }, () => {
   let folder = ""
   let packed = ""
-  let postgres: PostgresServer | undefined
+  let postgres: PostgresDatabase | undefined
   beforeAll(() => {
     folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-npm-"))
     packed = packNpmPackage(folder)
-    if (missingPostgres === undefined) postgres = PostgresServer.start()
+    if (missingPostgres === undefined) postgres = PostgresDatabase.create()
   }, 600_000)
-  afterAll(() => {
-    postgres?.stop()
-    fs.rmSync(folder, { recursive: true, force: true })
-  })
+  afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
 
   let schemas = 0
   const inPostgres = () => ({ engine: "postgres", url: postgres?.url(`npm${++schemas}`) })

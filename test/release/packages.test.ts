@@ -15,6 +15,7 @@ import {
 import { packageVersion, writeDeb, writeRpm } from "../../scripts/release/packages.ts"
 import { papers } from "../../scripts/release/papers.ts"
 import { brokerBinary, projectRoot } from "../support/brokerCommand.ts"
+import { releaseOnly } from "../support/releaseCheck.ts"
 
 const has = (program: string): boolean => spawnSync(program, ["--version"]).status === 0
 const unit = fs.readFileSync(path.join(projectRoot, "packaging/emqttd.service"), "utf8")
@@ -149,7 +150,7 @@ describe("the .deb", () => {
   })
 })
 
-describe("the .rpm", () => {
+describe("the .rpm", releaseOnly, () => {
   it("has the same files, the operator's one as such, and an executable that runs", (context) => {
     context.skip(brokerBinary === undefined, "EMQTTD_BINARY is not set: make test-binary")
     context.skip(!has("rpmbuild"), "rpmbuild not found")

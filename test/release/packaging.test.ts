@@ -132,7 +132,11 @@ describe("the workflows", () => {
     const { publish, smoke } = parsed("release.yml").jobs
     const tested = smoke?.strategy?.matrix.include?.map(({ platform }) => platform) ?? []
     assert.sameMembers(tested, targets.map(({ name }) => name))
-    assert.deepStrictEqual(publish?.needs, ["smoke", "packages"])
+    assert.deepStrictEqual(publish?.needs, ["release-check", "smoke", "packages"])
+  })
+
+  it("run `make release-check` for a release", () => {
+    assert.match(parsed("release.yml").jobs["release-check"]?.steps.at(-1)?.run ?? "", / make release-check$/)
   })
 
   it("run on images of macOS that are there", () => {

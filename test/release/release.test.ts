@@ -8,6 +8,7 @@ import { executableKind } from "../../scripts/release/executableKind.ts"
 import { licencesOf } from "../../scripts/release/licences.ts"
 import { sbomOf } from "../../scripts/release/sbom.ts"
 import { executableName, targets } from "../../scripts/release/targets.ts"
+import { skipUnless } from "../support/applicable.ts"
 import { brokerBinary, projectRoot } from "../support/brokerCommand.ts"
 
 const packages = bundledPackages()
@@ -49,7 +50,7 @@ describe("the kind of an executable", () => {
   it("those of make release that are there are what their targets say", (context) => {
     const made = targets.map((target) => ({ target, folder: path.join(projectRoot, "dist/targets", target.name) }))
       .filter(({ folder, target }) => fs.existsSync(path.join(folder, executableName(target))))
-    context.skip(made.length === 0, "no cross builds here: make release")
+    skipUnless(context, made.length > 0, "no cross builds here: make release")
     for (const { folder, target } of made) {
       const file = path.join(folder, executableName(target))
       assert.deepStrictEqual(executableKind(headOf(file)), target.kind, target.name)

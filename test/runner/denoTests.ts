@@ -1,46 +1,55 @@
-// The test files of `make test-deno`: the conformance tests, and those that reach code which differs between Bun and
-// Deno. That is `src/platform/`, and the `node:` modules, which each runtime implements itself. `make test-deno-all` runs
-// all files, and testLists.test.ts checks this list.
+// The test files that run on Deno. They reach code that differs between Bun and Deno: `src/platform/`, and the `node:`
+// modules, which each runtime implements itself. `make test-deno-all` runs all files.
 
-const groups = {
+/** `make test-deno`: each part of the runtime, with its own tests. */
+const parts = {
   "the protocol, and its use of Buffer": ["conformance/*", "mqtt/*"],
   "sockets, TLS, WebSocket and HTTP": [
-    "{platform,listener,http}/**/*",
+    "{platform,listener}/**/*",
+    "http/{limits,listeners,requests,serveOnSocket}",
     "library/{createBroker,handle}",
     "manage/AdminSocket",
-    "bridge/{connections,twoBrokers}",
     "broker/slowConsumer",
-    "cli/{bridge/tryPeer,client/BrokerClient,client/clients,listeners}",
-    "cluster/{Dialer,Links,discovery,handshake}",
+    "cli/{bridge/tryPeer,client/BrokerClient}",
+    "cluster/{Dialer,discovery,handshake}",
     "connection/httpRules",
-    "e2e/{mosquitto,mosquittoTls,mqttjs,systemAuthorities,websocket}",
-    "web/{dashboard,eventStream}"
+    "e2e/{mqttjs,systemAuthorities}",
+    "web/eventStream"
   ],
-  "threads and cryptography": [
-    "access/{authentication,scram}/*",
-    "e2e/{guessing,passwords,watchdog}",
-    "plugin/{batches,examples,failures,plugins}"
-  ],
+  "threads and cryptography": ["access/{authentication,scram}/*", "plugin/{batches,examples}"],
   "SQLite and files": [
-    "store/**/*",
+    "store/{damage,sqliteSettings,threadEnds,transfer}",
     "bridge/readPassword",
-    "broker/{durable,storeFailure}",
-    "cli/{dataDirectory,store}",
+    "broker/storeFailure",
     "cluster/{localSecret,secretFile}",
-    "config/{secrets,textFiles}",
-    "crash/crash"
+    "config/{secrets,textFiles}"
   ],
-  "signals and processes": [
-    "cli/{openFiles,reload,start,systemd,workers}",
-    "cluster/processes",
-    "e2e/process",
-    "release/deno"
+  "signals and processes": ["cli/{openFiles,reload}"],
+  "drivers of databases": ["access/backends/*", "messageRules/sinks/{influx,mysql,postgres,redis}Sink"],
+  "the event loop": ["otp/{Actor,Scheduler,TimerWheel,beats,inSlices}", "broker/fairness"],
+  "compression, time zones and regular expressions": ["messageRules/sql/functions/*"]
+}
+
+/** `make release-check`: whole brokers on those parts. Deno starts each process from the source, which takes seconds. */
+const wholes = {
+  "sockets, TLS, WebSocket and HTTP": [
+    "http/**/*",
+    "bridge/{connections,twoBrokers}",
+    "cli/{client/clients,listeners}",
+    "cluster/Links",
+    "e2e/{mosquitto,mosquittoTls,websocket}",
+    "web/dashboard"
   ],
-  "drivers of databases": ["access/backends/*", "{connection,e2e}/databases", "messageRules/sinks/{sinks,*Sink}"],
-  "the event loop": ["otp/*", "broker/{clock,fairness}"],
-  "compression, time zones and regular expressions": ["messageRules/sql/functions/*"],
+  "threads and cryptography": ["e2e/{guessing,passwords,watchdog}", "plugin/{failures,plugins}"],
+  "SQLite and files": ["store/**/*", "broker/durable", "cli/{dataDirectory,store}", "crash/crash"],
+  "signals and processes": ["cli/{start,systemd,workers}", "cluster/processes", "e2e/process", "release/deno"],
+  "drivers of databases": ["{connection,e2e}/databases", "messageRules/sinks/{sinks,*Sink}"],
+  "the event loop": ["otp/*", "broker/clock"],
   "files that skip themselves on Deno": ["cluster/simulator/simulator", "release/npmPackage"]
 }
 
-export const denoTests = Object.values(groups).flat().map((pattern) => `test/${pattern}.test.ts`)
-export const denoTestsOfRelease = denoTests
+const filesOf = (groups: Record<string, Array<string>>) =>
+  Object.values(groups).flat().map((pattern) => `test/${pattern}.test.ts`)
+
+export const denoTests = filesOf(parts)
+export const denoTestsOfRelease = filesOf(wholes)

@@ -1,11 +1,12 @@
 // The test files of `make test-long`. They start many processes or brokers, or wait for real time to pass.
-// `make test` runs all other files, so a new file cannot be left out of both. It keeps a sample of each kind
-// of risk: e2e/process, e2e/mqttjs, bridge/outages and the cluster simulator.
+// `make test` runs each file that no list names, so a new file cannot be left out. It keeps a sample of each kind of
+// risk: e2e/process, e2e/mqttjs and bridge/outages.
 
 const groups = {
   "browsers and packages": [
     "dashboard/{fiveJobs,forms,topicView,operator,page}",
     "e2e/websocket",
+    "helm/render",
     "release/*",
     "web/dashboard"
   ],

@@ -2,8 +2,8 @@
 // Each area keeps a test with real parts in CI. A file that runs in both imports test/support/releaseCheck.ts instead.
 
 const groups = {
-  "packages": ["release/{deno,npmPackage,packages}"],
-  "the Helm chart": ["helm/*"],
+  "packages": ["release/{deno,npmPackage}"],
+  "the Helm chart": ["helm/{chart,pods}"],
   "long chaos runs": ["cluster/failures"]
 }
 

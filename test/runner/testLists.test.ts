@@ -22,9 +22,12 @@ it.each(Object.entries(lists))("each entry of %s names a file that exists", (_, 
   assert.deepStrictEqual(list.flatMap(alternativesOf).filter((pattern) => filesOf(pattern).length === 0), [])
 })
 
-it("denoTests has each test that asks for its runtime", () => {
+it("the lists for Deno have each test that asks for its runtime", () => {
   const asksForRuntime = /\b(runtimeName|onBun|canInterruptThreads)\b|process\.versions\[/
-  const known = new Set([...denoTests.flatMap(alternativesOf).flatMap(filesOf), "test/runner/testLists.test.ts"])
+  const known = new Set([
+    ...[...denoTests, ...denoTestsOfRelease].flatMap(alternativesOf).flatMap(filesOf),
+    "test/runner/testLists.test.ts"
+  ])
   const missing = filesOf("test/**/*.test.ts")
     .filter((file) => !known.has(file) && asksForRuntime.test(fs.readFileSync(path.join(root, file), "utf8")))
   assert.deepStrictEqual(missing, [])
