@@ -1,16 +1,15 @@
 // With ownership in the database, a node refuses to open a session whose owner is down. A bridge has to ask again.
 import { assert, it } from "@effect/vitest"
 import { nothing } from "../cluster/History.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { BridgedCluster } from "./BridgedCluster.ts"
 
 it("a lazy bridge asks for its session until the former node is back", async ({ onTestFinished, skip }) => {
   if (missingPostgres !== undefined) return skip(missingPostgres)
-  const server = PostgresServer.start()
-  onTestFinished(() => server.stop())
+  const database = PostgresDatabase.create()
   const args = [
     "store.engine=postgres",
-    `store.url=${server.url("emqttd")}`,
+    `store.url=${database.url("emqttd")}`,
     "cluster.ownership=database",
     "cluster.adopt_after=never",
     "cluster.claim_timeout=500ms"

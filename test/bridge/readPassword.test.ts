@@ -6,6 +6,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll } from "vitest"
+import { onlyIf } from "../support/applicable.ts"
 import { readPassword } from "../../src/bridge/readPassword.ts"
 import { bridgeDefaults, type BridgeSettings } from "../../src/config/sections/bridges.ts"
 
@@ -37,7 +38,7 @@ describe("readPassword", () => {
   })
 })
 
-describe.skipIf(process.platform === "win32")("password_command", () => {
+describe("password_command", onlyIf(process.platform !== "win32"), () => {
   it("is the output without its line end, and arguments are no shell text", async () => {
     assert.strictEqual(await printed("printf ' to\\nken \\r\\n'"), " to\nken ")
     assert.strictEqual(await printed("printf '%s\\n' \"$1\""), "$(echo x)")

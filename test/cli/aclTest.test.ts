@@ -4,6 +4,7 @@ import * as http from "node:http"
 import * as os from "node:os"
 import * as path from "node:path"
 import { run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 
 let directory = ""
 beforeAll(() => {
@@ -20,6 +21,7 @@ beforeAll(() => {
 afterAll(() => fs.rmSync(directory, { recursive: true, force: true }))
 
 const ask = (...args: ReadonlyArray<string>) => run(["acl", "test", ...args], { cwd: directory })
+const askInProcess = (...args: ReadonlyArray<string>) => runInProcess(["acl", "test", ...args])
 const good = ["--config", "good.toml"]
 
 describe("emqttd acl test", () => {
@@ -47,18 +49,18 @@ describe("emqttd acl test", () => {
     const port = typeof address === "object" && address !== null ? address.port : 0
     const service = ["--set", `auth_http.acl_req=http://127.0.0.1:${port}/acl`, "--set", "authorization.sources=http"]
     const asked = [...service, "--user", "bob", "--client", "c", "publish"]
-    const allowed = await ask(...asked, "a/b")
+    const allowed = await askInProcess(...asked, "a/b")
     assert.deepStrictEqual([allowed.stdout, allowed.stderr, allowed.code], ["allow: http\n", "", 0])
-    const denied = await ask(...asked, "a/c")
+    const denied = await askInProcess(...asked, "a/c")
     assert.deepStrictEqual([denied.stdout, denied.code], ["deny: http\n", 1])
     server.closeAllConnections()
     await new Promise((resolve) => server.close(resolve))
-    const away = await ask(...asked, "a/b")
+    const away = await askInProcess(...asked, "a/b")
     assert.deepStrictEqual([away.stdout, away.code], [
       `deny: http cannot answer (auth_http.acl_on_failure = "deny")\n`,
       1
     ])
-    const invalid = await ask("--set", "authorization.sources=http", "publish", "a")
+    const invalid = await askInProcess("--set", "authorization.sources=http", "publish", "a")
     assert.deepStrictEqual([invalid.code, invalid.stderr.includes("auth_http.acl_req: needed by")], [78, true])
   })
 
@@ -89,7 +91,7 @@ describe("emqttd acl test", () => {
     [["subscribe", "$share/g"], "expected a topic filter, got $share/g"],
     [["--address", "10.0.0.0/8", "publish", "a"], "--address: expected an IP address, got 10.0.0.0/8"]
   ])("%j is bad usage", async (args, line) => {
-    const { code, stderr, stdout } = await ask(...args)
+    const { code, stderr, stdout } = await askInProcess(...args)
     assert.deepStrictEqual([code, stdout, stderr], [2, "", `emqttd: ${line}\nTry 'emqttd --help'.\n`])
   })
 
@@ -98,7 +100,7 @@ describe("emqttd acl test", () => {
     ["authorization.sources=default:x"],
     ["authorization.sources=sql:x"]
   ])("%s is no source", async (setting) => {
-    const { code, stderr } = await ask("--set", setting, "publish", "a")
+    const { code, stderr } = await askInProcess("--set", setting, "publish", "a")
     assert.strictEqual(code, 2)
     assert.include(
       stderr,

@@ -7,6 +7,7 @@ import * as path from "node:path"
 import packageJson from "../../package.json" with { type: "json" }
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 
 let directory = ""
 beforeAll(() => {
@@ -43,14 +44,14 @@ describe("emqttd --help", () => {
   })
 
   it("every subcommand has its own", async () => {
-    const [check, dump] = await Promise.all([run(["check", "--help"]), run(["config", "dump", "-h"])])
+    const [check, dump] = await Promise.all([runInProcess(["check", "--help"]), runInProcess(["config", "dump", "-h"])])
     assert.deepStrictEqual([check.code, dump.code], [0, 0])
     assert.include(check.stdout, "emqttd check --config")
     assert.include(dump.stdout, "--json")
   })
 
   it("--version and -v", async () => {
-    const both = await Promise.all([run(["--version"]), run(["-v"])])
+    const both = await Promise.all([run(["--version"]), runInProcess(["-v"])])
     assert.deepStrictEqual(
       both.map(({ code, stdout }) => [code, stdout]),
       both.map(() => [0, `emqttd ${packageJson.version}\n`])
@@ -96,7 +97,7 @@ describe("bad usage: exit 2, a line that helps, nothing on stdout", () => {
 
 describe("a subcommand that is missing", () => {
   it.each([[["ctl", "clients"]], [["store"]]])("emqttd %j", async (args) => {
-    const { code, stderr, stdout } = await run(args, { cwd: directory })
+    const { code, stderr, stdout } = await runInProcess(args)
     assert.deepStrictEqual([code, stdout], [2, ""])
     assert.match(stderr, /^SUBCOMMANDS$/m)
     assert.isTrue(stderr.endsWith(`\nemqttd: ${args.join(" ")}: a subcommand is missing\n`), stderr)

@@ -9,6 +9,7 @@ import { freePort } from "../support/freePort.ts"
 import { ended, programAt, untilSocket } from "../support/serverProcess.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 
 const mosquitto = programAt("mosquitto")
 const mosquittoPasswd = programAt("mosquitto_passwd")
@@ -140,7 +141,7 @@ describe.skipIf(isMissing)("emqttd copy retained", () => {
       [["--from", "127.0.0.1", "--topic", "a/#/b"], 2, /--topic: expected a topic filter, got a\/#\/b$/]
     ]
     for (const [args, code, line] of cases) {
-      const ended = await copy(...args)
+      const ended = await runInProcess(["copy", "retained", "--data", at("data"), ...args])
       assert.strictEqual(ended.code, code, ended.stderr)
       assert.match(ended.stderr.trimEnd(), line)
       assert.lengthOf(ended.stderr.trimEnd().split("\n"), 1)

@@ -1,10 +1,11 @@
-// `emqttd ctl` as a process, against a broker as a process.
+// `emqttd ctl` against a broker as a process. Each command runs once as a process, and further cases run in this one.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 
 let directory = ""
 let broker: EmqttdProcess | undefined
@@ -21,6 +22,7 @@ afterAll(() => {
 })
 
 const ctl = (...args: ReadonlyArray<string>) => run(["ctl", ...args], { cwd: directory })
+const ask = (...args: ReadonlyArray<string>) => runInProcess(["ctl", ...args, "--data", path.join(directory, "node")])
 const connected = async (clientId: string): Promise<TestClient> =>
   (await TestClient.open(port, 5)).connect({ clientId })
 
@@ -58,7 +60,7 @@ describe("emqttd ctl", () => {
     const piped = await run(["ctl", "publish", "a/c", "--data", "node"], { cwd: directory, input: "piped" })
     assert.strictEqual(piped.code, 0, piped.stderr)
     await client.receive("publish", { topic: "a/c", payload: "piped" })
-    const refused = await ctl("publish", "a/#", "x", "--data", "node")
+    const refused = await ask("publish", "a/#", "x")
     assert.strictEqual(refused.code, 1)
     assert.match(refused.stderr, /wildcard/)
     client.drop()
@@ -80,7 +82,7 @@ describe("emqttd ctl", () => {
     const node = ["--data", "node"]
     const [events, nobody, trace, settings, level, diagnostics] = await Promise.all([
       ctl("events", "lost", ...node),
-      ctl("events", "nobody", ...node),
+      ask("events", "nobody"),
       ctl("trace", "client", "lost", "--seconds", "1", ...node),
       ctl("settings", "node.data_dir", ...node),
       ctl("log", "level", ...node),
@@ -101,7 +103,7 @@ describe("emqttd ctl", () => {
   it("users: added, listed, changed and deleted; the password comes from standard input", async () => {
     const asked = (input: string, ...args: ReadonlyArray<string>) =>
       run(["ctl", "users", ...args, "--data", "node"], { cwd: directory, input })
-    const users = (...args: ReadonlyArray<string>) => ctl("users", ...args, "--data", "node")
+    const users = (...args: ReadonlyArray<string>) => ask("users", ...args)
     assert.deepStrictEqual(await asked("pencil\n", "add", "bob"), {
       code: 0,
       stdout: "added: bob\n",
@@ -138,21 +140,21 @@ describe("emqttd ctl", () => {
 
   it("acl add without a topic is bad usage, and stops nobody", async () => {
     const [none, both] = await Promise.all([
-      ctl("acl", "add", "deny", "publish", "--data", "node"),
-      ctl("acl", "add", "deny", "publish", "a", "--every-topic", "--data", "node")
+      ask("acl", "add", "deny", "publish"),
+      ask("acl", "add", "deny", "publish", "a", "--every-topic")
     ])
     assert.deepStrictEqual([none.code, none.stderr], [
       2,
       "emqttd: the topics are missing. Add a topic filter, or --every-topic for all topics.\n"
     ])
     assert.strictEqual(both.code, 2)
-    assert.strictEqual((await ctl("acl", "list", "--data", "node")).stdout, "no rules\n")
+    assert.strictEqual((await ask("acl", "list")).stdout, "no rules\n")
   })
 
   it.each([["clients", "kick", ""], ["listeners", "stop", ""], ["users", "delete", ""], ["bans", "add", "client", ""]])(
     "%s %s with an empty name is bad usage",
     async (...args) => {
-      const { code, stderr } = await ctl(...args, "--data", "node")
+      const { code, stderr } = await ask(...args)
       assert.strictEqual(code, 2)
       assert.match(stderr, /is empty/)
     }
@@ -160,7 +162,7 @@ describe("emqttd ctl", () => {
 
   it("names that do not fit into a path get an answer of one line", async () => {
     const asked = [["users", "delete", ".."], ["keys", "delete", "."], ["keys", "add", ".."], ["clients", "kick", ".."]]
-    const answers = await Promise.all(asked.map((args) => ctl(...args, "--data", "node")))
+    const answers = await Promise.all(asked.map((args) => ask(...args)))
     assert.deepStrictEqual(answers.map(({ code, stderr }) => `${code} ${stderr}`), [
       "1 emqttd: there is no user ..\n",
       "1 emqttd: there is no key . in the store\n",
@@ -176,7 +178,7 @@ describe("emqttd ctl", () => {
     const first = await ctl("acl", "add", "deny", "pubsub", "--every-topic", "--data", "node")
     assert.deepStrictEqual(first, { code: 0, stdout: `added: rule 1. ${notAsked}\n`, stderr })
     const args = ["acl", "add", "allow", "publish", "a/%u/#", "b", "--user", "bob", "--address", "10.0.0.0/8"]
-    const second = await ctl(...args, "--before", "1", "--data", "node")
+    const second = await ask(...args, "--before", "1")
     assert.deepStrictEqual(second, { code: 0, stdout: `added: rule 2. ${notAsked}\n`, stderr })
     const list = await ctl("acl", "list", "--data", "node")
     assert.deepStrictEqual(list.stdout.split("\n"), [
@@ -190,7 +192,7 @@ describe("emqttd ctl", () => {
       broker?.stderr ?? "",
       /"access rule added" rule=built_in:2 by=ctl\n(?:.*\n)*.*"access rule removed" rule=built_in:2 by=ctl/
     )
-    assert.deepStrictEqual(await ctl("acl", "remove", "2", "--data", "node"), {
+    assert.deepStrictEqual(await ask("acl", "remove", "2"), {
       code: 1,
       stdout: "",
       stderr: "emqttd: there is no rule 2\n"
@@ -229,19 +231,19 @@ describe("emqttd ctl", () => {
     )
     assert.match(added.stdout, /^banned: client bad\/\+\\u001b, until 20\S+Z\n$/, added.stderr)
     await client.receive("disconnect", { reasonCode: 0x98 })
-    assert.strictEqual((await ctl("bans", "add", "address", "10.1.2.3/8", "--data", "node")).code, 0)
-    const list = await ctl("bans", "list", "--data", "node")
+    assert.strictEqual((await ask("bans", "add", "address", "10.1.2.3/8")).code, 0)
+    const list = await ask("bans", "list")
     assert.match(list.stdout, /^client +bad\/\+\\u001b +until \S+ +ctl +floods$/m)
     assert.match(list.stdout, /^address +10\.0\.0\.0\/8 +for ever +ctl$/m)
     const json = await ctl("bans", "list", "--limit", "1", "--data", "node", "--json")
     assert.deepInclude(JSON.parse(json.stdout), { total: 2 })
     for (const [kind, value] of [["client", "bad/+\u001b"], ["address", "10.0.0.0/8"]] as const) {
-      assert.strictEqual((await ctl("bans", "remove", kind, value, "--data", "node")).code, 0)
+      assert.strictEqual((await ask("bans", "remove", kind, value)).code, 0)
     }
     const [none, wrong, span] = await Promise.all([
-      ctl("bans", "remove", "client", "bad", "--data", "node"),
-      ctl("bans", "add", "address", "10.0.0", "--data", "node"),
-      ctl("bans", "add", "user", "eve", "--for", "soon", "--data", "node")
+      ask("bans", "remove", "client", "bad"),
+      ask("bans", "add", "address", "10.0.0"),
+      ask("bans", "add", "user", "eve", "--for", "soon")
     ])
     assert.deepStrictEqual([none.code, none.stderr], [1, "emqttd: no ban of client_id bad\n"])
     assert.deepStrictEqual([wrong.code, wrong.stderr], [1, 'emqttd: "10.0.0" is no address or network\n'])
@@ -275,7 +277,7 @@ describe("emqttd ctl", () => {
     fs.writeFileSync(path.join(directory, "nowhere.toml"), "[node]\ndata_dir = 5\n")
     const [file, flag] = await Promise.all([
       ctl("status", "--config", "nowhere.toml"),
-      ctl("status", "--data", "node", "--port", "many")
+      ask("status", "--port", "many")
     ])
     assert.strictEqual(file.code, 78)
     assert.match(file.stderr, /^nowhere\.toml:2: node\.data_dir: /)
@@ -286,7 +288,7 @@ describe("emqttd ctl", () => {
     fs.mkdirSync(path.join(directory, "empty"), { recursive: true })
     const [none, off] = await Promise.all([
       ctl("status", "--data", "empty"),
-      ctl("status", "--set", "admin.socket=")
+      runInProcess(["ctl", "status", "--set", "admin.socket="])
     ])
     assert.deepStrictEqual(none, {
       code: 69,

@@ -1,4 +1,4 @@
-// `emqttd ctl bridges` as a process: a broker with a bridge to another broker of this test.
+// `emqttd ctl bridges` against a broker process with a bridge to another broker of this test.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -7,6 +7,7 @@ import type { BridgesList, ListedBridge } from "../../src/manage/bridges/api.ts"
 import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 import { WorkerNode } from "./WorkerNode.ts"
 
 let directory = ""
@@ -36,7 +37,9 @@ const ctl = async (...args: ReadonlyArray<string>) => {
   return { code, stderr, stdout }
 }
 
-const shown = async (): Promise<ListedBridge> => JSON.parse((await ctl("bridges", "show", "cloud", "--json")).stdout)
+const ask = (...args: ReadonlyArray<string>) => runInProcess(["ctl", ...args, "--data", path.join(directory, "data")])
+
+const shown = async (): Promise<ListedBridge> => JSON.parse((await ask("bridges", "show", "cloud", "--json")).stdout)
 
 describe("emqttd ctl bridges", () => {
   it("list and show say in words how the bridge is", async () => {
@@ -55,7 +58,7 @@ describe("emqttd ctl bridges", () => {
     const stopped = await ctl("bridges", "stop", "cloud")
     assert.deepStrictEqual([stopped.code, stopped.stdout], [0, "stopped: cloud\n"], stopped.stderr)
     await eventually("the bridge is stopped", async () => (await shown()).state === "stopped")
-    assert.strictEqual((await ctl("publish", "sensors/a", "later", "--qos", "1")).code, 0)
+    assert.strictEqual((await ask("publish", "sensors/a", "later", "--qos", "1")).code, 0)
     await eventually("a message waits", async () => (await shown()).queued_messages === 1)
     const { stdout } = await ctl("bridges", "show", "cloud")
     assert.match(stdout, /^state +stopped: an operator stopped it$/m)
@@ -67,11 +70,11 @@ describe("emqttd ctl bridges", () => {
 
   it("refuses a name that the settings do not have", async () => {
     for (const command of ["show", "start", "stop"]) {
-      const { code, stderr } = await ctl("bridges", command, "cluod")
+      const { code, stderr } = await ask("bridges", command, "cluod")
       assert.strictEqual(code, 1)
       assert.match(stderr, /no bridge cluod/)
     }
-    const { stdout } = await ctl("bridges", "list", "--json")
+    const { stdout } = await ask("bridges", "list", "--json")
     assert.deepStrictEqual((JSON.parse(stdout) as BridgesList).bridges.map(({ name }) => name), ["cloud"])
   })
 
@@ -79,16 +82,16 @@ describe("emqttd ctl bridges", () => {
     const node = `other@127.0.0.1:${peer?.broker.addresses[0]?.port}`
     const reader = await peer?.connect(5)
     await reader?.subscribe("abc/#", 2)
-    const made = await ctl("bridges", "start", node, "hall/#", "qos=2,prefix=abc/,suffix=/yxz,queue=1000")
+    const made = await ask("bridges", "start", node, "hall/#", "qos=2,prefix=abc/,suffix=/yxz,queue=1000")
     assert.deepStrictEqual([made.code, made.stdout], [0, "bridge is started.\n"], made.stderr)
-    assert.strictEqual((await ctl("publish", "hall/lamp", "on", "--qos", "2")).code, 0)
+    assert.strictEqual((await ask("publish", "hall/lamp", "on", "--qos", "2")).code, 0)
     const received = await reader?.receive("publish", { topic: "abc/hall/lamp/yxz", payload: "on", qos: 2 })
     if (received !== undefined) await reader?.acknowledge(received)
-    assert.match((await ctl("bridges", "list")).stdout, /^hall-to-127-0-0-1-\d+-[\da-f]{6} +mqtt:\/\/127\.0\.0\.1:/m)
-    const removed = await ctl("bridges", "stop", node, "hall/#")
+    assert.match((await ask("bridges", "list")).stdout, /^hall-to-127-0-0-1-\d+-[\da-f]{6} +mqtt:\/\/127\.0\.0\.1:/m)
+    const removed = await ask("bridges", "stop", node, "hall/#")
     assert.deepStrictEqual([removed.code, removed.stdout], [0, "bridge is stopped.\n"], removed.stderr)
-    assert.notMatch((await ctl("bridges", "list")).stdout, /hall/)
-    assert.strictEqual((await ctl("bridges", "stop", node, "hall/#")).code, 1)
+    assert.notMatch((await ask("bridges", "list")).stdout, /hall/)
+    assert.strictEqual((await ask("bridges", "stop", node, "hall/#")).code, 1)
   })
 
   it("start NODE TOPIC refuses what cannot work, and says why", async () => {
@@ -100,11 +103,11 @@ describe("emqttd ctl bridges", () => {
       [1, /a prefix cannot contain/, "127.0.0.1:1", "a", "prefix=+"]
     ]
     for (const [code, message, ...args] of refused) {
-      const ended = await ctl("bridges", "start", ...args)
+      const ended = await ask("bridges", "start", ...args)
       assert.strictEqual(ended.code, code, ended.stderr)
       assert.match(ended.stderr, message)
     }
-    assert.match((await ctl("bridges", "options")).stdout, /^  qos=2,prefix=abc\/,suffix=\/yxz,queue=1000$/m)
+    assert.match((await ask("bridges", "options")).stdout, /^  qos=2,prefix=abc\/,suffix=\/yxz,queue=1000$/m)
   })
 })
 
@@ -118,7 +121,7 @@ describe("a bridge of a node with workers", () => {
       `bridges.cloud.topics=[{"filter": "sensors/#"}]`
     )
     const bridges = async (): Promise<BridgesList["bridges"]> =>
-      JSON.parse((await node.ctl("bridges", "list", "--json")).stdout).bridges
+      JSON.parse((await node.ctlInProcess("bridges", "list", "--json")).stdout).bridges
     const isAll = (state: string) => async () => {
       const all = await bridges()
       return all.length === 1 && all[0]?.state === state
@@ -126,10 +129,10 @@ describe("a bridge of a node with workers", () => {
     try {
       await eventually("one worker is connected", isAll("connected"))
       assert.strictEqual(far.broker.connections, 1)
-      assert.strictEqual((await node.ctl("bridges", "stop", "cloud")).code, 0)
+      assert.strictEqual((await node.ctlInProcess("bridges", "stop", "cloud")).code, 0)
       await eventually("the bridge is stopped", isAll("stopped"))
       await eventually("the peer has no client", () => far.broker.connections === 0)
-      assert.strictEqual((await node.ctl("bridges", "start", "cloud")).code, 0)
+      assert.strictEqual((await node.ctlInProcess("bridges", "start", "cloud")).code, 0)
       await eventually("it is connected again", isAll("connected"))
     } finally {
       node.close()

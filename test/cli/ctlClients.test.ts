@@ -1,9 +1,10 @@
-// `emqttd ctl` for clients, sessions, subscriptions, topics and retained messages, as processes against a real broker.
+// `emqttd ctl` for clients, sessions, subscriptions, topics and retained messages, against a real broker.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as path from "node:path"
 import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 
 let inner: InnerBroker
 beforeAll(async () => {
@@ -15,13 +16,15 @@ const ctl = (...args: ReadonlyArray<string>) => {
   const { dataDir } = inner.broker.services.settings.node
   return run(["ctl", ...args, "--socket", path.join(dataDir, "emqttd.sock")], { cwd: dataDir })
 }
+const ask = (...args: ReadonlyArray<string>) =>
+  runInProcess(["ctl", ...args, "--data", inner.broker.services.settings.node.dataDir])
 
 describe("emqttd ctl", () => {
   it("clients and sessions: lists in pages, one client, the end of a session", async () => {
     await inner.connect(5, { clientId: "a\u001b[31m" })
     await inner.connect(5, { clientId: "b", properties: { sessionExpiryInterval: 60 } })
     const [first, shown, sessions] = await Promise.all([
-      ctl("clients", "list", "--limit", "1", "--sort", "connected_at"),
+      ask("clients", "list", "--limit", "1", "--sort", "connected_at"),
       ctl("clients", "show", "a\u001b[31m"),
       ctl("sessions", "list", "--json", "--prefix", "b")
     ])
@@ -30,9 +33,9 @@ describe("emqttd ctl", () => {
     assert.match(shown.stdout, /^session +ends with the connection$/m)
     assert.deepInclude(JSON.parse(sessions.stdout).sessions[0], { client_id: "b", expiry_seconds: 60 })
     const [second, ended, nobody] = await Promise.all([
-      ctl("clients", "list", "--limit", "1", "--sort", "connected_at", "--after", cursor, "--json"),
+      ask("clients", "list", "--limit", "1", "--sort", "connected_at", "--after", cursor, "--json"),
       ctl("sessions", "delete", "a\u001b[31m"),
-      ctl("clients", "show", "nobody")
+      ask("clients", "show", "nobody")
     ])
     assert.deepStrictEqual(JSON.parse(second.stdout).clients.map(({ client_id }: { client_id: string }) => client_id), [
       "b"
@@ -45,7 +48,7 @@ describe("emqttd ctl", () => {
   it("clients show says why a client without a session is gone", async () => {
     await (await inner.connect(5, { clientId: "gone" })).disconnect()
     await eventually("its session has ended", () => inner.broker.sessions.get("gone") === undefined)
-    const { code, stdout } = await ctl("clients", "show", "gone")
+    const { code, stdout } = await ask("clients", "show", "gone")
     assert.strictEqual(code, 0)
     assert.match(stdout, /^session +none\n[^]*the client sent DISCONNECT/m)
   })
@@ -59,7 +62,7 @@ describe("emqttd ctl", () => {
       ctl("subscriptions", "list", "--client", "s1"),
       ctl("topics", "match", "home/x"),
       ctl("retained", "show", "old/1"),
-      ctl("retained", "delete", "--filter", "old/#")
+      ask("retained", "delete", "--filter", "old/#")
     ])
     assert.match(subscriptions.stdout, /^s1 +home\/\+ +1$/m)
     assert.match(match.stdout, /^s1 +yes +home\/\+ +1 +-$/m)

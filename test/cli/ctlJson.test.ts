@@ -4,6 +4,7 @@ import { readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { startBroker } from "../../scripts/dashboard/startBroker.ts"
 import { run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 
 let broker
 beforeAll(async () => {
@@ -11,8 +12,11 @@ beforeAll(async () => {
 })
 afterAll(() => broker.stop())
 
-const ctl = (words: string) =>
-  run(["ctl", ...words.replace("URL", broker.url).split(" "), "--json", "--data", "data"], { cwd: broker.folder })
+const argsOf = (
+  words: string
+) => ["ctl", ...words.replace("URL", broker.url).split(" "), "--json", "--data", join(broker.folder, "data")]
+const ctl = (words: string) => runInProcess(argsOf(words))
+const asProcess = (words: string) => run(argsOf(words), { cwd: broker.folder })
 
 it.each([
   ["clients kick nobody", 1, "NotFound", /nobody/],
@@ -31,7 +35,7 @@ it.each([
 
 it("keys come in pages", async () => {
   for (const name of ["c", "a"]) await broker.api("POST", "keys", { name })
-  const first = JSON.parse((await ctl("keys list --limit 2")).stdout)
+  const first = JSON.parse((await asProcess("keys list --limit 2")).stdout)
   assert.deepStrictEqual(first.keys.map(({ from, name }) => [name, from]), [["a", "store"], ["backend", "file"]])
   const { keys, next, total } = await broker.api("GET", `keys?after=${first.next}`)
   assert.deepStrictEqual([keys.map(({ name }) => name), next, total], [["c"], null, 3])
@@ -61,10 +65,10 @@ it("diagnostics writes a new file that only its user can read, and follows no li
   const [other, report] = [join(broker.folder, "other"), join(broker.folder, "emqttd-diagnostics.json")]
   writeFileSync(other, "precious")
   symlinkSync(other, report)
-  const { code, stderr } = await ctl("diagnostics")
+  const { code, stderr } = await asProcess("diagnostics")
   assert.strictEqual(readFileSync(other, "utf8"), "precious")
   assert.strictEqual(code, 74)
   assert.include(JSON.parse(stderr).message, "it exists already")
-  assert.strictEqual((await ctl("diagnostics new.json")).code, 0)
+  assert.strictEqual((await asProcess("diagnostics new.json")).code, 0)
   assert.strictEqual(statSync(join(broker.folder, "new.json")).mode & 0o777, 0o600)
 })

@@ -17,10 +17,9 @@ it("shows each filter on one page, with the subscribers of all workers", { timeo
   for (const client of clients) for (const filter of filters) await client.subscribe(filter, 0)
   const [a, b, c] = filters.map((filter) => row(filter, clients.length))
   for (const [order, pages] of [["asc", [[a, b], [c]]], ["desc", [[c, b], [a]]]] as const) {
-    const page = async (...more: ReadonlyArray<string>) =>
-      JSON.parse((await node.ctl("topics", "list", "--limit", "2", "--order", order, "--json", ...more)).stdout)
-    const first = await page()
-    const second = await page("--after", first.next)
+    const list = ["topics", "list", "--limit", "2", "--order", order, "--json"]
+    const first = JSON.parse((await node.ctl(...list)).stdout)
+    const second = JSON.parse((await node.ctlInProcess(...list, "--after", first.next)).stdout)
     expect([first.topics, second.topics]).toEqual(pages)
     expect(second.next).toBeNull()
   }

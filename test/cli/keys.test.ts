@@ -5,6 +5,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 
 it("the command that keys add prints works for each role", async () => {
   const data = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-keys-"))
@@ -15,7 +16,8 @@ it("the command that keys add prints works for each role", async () => {
     await broker.told(/is ready/)
     const roles = [["viewer"], ["administrator"], ["publisher"], ["publisher", "--topic", "it's/+/#"]]
     for (const [index, role] of roles.entries()) {
-      const { stdout } = await run(["ctl", "keys", "add", `key-${index}`, "--role", ...role, "--data", data])
+      const args = ["ctl", "keys", "add", `key-${index}`, "--role", ...role, "--data", data]
+      const { stdout } = await (index === 0 ? run : runInProcess)(args)
       const [, command = ""] = /^ {2}(curl .*)$/m.exec(stdout) ?? []
       assert.include(command, `${url}/api/v1/`)
       const tried = spawnSync("sh", ["-c", command.replace("curl", "curl -sSf --noproxy '*'")], { encoding: "utf8" })

@@ -7,6 +7,7 @@ import * as path from "node:path"
 import { freePort } from "../support/freePort.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 import { WorkerNode } from "./WorkerNode.ts"
 import released from "./releasedAnswers.json" with { type: "json" }
 
@@ -48,7 +49,9 @@ const keepFields = (commands: Readonly<Record<string, Fields>>, ctl: (command: s
 }
 
 const ctlOf = (data: string) => async (line: string): Promise<string> => {
-  const { stderr, stdout } = await run(["ctl", ...line.split(" "), "--json", "--data", data], { input: "secret\n" })
+  const args = ["ctl", ...line.split(" "), "--json", "--data", data]
+  const readsPassword = /^users (?:add|password) /.test(line)
+  const { stderr, stdout } = await (readsPassword ? run(args, { input: "secret\n" }) : runInProcess(args))
   assert.notStrictEqual(stdout, "", `${line}: ${stderr}`)
   return stdout
 }

@@ -9,6 +9,7 @@ import { bytes, changes, delivery, message, session, subscription } from "../sto
 import { type SqliteFolder, sqliteFolder } from "../store/sqliteFolder.ts"
 import { skipUnless } from "../support/applicable.ts"
 import { run } from "./EmqttdProcess.ts"
+import { runInProcess } from "./runInProcess.ts"
 
 const filled = Effect.gen(function* () {
   const folder = yield* sqliteFolder
@@ -27,8 +28,11 @@ const filled = Effect.gen(function* () {
   return folder
 })
 
-const store = ({ directory }: SqliteFolder, ...args: ReadonlyArray<string>) =>
-  Effect.promise(() => run(["store", ...args, "--data", directory]))
+const storeBy = (runner: typeof runInProcess) => ({ directory }: SqliteFolder, ...args: ReadonlyArray<string>) =>
+  Effect.promise(() => runner(["store", ...args, "--data", directory]))
+const store = storeBy(run)
+/** For set-up and further cases. Each job also runs as a process, and always while the test has the store open. */
+const storeInProcess = storeBy(runInProcess)
 
 describe("emqttd store", () => {
   it.live("check and stats, also while the store is in use", () =>
@@ -92,14 +96,14 @@ describe("emqttd store", () => {
     Effect.gen(function* () {
       const folder = yield* filled
       const [copy, file] = ["copy.sqlite", "store.sqlite"].map((name) => path.join(folder.directory, name))
-      assert.strictEqual((yield* store(folder, "backup", copy)).code, 0)
+      assert.strictEqual((yield* storeInProcess(folder, "backup", copy)).code, 0)
       const log = yield* Effect.scoped(Effect.gen(function* () {
         yield* (yield* folder.open()).commit(changes({ sessionsEnded: [1, 2] }), 2)
         return fs.readFileSync(`${file}-wal`)
       }))
       fs.rmSync(file)
       fs.writeFileSync(`${file}-wal`, log)
-      assert.strictEqual((yield* store(folder, "restore", copy)).code, 0)
+      assert.strictEqual((yield* storeInProcess(folder, "restore", copy)).code, 0)
       assert.isFalse(fs.existsSync(`${file}-wal`))
       assert.strictEqual((yield* (yield* folder.open()).stats).deliveries, 2)
     }).pipe(Effect.scoped))
@@ -108,13 +112,13 @@ describe("emqttd store", () => {
     Effect.gen(function* () {
       const folder = yield* filled
       const copy = path.join(folder.directory, "copy.sqlite")
-      assert.strictEqual((yield* store(folder, "backup", copy)).code, 0)
+      assert.strictEqual((yield* storeInProcess(folder, "backup", copy)).code, 0)
       // The former store cannot get its new name.
       fs.mkdirSync(path.join(folder.directory, "store.sqlite.replaced-now"))
       const settings = { ...defaultSettings, node: { ...defaultSettings.node, dataDir: folder.directory } }
       yield* Effect.flip(restoreBackup(settings, copy, "now", () => {}))
       assert.include((yield* Effect.flip(Effect.scoped(folder.open()))).message, "a restore was interrupted")
-      assert.strictEqual((yield* store(folder, "restore", copy)).code, 0)
+      assert.strictEqual((yield* storeInProcess(folder, "restore", copy)).code, 0)
       assert.strictEqual((yield* (yield* folder.open()).stats).deliveries, 2)
     }).pipe(Effect.scoped))
 
@@ -125,19 +129,19 @@ describe("emqttd store", () => {
       const folder = yield* filled
       const copy = path.join(folder.directory, "copy.sqlite")
       const lines = path.join(folder.directory, "store.ndjson")
-      assert.strictEqual((yield* store(folder, "backup", copy)).code, 0)
-      assert.strictEqual((yield* store(folder, "export", lines)).code, 0)
+      assert.strictEqual((yield* storeInProcess(folder, "backup", copy)).code, 0)
+      assert.strictEqual((yield* storeInProcess(folder, "export", lines)).code, 0)
       const file = path.join(folder.directory, "store.sqlite")
       fs.chownSync(folder.directory, service, group)
       fs.chownSync(file, service, group)
       fs.chmodSync(file, 0o640)
-      assert.strictEqual((yield* store(folder, "restore", copy)).code, 0)
+      assert.strictEqual((yield* storeInProcess(folder, "restore", copy)).code, 0)
       const { gid, mode, uid } = fs.statSync(file)
       assert.deepStrictEqual([uid, gid, mode & 0o777], [service, group, 0o640])
       for (const name of folder.names().filter((name) => name.startsWith("store.sqlite"))) {
         fs.rmSync(path.join(folder.directory, name))
       }
-      assert.strictEqual((yield* store(folder, "import", lines)).code, 0)
+      assert.strictEqual((yield* storeInProcess(folder, "import", lines)).code, 0)
       for (const name of folder.names().filter((name) => name.startsWith("store.sqlite"))) {
         assert.strictEqual(fs.statSync(path.join(folder.directory, name)).uid, service, name)
       }
@@ -155,7 +159,7 @@ describe("emqttd store", () => {
         )
       }))
       const copy = path.join(folder.directory, "copy.sqlite")
-      assert.strictEqual((yield* store(folder, "backup", copy)).code, 0)
+      assert.strictEqual((yield* storeInProcess(folder, "backup", copy)).code, 0)
       const before = folder.names()
       // No file may grow beyond 64 KiB.
       const within = ["sh", "-c", `trap "" XFSZ; ulimit -f 128; exec "$@"`, "sh"]
@@ -171,7 +175,7 @@ describe("emqttd store", () => {
       const folder = yield* filled
       const copy = path.join(folder.directory, "copy.sqlite")
       fs.writeFileSync(copy, "not a database at all, but long enough to be looked at".repeat(100))
-      const { code, stderr } = yield* store(folder, "restore", copy)
+      const { code, stderr } = yield* storeInProcess(folder, "restore", copy)
       assert.strictEqual(code, 74)
       assert.match(stderr, /the file is damaged/)
       assert.strictEqual((yield* (yield* folder.open()).stats).deliveries, 2)
@@ -183,7 +187,7 @@ describe("emqttd store", () => {
       const to = yield* sqliteFolder
       const file = path.join(to.directory, "store.ndjson")
       const written = yield* store(from, "export", file)
-      const twice = yield* store(from, "export", file)
+      const twice = yield* storeInProcess(from, "export", file)
       assert.deepStrictEqual([twice.code, twice.stderr], [
         74,
         `emqttd: cannot create ${file}: it exists already\n`
@@ -192,28 +196,29 @@ describe("emqttd store", () => {
       assert.lengthOf(fs.readFileSync(file, "utf8").split("\n"), 1 + 5 + 1)
       const read = yield* store(to, "import", file)
       assert.deepStrictEqual([read.code, read.stderr], [0, ""])
+      const { stdout } = yield* store(to, "export")
       assert.strictEqual(
-        (yield* store(to, "export")).stdout,
+        stdout,
         fs.readFileSync(file, "utf8").replace(
           /"committed_at":\d+/,
-          /"committed_at":\d+/.exec((yield* store(to, "export")).stdout)?.[0] ?? ""
+          /"committed_at":\d+/.exec(stdout)?.[0] ?? ""
         )
       )
-      assert.strictEqual((yield* store(to, "import", file)).code, 74)
+      assert.strictEqual((yield* storeInProcess(to, "import", file)).code, 74)
     }).pipe(Effect.scoped))
 
   it.live("where there is nothing, and where nothing is kept", () =>
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
       for (const job of ["check", "stats", "export"]) {
-        const { code, stderr } = yield* store(folder, job)
+        const { code, stderr } = yield* storeInProcess(folder, job)
         assert.strictEqual(code, 74)
         assert.match(stderr, /^emqttd: .*store\.sqlite: there is no store\n$/)
       }
-      const memory = yield* store(folder, "check", "--set", "store.engine=memory")
+      const memory = yield* storeInProcess(folder, "check", "--set", "store.engine=memory")
       assert.strictEqual(memory.code, 2)
       assert.match(memory.stderr, /there is no store: with these values/)
-      const postgres = yield* store(folder, "backup", "x", "--set", "store.engine=postgres")
+      const postgres = yield* storeInProcess(folder, "backup", "x", "--set", "store.engine=postgres")
       assert.strictEqual(postgres.code, 2)
       assert.match(postgres.stderr, /pg_dump/)
     }).pipe(Effect.scoped))

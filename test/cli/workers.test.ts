@@ -125,7 +125,10 @@ describe("workers", { timeout: 300_000 }, () => {
     expect(changed).toMatchObject({ code: 0, stdout: "password changed: bob\n" })
     for (const client of all) await client.receive("disconnect", { reasonCode: 0x98 })
     const again = await node.spread((id) => node.connect(id, { username: "bob", password: Buffer.from("open") }))
-    expect(await node.ctlInProcess("users", "delete", "bob", "--kick")).toMatchObject({ code: 0, stdout: "deleted: bob\n" })
+    expect(await node.ctlInProcess("users", "delete", "bob", "--kick")).toMatchObject({
+      code: 0,
+      stdout: "deleted: bob\n"
+    })
     for (const client of again) await client.receive("disconnect", { reasonCode: 0x98 })
     expect(await node.ctlInProcess("users", "delete", "bob", "--kick")).toMatchObject({ code: 1 })
   })

@@ -1,5 +1,6 @@
 // A cluster under load whose nodes are killed, stopped and restarted while clients move. It also checks the healed
 // cluster. Invariants: a client opens one connection at a time. The seed decides all choices of the test.
+import { setTimeout as delay } from "node:timers/promises"
 import { type Publisher, RetainedUpdater, type Subscriber } from "../crash/clients.ts"
 import { MiniClient } from "../crash/MiniClient.ts"
 import type { ClusterNode } from "./ClusterNode.ts"
@@ -8,6 +9,7 @@ import { ClusterRun, enough } from "./ClusterRun.ts"
 type Roamer = Publisher | Subscriber
 
 const attempts = 20
+const patienceMillis = 60_000
 
 /** The fields of the cluster status that the checks use. */
 interface Status {
@@ -140,7 +142,7 @@ export class ChaosRun extends ClusterRun {
     this.away.add(node.name)
     this.tell(`${leaves ? "leave" : "stop"} ${node.name}`)
     if (leaves) {
-      const left = node.ctl("cluster", "leave")
+      const left = node.ctlInProcess("cluster", "leave")
       await this.evacuate(node)
       const { code, stderr } = await left
       if (code !== 0) throw new Error(stderr)
@@ -151,22 +153,22 @@ export class ChaosRun extends ClusterRun {
     await this.start(node)
   }
 
-  /** Returns the differences and the unfinished work of the nodes. It asks up to 40 times, until there are none. */
+  /** Returns the differences and the unfinished work of the nodes. It asks again until there are none. */
   async disagreements(wanted: { readonly sessions: number; readonly connections: number }): Promise<object> {
-    let found: object = {}
-    for (let round = 0; round < 40; round++) {
-      found = await this.disagreement(wanted)
-      if (Object.keys(found).length === 0) break
+    for (const deadline = performance.now() + patienceMillis;; await delay(200)) {
+      const found = await this.disagreement(wanted)
+      if (Object.keys(found).length === 0 || performance.now() > deadline) return found
     }
-    return found
   }
 
   protected async disagreement(wanted: { readonly sessions: number; readonly connections: number }): Promise<object> {
     const asked = await Promise.all(
-      this.nodes.map(async (node) => JSON.parse((await node.ctl("cluster", "status", "--json")).stdout) as Status)
+      this.nodes.map(async (node) =>
+        JSON.parse((await node.ctlInProcess("cluster", "status", "--json")).stdout) as Status
+      )
     )
     const counts = await Promise.all(
-      this.nodes.map(async (node) => JSON.parse((await node.ctl("status", "--json")).stdout) as Counts)
+      this.nodes.map(async (node) => JSON.parse((await node.ctlInProcess("status", "--json")).stdout) as Counts)
     )
     const found: Record<string, unknown> = {}
     for (const { name } of this.nodes) {
@@ -212,10 +214,10 @@ export class ChaosRun extends ClusterRun {
   async portrait(): Promise<string> {
     const lines = [...this.told, ...this.clients.map((one) => this.shown(one))]
     for (const node of this.nodes) {
-      const counters: object = JSON.parse((await node.ctl("counters", "--json")).stdout || "{}")
+      const counters: object = JSON.parse((await node.ctlInProcess("counters", "--json")).stdout || "{}")
       lines.push(
         `${node.name} ${node.process.stderr.length} bytes of log`,
-        (await node.ctl("clients", "list")).stdout,
+        (await node.ctlInProcess("clients", "list")).stdout,
         JSON.stringify(Object.fromEntries(Object.entries(counters).filter(([, value]) => value !== 0)))
       )
     }

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { Door } from "../crash/MiniClient.ts"
 import { EmqttdProcess, type Ended, run } from "../cli/EmqttdProcess.ts"
+import { runInProcess } from "../cli/runInProcess.ts"
 import { eventually } from "../support/eventually.ts"
 
 /** Where a node runs, if it is not to share this machine's network. */
@@ -105,7 +106,7 @@ export class ClusterNode {
   /** Waits until it has the present routes of that node. A SUBACK does not wait for other nodes. */
   async knowsRoutesOf(other: ClusterNode): Promise<void> {
     const digestAt = async (node: ClusterNode): Promise<string | undefined> => {
-      const { members } = JSON.parse((await node.ctl("cluster", "status", "--json")).stdout)
+      const { members } = JSON.parse((await node.ctlInProcess("cluster", "status", "--json")).stdout)
       return members.find(({ name }: { name: string }) => name === other.name)?.routes_digest
     }
     const own = await digestAt(other)
@@ -118,6 +119,10 @@ export class ClusterNode {
 
   ctl(...args: ReadonlyArray<string>): Promise<Ended> {
     return run(["ctl", ...args, "--data", this.data])
+  }
+
+  ctlInProcess(...args: ReadonlyArray<string>): Promise<Ended> {
+    return runInProcess(["ctl", ...args, "--data", this.data])
   }
 
   async kill(): Promise<void> {

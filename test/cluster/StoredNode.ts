@@ -4,7 +4,8 @@ import { assert } from "@effect/vitest"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { EmqttdProcess, type Ended, run } from "../cli/EmqttdProcess.ts"
+import { EmqttdProcess, type Ended } from "../cli/EmqttdProcess.ts"
+import { runInProcess } from "../cli/runInProcess.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
 import { TestClient } from "../support/TestClient.ts"
@@ -51,8 +52,9 @@ export class StoredNode implements Disposable {
     await this.running?.ended
   }
 
+  /** Runs the command in the process of the test. */
   run(...command: ReadonlyArray<string>): Promise<Ended> {
-    return run([...command, "--data", this.data, ...this.args])
+    return runInProcess([...command, "--data", this.data, ...this.args])
   }
 
   /** Returns the output of a command that has to succeed. */

@@ -6,18 +6,20 @@ import { readMemberStores } from "../../src/store/postgres/MemberStores.ts"
 import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { noChanges } from "../../src/store/Engine.ts"
 import { exportStore } from "../../src/store/transfer/exportStore.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { importStore } from "../support/importStore.ts"
 import { Publisher, Subscriber } from "../crash/clients.ts"
 import { PostgresPlace } from "../store/places.ts"
 import { eventually } from "../support/eventually.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
 import { enough } from "./ClusterRun.ts"
 
-let server: PostgresServer
+let shared: PostgresDatabase
 const farms: Array<NodeFarm> = []
 const former = process.env["FORMER"]
+const withFormer = onlyIf(former !== undefined)
 
 const publish = async (publisher: Publisher, count: number) => {
   for (let sent = 1; sent <= count; sent++) {
@@ -31,7 +33,7 @@ const publish = async (publisher: Publisher, count: number) => {
  * Nodes that know each other's stores. The last one has the session of the absent subscriber. A name such as "old b"
  * starts the node b with the former release.
  */
-const cluster = async (test: string, names: ReadonlyArray<string>, adoptAfter = "1s", database = server) => {
+const cluster = async (test: string, names: ReadonlyArray<string>, adoptAfter = "1s", database = shared) => {
   const farm = new NodeFarm()
   farms.push(farm)
   const start = (title: string, ...more: ReadonlyArray<string>) => {
@@ -48,7 +50,7 @@ const cluster = async (test: string, names: ReadonlyArray<string>, adoptAfter = 
   const nodes: Array<ClusterNode> = []
   for (const name of names) nodes.push(await start(name, ...nodes.flatMap(({ address }) => ["--cluster", address])))
   for (const { name } of nodes) {
-    const reader = openPostgresReader(server.url(`${test}_${name.replace("@test", "")}`))
+    const reader = openPostgresReader(shared.url(`${test}_${name.replace("@test", "")}`))
     const known = Effect.scoped(Effect.flatMap(reader, readMemberStores))
     await eventually("the stores are known", async () => (await Effect.runPromise(known)).size === names.length)
   }
@@ -58,7 +60,7 @@ const cluster = async (test: string, names: ReadonlyArray<string>, adoptAfter = 
   subscriber.client.drop()
   for (const node of nodes) {
     await eventually("the subscription is known", async () => {
-      const { members } = JSON.parse((await node.ctl("cluster", "status", "--json")).stdout)
+      const { members } = JSON.parse((await node.ctlInProcess("cluster", "status", "--json")).stdout)
       return members.find(({ name }) => name === nodes.at(-1).name).routes > 0
     })
   }
@@ -85,7 +87,7 @@ const rewriteInFormat2 = Effect.fnUntraced(function* (place: PostgresPlace) {
         exportStore(reader, (some) => Effect.sync(() => lines.push(...some.map((line) => JSON.stringify(line)))))
     )
   )
-  server.query(`DROP SCHEMA ${place.schema} CASCADE`)
+  shared.query(`DROP SCHEMA ${place.schema} CASCADE`)
   yield* importStore(yield* place.emptyFormat2(), lines, Date.now())
 }, Effect.scoped)
 
@@ -110,10 +112,9 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
   `adoption ${missingPostgres ?? ""}`,
   { timeout: 240_000 },
   () => {
-    beforeAll(() => void (server = PostgresServer.start()))
+    beforeAll(() => void (shared = PostgresDatabase.create()))
     afterAll(() => {
       for (const farm of farms) farm.close()
-      server.stop()
     })
 
     it("the session of a killed node gets the messages from before, during and after the adoption", async () => {
@@ -121,7 +122,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       const publisher = new Publisher("sensor", 2)
       await publisher.connect(a.door)
       await publish(publisher, 100)
-      assert.strictEqual((await b.ctl("publish", "$delayed/3600/later", "kept", "--qos", "1")).code, 0)
+      assert.strictEqual((await b.ctlInProcess("publish", "$delayed/3600/later", "kept", "--qos", "1")).code, 0)
       await b.kill()
       publisher.running = true
       publisher.fill()
@@ -130,8 +131,8 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await publisher.idle()
       await publish(publisher, 100)
       await getsAll(subscriber, a, publisher)
-      assert.strictEqual(await sessionsIn(new PostgresPlace(server, "killed_b")), 0)
-      assert.strictEqual(JSON.parse((await a.ctl("delayed", "list", "later", "--json")).stdout).total, 1)
+      assert.strictEqual(await sessionsIn(new PostgresPlace(shared, "killed_b")), 0)
+      assert.strictEqual(JSON.parse((await a.ctlInProcess("delayed", "list", "later", "--json")).stdout).total, 1)
 
       const back = await start("b", "--cluster", a.address)
       await back.linkedTo("a@test")
@@ -139,7 +140,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await getsAll(subscriber, back, publisher)
     })
 
-    const losesItsStore = async (test: string, database = server) => {
+    const losesItsStore = async (test: string, database = shared) => {
       const { nodes: [a, b], subscriber } = await cluster(test, ["a", "b"], "1s", database)
       const publisher = new Publisher("sensor", 2)
       await publisher.connect(a.door)
@@ -156,7 +157,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
     it("a frozen node loses its store, and ends with code 74 when it runs again", () => losesItsStore("frozen"))
 
     it.skipIf(missingPgBouncer !== undefined)("a frozen node also loses its store behind a pooler", async () => {
-      const pooler = await PgBouncer.start(server.url("pooled"))
+      const pooler = await PgBouncer.start(shared.url("pooled"))
       await losesItsStore("pooled", pooler).finally(() => pooler.stop())
     })
 
@@ -180,10 +181,10 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await publish(publisher, 100)
       await b.kill()
       await publish(publisher, 100)
-      const place = new PostgresPlace(server, `${test}_b`)
+      const place = new PostgresPlace(shared, `${test}_b`)
       if (place.version > 2) await Effect.runPromise(rewriteInFormat2(place))
       await a.kill()
-      const own = new PostgresPlace(server, `${test}_a`)
+      const own = new PostgresPlace(shared, `${test}_a`)
       await interruptAdoption(own, () => start(names.first, ...adoptsAtOnce))
       assert.isAbove(place.count("delivery"), 0)
       if (names.finisher === "old a") await Effect.runPromise(rewriteInFormat2(own))
@@ -204,31 +205,34 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
     it("a store of format 2 is adopted in spite of a kill, and keeps its format", () =>
       finishesAdoption("format2", { first: "a", dead: "b", finisher: "a" }))
 
-    it.runIf(former !== undefined)(
+    it(
       "a new node adopts an old one, which then starts again",
+      withFormer,
       () => finishesAdoption("new_old", { first: "a", dead: "old b", finisher: "a" })
     )
 
-    it.runIf(former !== undefined)(
+    it(
       "a new node finishes the adoption that an old one has begun",
+      withFormer,
       () => finishesAdoption("old_new", { first: "old a", dead: "old b", finisher: "a" })
     )
 
-    it.runIf(former !== undefined)(
+    it(
       "an old node finishes the adoption that a new one has begun",
+      withFormer,
       () => finishesAdoption("by_old", { first: "a", dead: "old b", finisher: "old a" })
     )
 
-    it.runIf(former !== undefined)("an old node leaves a store of format 3 to a new one, and says why", async () => {
+    it("an old node leaves a store of format 3 to a new one, and says why", withFormer, async () => {
       const { nodes: [a, b], start, subscriber } = await cluster("refused", ["old a", "b"], "never")
       const publisher = new Publisher("sensor", 2)
       await publisher.connect(a.door)
       await publish(publisher, 100)
       await Promise.all([a.kill(), b.kill()])
-      const before = server.dump("refused_b")
+      const before = shared.dump("refused_b")
       const old = await start("old a", ...adoptsAtOnce)
       await old.logged("cluster: member not adopted", "written by a newer emqttd")
-      assert.strictEqual(server.dump("refused_b"), before)
+      assert.strictEqual(shared.dump("refused_b"), before)
       await old.kill()
       const upgraded = await start("a", ...adoptsAtOnce)
       await upgraded.logged("cluster: member adopted", "node=b@test")
@@ -237,7 +241,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
 
     it("a node that still reaches the database keeps its store", () =>
       Effect.runPromise(Effect.scoped(Effect.gen(function* () {
-        const options = { url: server.url("alive"), durability: "process" } as const
+        const options = { url: shared.url("alive"), durability: "process" } as const
         const holder = yield* openPostgres(options)
         const { kind } = yield* Effect.flip(openPostgres({ ...options, adopts: true }))
         assert.strictEqual(kind, "locked")

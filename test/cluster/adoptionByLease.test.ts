@@ -1,26 +1,39 @@
 // Real nodes with `cluster.ownership = "database"` and one address of PostgreSQL for all of them.
 import { afterAll, assert, describe, it } from "@effect/vitest"
+import { setTimeout as delay } from "node:timers/promises"
 import { clusterSchemaOf, derivedSchemaOf } from "../../src/store/postgres/cluster/clusterSchema.ts"
 import { Publisher, Subscriber } from "../crash/clients.ts"
 import { MiniClient } from "../crash/MiniClient.ts"
 import { eventually } from "../support/eventually.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
 
 const sites: Array<Site> = []
+const servers: Array<PostgresServer> = []
 const set = (...settings: ReadonlyArray<string>) => settings.flatMap((one) => ["--set", one])
 const joining = ({ address }: ClusterNode) => ["--cluster", address]
 
+/** For a test that stops the database. */
+const ownServer = (): PostgresServer => {
+  const server = PostgresServer.start()
+  servers.push(server)
+  return server
+}
+
+/** Each query starts a process, so this asks less often than `eventually`. */
+const eventuallyInDatabase = (what: string, holds: () => boolean) => eventually(what, () => delay(300).then(holds))
+
 /** A database and its nodes. The subscriber is absent while the publisher sends. */
 class Site {
-  readonly server = PostgresServer.start()
+  readonly database: PostgresDatabase
   readonly farm = new NodeFarm()
   readonly subscriber = new Subscriber("meter")
   readonly publisher = new Publisher("sensor", 2)
 
-  constructor() {
+  constructor(database = PostgresDatabase.create()) {
+    this.database = database
     sites.push(this)
-    const url = this.server.url("none").replace("&schema=none", "")
+    const url = this.database.url("none").replace("&schema=none", "")
     this.farm.args = set("http.enabled=false", "store.engine=postgres", `store.url=${url}`)
   }
 
@@ -60,11 +73,11 @@ class Site {
   }
 
   members(column: string): string {
-    return this.server.query(`SELECT ${column} FROM ${clusterSchemaOf("emqttd")}.member ORDER BY 1`)
+    return this.database.query(`SELECT ${column} FROM ${clusterSchemaOf("emqttd")}.member ORDER BY 1`)
   }
 
   get stores(): string {
-    return this.server.query("SELECT nspname FROM pg_namespace WHERE nspname LIKE 'emqttd_node_%' ORDER BY 1")
+    return this.database.query("SELECT nspname FROM pg_namespace WHERE nspname LIKE 'emqttd_node_%' ORDER BY 1")
   }
 }
 
@@ -73,37 +86,37 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
   { timeout: 240_000 },
   () => {
     afterAll(() => {
-      for (const { farm, server } of sites) {
-        farm.close()
-        server.stop()
-      }
+      for (const { farm } of sites) farm.close()
+      for (const server of servers) server.stop()
     })
 
     it("a client of a frozen node waits for its session, and the members tell the node to end with code 74", async () => {
-      const site = new Site()
+      const server = ownServer()
+      const site = new Site(server)
       const [a, b] = await site.pair()
       b.process.signal("SIGSTOP")
       await site.publish()
       await site.resumesAt(a)
-      site.server.pause()
+      server.pause()
       b.process.signal("SIGCONT")
       const { code, stderr } = await b.process.ended
       assert.strictEqual(code, 74)
       assert.include(stderr, "another emqttd has taken over this store")
-      site.server.resume()
+      server.resume()
     })
 
     it("a node that reaches neither the database nor the other member disconnects its clients", async () => {
-      const site = new Site()
+      const server = ownServer()
+      const site = new Site(server)
       const [a, b] = await site.pair()
-      site.server.pause()
+      server.pause()
       await b.kill()
       await site.publisher.client.ended
       await a.logged(
         "cluster: this node reaches neither the database nor all members, so it disconnects its clients",
         ""
       )
-      site.server.resume()
+      server.resume()
       await site.resumesAt(a)
     })
 
@@ -112,7 +125,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       const [a, b] = await site.pair(...set("session.max_sessions=1"))
       await b.kill()
       await a.logged("cluster: some sessions were not handed over and stay in the store of this node", "stayed=1")
-      assert.match((await a.ctl("cluster", "status")).stdout, /b@test +stand-in on a@test/)
+      assert.match((await a.ctlInProcess("cluster", "status")).stdout, /b@test +stand-in on a@test/)
       await site.publish()
       const back = await site.start("b", ...joining(a))
       await back.logged("store: waiting for the lease", "held_by=a@test")
@@ -126,7 +139,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       const site = new Site()
       const [a, b] = await site.pair(...set("cluster.adopt_after=never"))
       site.publisher.client.send({ cmd: "publish", topic: "state", payload: "on", qos: 0, retain: true })
-      assert.strictEqual((await b.ctl("publish", "$delayed/3600/later", "kept", "--qos", "1")).code, 0)
+      assert.strictEqual((await b.ctlInProcess("publish", "$delayed/3600/later", "kept", "--qos", "1")).code, 0)
       await b.kill()
       await site.publish()
       await a.kill()
@@ -138,7 +151,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       for (const name of ["a", "b"]) await c.logged("cluster: member adopted", `node=${name}@test`)
       assert.deepStrictEqual([site.members("name"), site.stores], ["c@test", derivedSchemaOf("emqttd", "c@test")])
       await site.resumesAt(c)
-      assert.strictEqual(JSON.parse((await c.ctl("delayed", "list", "later", "--json")).stdout).total, 1)
+      assert.strictEqual(JSON.parse((await c.ctlInProcess("delayed", "list", "later", "--json")).stdout).total, 1)
       const retained = new Subscriber("panel")
       await retained.connect(c.door)
       await retained.subscribe("state", 1)
@@ -153,7 +166,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
         // The port is taken, so the start fails after the node has got its lease.
         const failing = site.start("b", "--cluster-listen", a.address)
         assert.isTrue(await failing.then(() => false, () => true))
-        await new Promise((resolve) => setTimeout(resolve, 2_000))
+        await delay(2_000)
       }
       await site.resumesAt(a)
     })
@@ -172,12 +185,12 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
     it("an adoption waits for a backup that reads the store", async () => {
       const site = new Site()
       const [a, b] = await site.pair()
-      const dump = site.server.hold(`LOCK ${derivedSchemaOf("emqttd", "b@test")}.log IN ACCESS SHARE MODE`)
+      const dump = site.database.hold(`LOCK ${derivedSchemaOf("emqttd", "b@test")}.log IN ACCESS SHARE MODE`)
       await b.kill()
-      const waiting =
-        "SELECT query_start FROM pg_stat_activity WHERE wait_event = 'relation' AND query LIKE '%DROP SCHEMA%'"
+      const waiting = "SELECT query_start FROM pg_stat_activity WHERE datname = current_database() " +
+        "AND wait_event = 'relation' AND query LIKE '%DROP SCHEMA%'"
       const attempts = new Set([""])
-      await eventually("the removal is repeated", () => attempts.add(site.server.query(waiting)).size > 2)
+      await eventuallyInDatabase("the removal is repeated", () => attempts.add(site.database.query(waiting)).size > 2)
       dump.end()
       await a.logged("cluster: member adopted", "node=b@test")
       assert.strictEqual(a.count("cluster: adopting the sessions of a dead member", ""), 1)
@@ -188,21 +201,22 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       const [a, b] = await site.pair(...set("cluster.adopt_after=never"))
       await b.kill()
       await a.logged("cluster: member is dead", "node=b@test")
-      assert.strictEqual((await a.ctl("cluster", "remove", "b@test")).code, 0)
+      assert.strictEqual((await a.ctlInProcess("cluster", "remove", "b@test")).code, 0)
       await site.start("c", ...joining(a))
       await site.resumesAt(a)
     })
 
     it("nodes that do not see each other keep their stores and clients, also when the database restarts", async () => {
-      const site = new Site()
+      const server = ownServer()
+      const site = new Site(server)
       const nodes = [await site.start("a"), await site.start("b")]
       const client = await MiniClient.connect(nodes[0].door, { clientId: "panel", expiry: 60, onPacket: () => {} })
       const tokens = site.members("token")
-      site.server.pause()
-      site.server.resume()
+      server.pause()
+      server.resume()
       const beats = Number(site.members("max(beats)"))
       await eventually("more time than a lease has passed", async () => {
-        await new Promise((resolve) => setTimeout(resolve, 1_000))
+        await delay(1_000)
         return Number(site.members("min(beats)")) > beats + 22
       })
       assert.deepStrictEqual([site.members("token"), client.closed], [tokens, false])
@@ -211,22 +225,21 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
     it("a node with the address of another database is refused", async () => {
       const site = new Site()
       const a = await site.start("a")
-      site.server.query("CREATE DATABASE other")
-      const url = site.server.url("none").replace("/postgres?", "/other?")
+      const url = PostgresDatabase.create().url("none")
       const other = await site.start("other", ...joining(a), ...set(`store.url=${url}`))
       await eventually(
         "a log names the cause",
         () => [a, other].every(({ process }) => process.stderr.includes("store.url names another database"))
       )
       assert.strictEqual(a.count("cluster: link up", ""), 0)
-      assert.include((await other.ctl("cluster", "status")).stdout, "gossip still decides")
+      assert.include((await other.ctlInProcess("cluster", "status")).stdout, "gossip still decides")
     })
 
     it("a node without the setting is refused, and both logs say why", async () => {
       const site = new Site()
       const a = await site.start("a")
       await a.logged("cluster: the database decides which node has a session", "")
-      await eventually("the node has read its own stage", () => site.members("beats > 2") === "t")
+      await eventuallyInDatabase("the node has read its own stage", () => site.members("beats > 2") === "t")
       site.farm.executable = process.env["FORMER"]
       const other = await site.farm.start("other@test", ...joining(a))
       await a.logged("cluster: node refused", "node=other@test.*needs cluster.ownership = database")

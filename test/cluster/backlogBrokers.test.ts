@@ -1,23 +1,23 @@
 // Whole brokers whose sessions are owned through PostgreSQL: node c returns, and a waiting client takes its session to
 // node b at once. Node a has kept messages for it. BACKLOG=100000 runs the first test with so many, at full speed.
-import { afterAll, afterEach, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
+import { afterEach, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { Refusal } from "../../src/cluster/links/handshake.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 import { killAndWait, subscribe } from "./deadMembers.ts"
 import { numbered, publishAll, takeUntil } from "./streamsOfMessages.ts"
 
 const backlog = Number(process.env["BACKLOG"] ?? 0)
 
-let server: PostgresServer
+let database: PostgresDatabase
 let cluster: BrokerCluster
 let serial = 0
 
 const makeCluster = (name: string) =>
   new BrokerCluster((settings) => ({
     ...settings,
-    store: { ...settings.store, engine: "postgres", url: server.url(`${name}_${settings.node.name}`) },
+    store: { ...settings.store, engine: "postgres", url: database.url(`${name}_${settings.node.name}`) },
     queue: { ...settings.queue, capacity: 1_000_000 },
     cluster: { ...settings.cluster, name, ownership: "database", claimTimeoutMillis: 60_000, outboxMessages: 1_000_000 }
   }))
@@ -64,10 +64,9 @@ const resume = async (a: ClusteredBroker, b: ClusteredBroker) => {
 const numbersOf = (payloads: ReadonlyArray<string>) => payloads.map((payload) => payload.replace(/^x+/, ""))
 
 describe.skipIf(missingPostgres)("a session that leaves a node which has just returned", { timeout: 600_000 }, () => {
-  beforeAll(() => void (server = PostgresServer.start()), 60_000)
+  beforeAll(() => void (database = PostgresDatabase.create()), 60_000)
   beforeEach(() => void (cluster = makeCluster(`test_${++serial}`)))
   afterEach(() => cluster.stop())
-  afterAll(() => server.stop())
 
   it("gets a long backlog before newer messages", async () => {
     const kept = backlog > 0 ? numbered("x", backlog) : numbered("x".repeat(32_000), 40)

@@ -2,8 +2,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import { join } from "node:path"
+import { skipUnless } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { connectDevice, devices, putToSleep, sendToAll, type StoredNode, twoNodes } from "./StoredNode.ts"
 
@@ -116,7 +117,7 @@ describe("a backup of a cluster", () => {
 
   it("fails if a node has an earlier release", async (context) => {
     const former = process.env["FORMER"]
-    context.skip(former === undefined, "FORMER names no executable")
+    skipUnless(context, former !== undefined, "FORMER names no executable")
     const nodes = await twoNodes()
     using a = nodes[0], b = nodes[1]
     await Promise.all([a.start(1, former), b.start(1)])
@@ -127,21 +128,20 @@ describe("a backup of a cluster", () => {
 
   it("in PostgreSQL is a dump of the database", async (context) => {
     context.skip(missingPostgres !== undefined, missingPostgres)
-    const server = PostgresServer.start()
-    using _ = { [Symbol.dispose]: () => server.stop() }
+    const database = PostgresDatabase.create()
     const nodes = await twoNodes()
     using a = nodes[0], b = nodes[1]
-    a.args = [...a.args, "--set", "store.engine=postgres", "--set", `store.url=${server.url("node_a")}`]
-    b.args = [...b.args, "--set", "store.engine=postgres", "--set", `store.url=${server.url("node_b")}`]
+    a.args = [...a.args, "--set", "store.engine=postgres", "--set", `store.url=${database.url("node_a")}`]
+    b.args = [...b.args, "--set", "store.engine=postgres", "--set", `store.url=${database.url("node_b")}`]
     await Promise.all([a.start(1), b.start(1)])
     await b.linked(2)
     await putToSleep(a.port)
     let dump = ""
     const before = await backUp(nodes, async () => {
       assert.match((await a.run("ctl", "cluster", "backup", join(a.directory, "backup"))).stderr, /use pg_dump/)
-      dump = server.dump("node_*")
+      dump = database.dump("node_*")
     })
-    server.load(`DROP SCHEMA node_a, node_b CASCADE; ${dump}`)
+    database.load(`DROP SCHEMA node_a, node_b CASCADE; ${dump}`)
     await Promise.all([a.start(1), b.start(1)])
     await b.linked(2)
     await checkRestored(nodes, before)

@@ -4,8 +4,10 @@ import { afterEach, assert, describe, it } from "@effect/vitest"
 import { readFileSync } from "node:fs"
 import process from "node:process"
 import { workerDirectory } from "../../src/config/workerSettings.ts"
-import { EmqttdProcess, run } from "../cli/EmqttdProcess.ts"
+import { EmqttdProcess } from "../cli/EmqttdProcess.ts"
+import { runInProcess } from "../cli/runInProcess.ts"
 import { until } from "../cli/WorkerNode.ts"
+import { skipUnless } from "../support/applicable.ts"
 import { freePort } from "../support/freePort.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { NodeFarm } from "./ClusterNode.ts"
@@ -43,7 +45,7 @@ const subscribed = async (port: number, clientId: string): Promise<TestClient> =
 /** Waits until all members have the same routes, and then sends a message to each client. */
 const reachAll = async (port: number, data: ReadonlyArray<string>, clients: ReadonlyArray<TestClient>) => {
   const routesIn = async (directory: string): Promise<string> => {
-    const { stdout } = await run(["ctl", "cluster", "status", "--json", "--data", directory])
+    const { stdout } = await runInProcess(["ctl", "cluster", "status", "--json", "--data", directory])
     const members = JSON.parse(stdout || "{}").members ?? []
     return members.map(({ name, routes_digest }) => `${name} ${routes_digest}`).sort().join()
   }
@@ -65,7 +67,7 @@ describe("a crowd of new clients", { timeout: 240_000 }, () => {
     const linksUp = (links: number) => new RegExp(`(?:cluster: link up[^]*?){${links}}`)
     await parent.told(linksUp(count * (count - 1)))
     await parent.told(/all workers are ready/)
-    const { workers } = JSON.parse((await run(["ctl", "status", "--json", "--data", farm.directory])).stdout)
+    const { workers } = JSON.parse((await runInProcess(["ctl", "status", "--json", "--data", farm.directory])).stdout)
     const variables = readFileSync(`/proc/${workers[0].process}/environ`, "utf8")
     if (within.length > 0) assert.include(variables, "BUN_GC_TIMER_INTERVAL=")
     const attempts = ids.map((id) => subscribed(port, id).catch(() => undefined))
@@ -88,7 +90,7 @@ describe("a crowd of new clients", { timeout: 240_000 }, () => {
   it("changes between nodes of this and the former release, and keeps one connection each", async (context) => {
     farm = new NodeFarm()
     const former = process.env["FORMER"]
-    context.skip(former === undefined, "FORMER names no executable")
+    skipUnless(context, former !== undefined, "FORMER names no executable")
     const nodes = [await farm.start("n0@here", ...patient)]
     for (let at = 1; at < 5; at++) {
       farm.executable = at % 2 === 1 ? former : undefined

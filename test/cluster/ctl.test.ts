@@ -13,17 +13,17 @@ afterEach(() => farm.close())
 describe("emqttd ctl cluster", { timeout: 300_000 }, () => {
   it("says how to create a cluster on a node without one", async () => {
     const alone = await farm.start("a@test", "--set", "cluster.listen=", "--cluster-listen", "")
-    const status = await alone.ctl("cluster", "status")
+    const status = await alone.ctlInProcess("cluster", "status")
     assert.deepInclude(status, { code: 1, stdout: "" })
     assert.match(status.stderr, /this node is in no cluster. Start it with --cluster/)
   })
 
   it("join, status, leave, and join again", async () => {
     const [a, b] = [await farm.start("a@test"), await farm.start("b@test")]
-    const wrong = await b.ctl("cluster", "join", "127.0.0.1:1")
+    const wrong = await b.ctlInProcess("cluster", "join", "127.0.0.1:1")
     assert.deepInclude(wrong, { code: 1 })
     assert.match(wrong.stderr, /127\.0\.0\.1:1: .*ECONNREFUSED/)
-    assert.match((await b.ctl("cluster", "join", b.address)).stderr, /that is this node itself/)
+    assert.match((await b.ctlInProcess("cluster", "join", b.address)).stderr, /that is this node itself/)
     const joined = await b.ctl("cluster", "join", a.address)
     assert.deepInclude(joined, { code: 0, stdout: "joined: a@test\n", stderr: "" })
     const status = await a.ctl("cluster", "status")
@@ -36,7 +36,7 @@ describe("emqttd ctl cluster", { timeout: 300_000 }, () => {
     assert.match(status.stdout, /^majority +seen$/m)
     assert.match(status.stdout, /^secret +none: only nodes of this user on this machine can join$/m)
     assert.match(status.stdout, /^sessions +0 on this node, 0 in its part of the directory, 0 moving$/m)
-    const json = JSON.parse((await a.ctl("cluster", "status", "--json")).stdout)
+    const json = JSON.parse((await a.ctlInProcess("cluster", "status", "--json")).stdout)
     assert.deepInclude(json, { cluster: "emqttd", node: "a@test", state: "member", majority: true, secrets: 0 })
     assert.deepInclude(json, { minority: "serve", program: packageJson.version, protocol: { lowest: 2, highest: 2 } })
     const [, other] = json.members
@@ -46,9 +46,9 @@ describe("emqttd ctl cluster", { timeout: 300_000 }, () => {
     assert.deepInclude(await b.ctl("cluster", "leave"), { code: 0, stdout: "left the cluster\n" })
     await a.logged("cluster: member has left", "node=b@test")
     await a.logged("cluster: link down", "node=b@test")
-    assert.notMatch((await a.ctl("cluster", "status")).stdout, /b@test/)
-    assert.match((await b.ctl("cluster", "status")).stdout, /no longer a member/)
-    assert.deepInclude(await b.ctl("cluster", "join", a.address), { code: 0 })
+    assert.notMatch((await a.ctlInProcess("cluster", "status")).stdout, /b@test/)
+    assert.match((await b.ctlInProcess("cluster", "status")).stdout, /no longer a member/)
+    assert.deepInclude(await b.ctlInProcess("cluster", "join", a.address), { code: 0 })
     await a.logged("cluster: member is alive", "node=b@test", 2)
   })
 
@@ -58,12 +58,12 @@ describe("emqttd ctl cluster", { timeout: 300_000 }, () => {
     const c = await farm.start("c@test", "--cluster", a.address)
     await a.logged("cluster: link up", "node=b@test")
     await a.logged("cluster: link up", "node=c@test")
-    const alive = await a.ctl("cluster", "remove", "b@test")
+    const alive = await a.ctlInProcess("cluster", "remove", "b@test")
     assert.deepInclude(alive, { code: 1 })
     assert.match(alive.stderr, /b@test: this member is alive: only a dead member can be removed/)
     b.process.signal("SIGTERM")
     await a.logged("cluster: member is dead", "node=b@test")
-    assert.deepInclude(await a.ctl("cluster", "remove", "b@test"), {
+    assert.deepInclude(await a.ctlInProcess("cluster", "remove", "b@test"), {
       code: 0,
       stdout: "removed: b@test\nmessages kept for it: 0\n"
     })

@@ -1,24 +1,24 @@
 // Brokers in this process whose sessions are owned through a real PostgreSQL. They adopt nobody, so an owner that is
 // down stays down. The simulator has the races, and `make test-failover` the lost machines.
 import { Effect } from "effect"
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest"
+import { afterEach, beforeAll, describe, expect, it, onTestFinished } from "vitest"
 import type { Settings } from "../../src/config/Settings.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { type ConnectOptions, TestClient } from "../support/TestClient.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 
-let server: PostgresServer
+let shared: PostgresDatabase
 let cluster: BrokerCluster
 let serial = 0
 
 const ownershipOf = (node: ClusteredBroker) => node.broker.clusteredNode.later.takeover.ownership
 
-const makeCluster = (change = (settings: Settings): Settings => settings) => {
+const makeCluster = (change = (settings: Settings): Settings => settings, database = shared) => {
   const name = `test_${++serial}`
   cluster = new BrokerCluster((settings) =>
     change({
       ...settings,
-      store: { ...settings.store, engine: "postgres", url: server.url(`${name}_${settings.node.name}`) },
+      store: { ...settings.store, engine: "postgres", url: database.url(`${name}_${settings.node.name}`) },
       cluster: { ...settings.cluster, name, ownership: "database" }
     })
   )
@@ -30,8 +30,8 @@ const settled = (nodes: ReadonlyArray<ClusteredBroker>) =>
     () => nodes.every((node) => ownershipOf(node).hasBegun && ownershipOf(node).checks.isIdle)
   )
 
-const start = async (change?: (settings: Settings) => Settings) => {
-  makeCluster(change)
+const start = async (change?: (settings: Settings) => Settings, database = shared) => {
+  makeCluster(change, database)
   const nodes = await cluster.start("a", "b", "c")
   await settled(nodes)
   return nodes
@@ -60,9 +60,8 @@ const sendConnect = async (node: ClusteredBroker, options: ConnectOptions = {}, 
 }
 
 describe.skipIf(missingPostgres)('cluster.ownership = "database"', { timeout: 60_000 }, () => {
-  beforeAll(() => void (server = PostgresServer.start()), 60_000)
+  beforeAll(() => void (shared = PostgresDatabase.create()), 60_000)
   afterEach(() => cluster.stop())
-  afterAll(() => server.stop())
 
   it("[MQTT5-3.1.4-3] a session follows its client, and messages cause no query", async () => {
     const nodes = await start()
@@ -145,10 +144,12 @@ describe.skipIf(missingPostgres)('cluster.ownership = "database"', { timeout: 60
   })
 
   it("while the database is down, clean clients connect, durable ones wait, and nobody is disconnected", async () => {
+    const server = PostgresServer.start()
+    onTestFinished(() => server.stop())
     const nodes = await start((settings) => ({
       ...settings,
       cluster: { ...settings.cluster, claimTimeoutMillis: 30_000 }
-    }))
+    }), server)
     const [a, b, c] = nodes
     await sleepOn(a)
     const former = await a.connect(5, { clientId: "panel" })

@@ -1,12 +1,15 @@
 // Failures and changes of a cluster of real processes under load, with the history checker. They take minutes, so only
-// `make test-cluster` runs them. RELEASED names the executable of release 0.1.0 for the upgrade.
+// `make test-cluster` and `make release-check` run them.
+// RELEASED names the executable of release 0.1.0 for the upgrade.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { connectAsync } from "mqtt"
 import { rmSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
 import { Subscriber } from "../crash/clients.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
+import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { ChaosRun } from "./ChaosRun.ts"
 import { healed, isWhole, seed, told } from "./chaosChecks.ts"
 import type { ClusterNode } from "./ClusterNode.ts"
@@ -29,7 +32,7 @@ class FailureRun extends ChaosRun {
     node.process.signal("SIGSTOP")
     await Promise.all([this.desert(node), pause(seconds * 1000).then(() => node.process.signal("SIGCONT"))])
     await eventually("the node is back", async () => {
-      const { members } = JSON.parse((await node.ctl("cluster", "status", "--json")).stdout)
+      const { members } = JSON.parse((await node.ctlInProcess("cluster", "status", "--json")).stdout)
       return members.every(({ link, status }) => link !== "down" && status === "alive")
     })
     this.away.delete(node.name)
@@ -37,7 +40,7 @@ class FailureRun extends ChaosRun {
 
   async movesEnded(node: ClusterNode): Promise<void> {
     await eventually("no session is moving", async () => {
-      const { sessions } = JSON.parse((await node.ctl("cluster", "status", "--json")).stdout)
+      const { sessions } = JSON.parse((await node.ctlInProcess("cluster", "status", "--json")).stdout)
       return sessions.moving === 0
     })
   }
@@ -62,7 +65,7 @@ class FailureRun extends ChaosRun {
 
   async shrink(node: ClusterNode): Promise<void> {
     this.away.add(node.name)
-    const [{ code, stderr }] = await Promise.all([node.ctl("cluster", "leave"), this.evacuate(node)])
+    const [{ code, stderr }] = await Promise.all([node.ctlInProcess("cluster", "leave"), this.evacuate(node)])
     assert.strictEqual(code, 0, stderr)
     await node.kill()
     this.nodes.splice(this.nodes.indexOf(node), 1)
@@ -91,7 +94,7 @@ const keptTheirSessions = () => {
   for (const { name, sessionLost } of run.subscribers) assert.isFalse(sessionLost, name)
 }
 
-describe.runIf(isWhole)(`failures under load (make test-cluster), seed ${seed}`, { timeout: 300_000 }, () => {
+describe(`failures under load, seed ${seed}`, { ...onlyIf(isWhole || isReleaseCheck), timeout: 300_000 }, () => {
   it.each([3, 10, 30])("a node is frozen for %i s", async (seconds) => {
     await begin()
     await run.freeze(run.pick(), seconds)
@@ -189,7 +192,7 @@ describe.runIf(isWhole)(`failures under load (make test-cluster), seed ${seed}`,
     const back = await run.start(node)
     await eventually(
       "only the session of the lost device is left",
-      async () => JSON.parse((await back.ctl("status", "--json")).stdout).sessions === 1
+      async () => JSON.parse((await back.ctlInProcess("status", "--json")).stdout).sessions === 1
     )
     for (const status of [seen, await watch(back)]) {
       await eventually("all have a status", () => status.size === 37 && status.get("lost") === "offline")
@@ -197,7 +200,7 @@ describe.runIf(isWhole)(`failures under load (make test-cluster), seed ${seed}`,
     }
   })
 
-  it.runIf(released !== undefined)("a rolling upgrade from release 0.1.0 (RELEASED=/path/to/emqttd)", async () => {
+  it("a rolling upgrade from release 0.1.0 (RELEASED=/path/to/emqttd)", onlyIf(released !== undefined), async () => {
     await begin(released)
     run.farm.executable = undefined
     run.farm.args = [...run.farm.args, "--set", "cluster.allow_protocol_1=true"]

@@ -15,7 +15,7 @@ describe("a member whose host refuses connections", () => {
   it("counts as dead without the wait of cluster.suspicion_timeout", async () => {
     const a = await farm.start("a@test", "--set", "cluster.suspicion_timeout=10m")
     const b = await farm.start("b@test", "--cluster", a.address)
-    const status = async () => (await a.ctl("cluster", "status")).stdout
+    const status = async () => (await a.ctlInProcess("cluster", "status")).stdout
     await eventually("its address is known", async () => (await status()).includes(b.address))
     await b.kill()
     await a.logged("cluster: member is dead", "node=b@test")
@@ -31,16 +31,17 @@ describe("settings that should be the same on all nodes", () => {
     writeFileSync(file, "[queue]\ncapacity = 50\n")
     const a = await farm.start("a@test")
     const b = await farm.start("b@test", "--cluster", a.address, "--config", file)
-    const different = async () => JSON.parse((await a.ctl("cluster", "status", "--json")).stdout).different_settings
+    const different = async () =>
+      JSON.parse((await a.ctlInProcess("cluster", "status", "--json")).stdout).different_settings
     await eventually("the difference is known", async () => (await different()).length > 0)
     assert.deepStrictEqual(await different(), [{
       key: "queue.capacity",
       values: [{ value: "1000", nodes: ["a@test"] }, { value: "50", nodes: ["b@test"] }]
     }])
-    assert.match((await a.ctl("cluster", "status")).stdout, /queue\.capacity +50 +b@test/)
+    assert.match((await a.ctlInProcess("cluster", "status")).stdout, /queue\.capacity +50 +b@test/)
 
     writeFileSync(file, "[queue]\ncapacity = 1000\n")
-    await b.ctl("reload")
+    await b.ctlInProcess("reload")
     await eventually("the difference is gone", async () => (await different()).length === 0)
   })
 })

@@ -28,7 +28,7 @@ describe("nodes", { timeout: 300_000 }, () => {
     for (const [node, others] of [[a, [b, c]], [b, [a, c]], [c, [a, b]]] as const) {
       for (const { name } of others) await node.logged("cluster: link up", `node=${name}`)
     }
-    const tree = await c.ctl("tree")
+    const tree = await c.ctlInProcess("tree")
     assert.match(tree.stdout, /cluster +permanent +running/)
     assert.match(
       tree.stdout,

@@ -1,5 +1,7 @@
 // Retained messages on all nodes, as real processes.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
+import { setTimeout as delay } from "node:timers/promises"
+import { eventually } from "../support/eventually.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
 
@@ -25,6 +27,7 @@ const retained = async (node: ClusterNode, expected: string): Promise<void> => {
       if (packet.cmd === "publish") messages.push(`${packet.topic}=${packet.payload}`)
     }
     found = messages.sort().join(" ")
+    if (found !== expected) await delay(20)
   }
   client.drop()
 }
@@ -34,17 +37,16 @@ describe("users, rules and bans", { timeout: 300_000 }, () => {
     const a = await farm.start("a@test")
     const b = await farm.start("b@test", "--cluster", a.address)
     await b.logged("cluster: link up", "node=a@test")
-    const until = async (node: ClusterNode, args: ReadonlyArray<string>, shown: RegExp) => {
-      for (;;) if (shown.test((await node.ctl(...args)).stdout)) return
-    }
-    assert.strictEqual((await a.ctl("bans", "add", "client", "evil", "--reason", "test")).code, 0)
-    assert.strictEqual((await a.ctl("acl", "add", "deny", "publish", "secret/#")).code, 0)
+    const until = (node: ClusterNode, args: ReadonlyArray<string>, shown: RegExp) =>
+      eventually(`${node.name} shows ${shown}`, async () => shown.test((await node.ctlInProcess(...args)).stdout))
+    assert.strictEqual((await a.ctlInProcess("bans", "add", "client", "evil", "--reason", "test")).code, 0)
+    assert.strictEqual((await a.ctlInProcess("acl", "add", "deny", "publish", "secret/#")).code, 0)
     await until(b, ["bans", "list"], /evil/)
     await until(b, ["acl", "list"], /secret/)
     const evil = await TestClient.open(b.port, 5)
     evil.sendConnect({ clientId: "evil" })
     await evil.expectConnectRefused(0x8a)
-    assert.strictEqual((await b.ctl("bans", "remove", "client", "evil")).code, 0)
+    assert.strictEqual((await b.ctlInProcess("bans", "remove", "client", "evil")).code, 0)
     await until(a, ["bans", "list"], /^(?![^]*evil)/)
     const good = await connect(a, "evil")
     await good.ping()

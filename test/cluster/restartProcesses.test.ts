@@ -74,7 +74,7 @@ describe("a planned restart", { timeout: 300_000 }, () => {
     await stop(b)
     b = await start("b@test")
     expect(await answerTo(b, "meter")).toBe(serverUnavailable)
-    expect((await b.ctl("cluster", "remove", "a@test")).code).toBe(0)
+    expect((await b.ctlInProcess("cluster", "remove", "a@test")).code).toBe(0)
     expect([await answerTo(b, "valve"), await answerTo(b, "meter")]).toEqual([true, false])
   })
 
@@ -86,6 +86,6 @@ describe("a planned restart", { timeout: 300_000 }, () => {
     await stop(a, b)
     await eventually("the client has a new session", async () => await answerTo(b, "meter") === false)
     await b.logged("cluster: client gets a new session, because a node is not back in time", "meter node=a@test")
-    expect((await b.ctl("counters")).stdout).toMatch(/sessions_overdue_total +1\n/)
+    expect((await b.ctlInProcess("counters")).stdout).toMatch(/sessions_overdue_total +1\n/)
   })
 })

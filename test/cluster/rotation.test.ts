@@ -81,7 +81,7 @@ describe("changes while the cluster runs", { timeout: 300_000 }, () => {
     await fresh.logged("cluster: link up", "node=c@test")
 
     withSecret("a@test", after, "QUJD")
-    const refused = await a.ctl("reload")
+    const refused = await a.ctlInProcess("reload")
     assert.strictEqual(refused.code, 1)
     assert.match(
       refused.stderr,
@@ -128,7 +128,7 @@ describe("changes while the cluster runs", { timeout: 300_000 }, () => {
     copyFileSync(files.file("server.key"), join(farm.directory, "tls-b", "node.key"))
     b.process.signal("SIGHUP")
     await b.logged("cluster secret and certificates not changed", "cluster.tls")
-    assert.strictEqual((await a.ctl("cluster", "status")).stdout.match(/ up /g)?.length, 1)
+    assert.strictEqual((await a.ctlInProcess("cluster", "status")).stdout.match(/ up /g)?.length, 1)
   })
 
   it("a reload without changes asks for no restart, even if the node's name comes from its address", async () => {
@@ -171,7 +171,7 @@ describe("changes while the cluster runs", { timeout: 300_000 }, () => {
       assert.isTrue(links.send("a@test", kind as FrameKind, Buffer.alloc(size)))
     }
     await until(() => links.links.get("a@test")?.queue.bytes === 0)
-    const { members } = JSON.parse((await a.ctl("cluster", "status", "--json")).stdout)
+    const { members } = JSON.parse((await a.ctlInProcess("cluster", "status", "--json")).stdout)
     const member = members.find(({ name }: { name: string }) => name === "young@test")
     assert.deepInclude(member, { link: "up", protocol: 2, program: "" })
     assert.notMatch(a.process.stderr, /invalid frame|link down/)

@@ -30,7 +30,11 @@ describe("a node of two workers in a cluster", { timeout: 300_000 }, () => {
     await load.begin(node)
     await load.progress(200)
     load.port = other.port
-    assert.deepInclude(await node.ctl("cluster", "leave"), { code: 0, stdout: "left the cluster\n", stderr: "" })
+    assert.deepInclude(await node.ctlInProcess("cluster", "leave"), {
+      code: 0,
+      stdout: "left the cluster\n",
+      stderr: ""
+    })
     await load.progress(200)
     assert.deepStrictEqual(await load.findings(), nothing)
     assert.strictEqual((await node.status()).sessions, 0)
@@ -46,34 +50,41 @@ describe("a node of two workers in a cluster", { timeout: 300_000 }, () => {
     for (const name of ["n-1@test", "n-2@test"]) await other.logged("cluster: link up", `node=${name}`)
     const clients = await started.spread((id) => started.durable(id))
     for (const client of clients) client.drop()
-    const status = await started.ctl("cluster", "status")
+    const status = await started.ctlInProcess("cluster", "status")
     assert.strictEqual(status.code, 0)
     assert.match(status.stdout, /^node +n-1@test at \S+, a member\n +n-2@test at \S+, a member$/m)
     assert.match(status.stdout, /^n-1@test +alive +\S+Z +self /m)
     assert.match(status.stdout, /^other@test +alive +\S+Z +up /m)
 
-    assert.deepInclude(await started.ctl("cluster", "leave"), { code: 0, stdout: "left the cluster\n", stderr: "" })
+    assert.deepInclude(await started.ctlInProcess("cluster", "leave"), {
+      code: 0,
+      stdout: "left the cluster\n",
+      stderr: ""
+    })
     for (const name of ["n-1@test", "n-2@test"]) await other.logged("cluster: member has left", `node=${name}`)
-    const left = JSON.parse((await other.ctl("cluster", "status", "--json")).stdout)
+    const left = JSON.parse((await other.ctlInProcess("cluster", "status", "--json")).stdout)
     assert.deepStrictEqual(left.members.map(({ name }: { name: string }) => name), ["other@test"])
-    assert.strictEqual(JSON.parse((await other.ctl("status", "--json")).stdout).sessions, clients.length)
+    assert.strictEqual(JSON.parse((await other.ctlInProcess("status", "--json")).stdout).sessions, clients.length)
     assert.strictEqual((await started.status()).sessions, 0)
     assert.match(
-      (await started.ctl("cluster", "status")).stdout,
+      (await started.ctlInProcess("cluster", "status")).stdout,
       /n-1@test .*no longer a member.*\n.*n-2@test .*no longer a member/
     )
 
-    assert.deepInclude(await started.ctl("cluster", "join", other.address), { code: 0, stdout: "joined: other@test\n" })
+    assert.deepInclude(await started.ctlInProcess("cluster", "join", other.address), {
+      code: 0,
+      stdout: "joined: other@test\n"
+    })
     for (const name of ["n-1@test", "n-2@test"]) await other.logged("cluster: member is alive", `node=${name}`, 2)
-    assert.match((await started.ctl("cluster", "status")).stdout, /^n-2@test +alive +\S+Z +self /m)
+    assert.match((await started.ctlInProcess("cluster", "status")).stdout, /^n-2@test +alive +\S+Z +self /m)
 
-    const early = await other.ctl("cluster", "remove", "n@test")
+    const early = await other.ctlInProcess("cluster", "remove", "n@test")
     assert.deepInclude(early, { code: 1 })
     assert.match(early.stderr, /n-1@test: this member is alive/)
     started.process.signal("SIGTERM")
     for (const name of ["n-1@test", "n-2@test"]) await other.logged("cluster: member is dead", `node=${name}`)
-    const removed = await other.ctl("cluster", "remove", "n@test")
+    const removed = await other.ctlInProcess("cluster", "remove", "n@test")
     assert.deepInclude(removed, { code: 0, stdout: "removed: n-1@test\nremoved: n-2@test\nmessages kept for it: 0\n" })
-    assert.notMatch((await other.ctl("cluster", "status")).stdout, /n-\d@test/)
+    assert.notMatch((await other.ctlInProcess("cluster", "status")).stdout, /n-\d@test/)
   })
 })

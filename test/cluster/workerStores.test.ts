@@ -1,6 +1,6 @@
 // The stores of a node's workers, with real processes: the commands of `emqttd store` cover all of them, and a start with
 // another number of workers loses nothing.
-import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import { join } from "node:path"
@@ -11,16 +11,16 @@ import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
 import { contentOf } from "../../src/store/storedMessage.ts"
 import { run } from "../cli/EmqttdProcess.ts"
 import { changes } from "../store/rows.ts"
+import { skipUnless } from "../support/applicable.ts"
 import { freePort } from "../support/freePort.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { connectDevice, devices, putToSleep, sendToAll, StoredNode, twoNodes, wakeAll } from "./StoredNode.ts"
 
-let server: PostgresServer | undefined
-beforeAll(() => void (missingPostgres === undefined && (server = PostgresServer.start())))
-afterAll(() => server?.stop())
+let database: PostgresDatabase | undefined
+beforeAll(() => void (missingPostgres === undefined && (database = PostgresDatabase.create())))
 
-const inPostgres = (schema: string) => ["--set", "store.engine=postgres", "--set", `store.url=${server?.url(schema)}`]
+const inPostgres = (schema: string) => ["--set", "store.engine=postgres", "--set", `store.url=${database?.url(schema)}`]
 
 const sessionsOfWorkers = async (node: StoredNode): Promise<ReadonlyArray<number>> => {
   const { sessions, workers = [{ sessions }] } = JSON.parse(await node.succeeds("store", "stats", "--json"))
@@ -89,7 +89,7 @@ describe("the stores of workers", () => {
     await shared.stop()
     // The member has reached its last stage, so its next start enters no session. Its store has to be empty again.
     const schema = derivedSchemaOf("emqttd", `emqttd@${listen}`)
-    server?.query(`DELETE FROM ${schema}.log; DELETE FROM ${schema}.record`)
+    database?.query(`DELETE FROM ${schema}.log; DELETE FROM ${schema}.record`)
     await shared.succeeds("store", "import", file)
     assert.lengthOf(await sessionsOfWorkers(shared), 1)
     await shared.start(1)
@@ -129,7 +129,9 @@ describe("the stores of workers", () => {
     )
     await sendToAll(node.port, "second")
     await node.stop()
-    assert.include(await node.succeeds("store", "export"), `"kind":"${setAsideKind}","key":"rule/1"`)
+    const exported = await run(["store", "export", "--data", node.data, ...node.args])
+    assert.strictEqual(exported.code, 0, exported.stderr)
+    assert.include(exported.stdout, `"kind":"${setAsideKind}","key":"rule/1"`)
     await node.start(3)
     await wakeAll(node.port, ["first", "second"])
     const client = await (await TestClient.open(node.port, 5)).connect()
@@ -188,7 +190,7 @@ describe("the stores of workers", () => {
 
   it("of the released commit are taken over, and its backups restore one by one", async (context) => {
     const former = process.env["FORMER"]
-    context.skip(former === undefined || !fs.existsSync(former), "FORMER names no executable")
+    skipUnless(context, former !== undefined && fs.existsSync(former), "FORMER names no executable")
     using node = await StoredNode.make()
     await fill(node, 2, former)
     await node.stop()

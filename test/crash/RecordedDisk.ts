@@ -5,13 +5,27 @@
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { oncePerRun } from "../support/runDirectory.ts"
 
-/** The reason to skip the tests, if the library cannot be used. */
-export const missingRecorder = process.platform !== "linux"
-  ? "writes are recorded on Linux only"
-  : spawnSync("cc", ["--version"]).status === 0
+export const canRecord = process.platform === "linux"
+
+/** The reason to skip the tests, if the library cannot be built. */
+export const missingRecorder = spawnSync("cc", ["--version"]).status === 0
   ? undefined
   : "a C compiler is missing: apt-get install gcc libc6-dev"
+
+const library = (): string => {
+  const source = path.join(import.meta.dirname, "recordDisk.c")
+  const folder = oncePerRun("record-disk", (cwd) => {
+    const { status, stderr } = spawnSync(
+      "cc",
+      ["-shared", "-fPIC", "-o", "recordDisk.so", source, "-ldl", "-lpthread"],
+      { cwd }
+    )
+    if (status !== 0) throw new Error(`cc: ${stderr}`)
+  })
+  return path.join(folder, "recordDisk.so")
+}
 
 const Kind = { Write: 1, Truncate: 2, Sync: 3, Unlink: 4, SyncFolder: 5 }
 const recordBytes = 128
@@ -63,18 +77,14 @@ export class RecordedDisk {
   private readonly killOrder: string
   private atStart = new Map<string, Buffer>()
 
-  /** The store is in the directory `data`. The library and its records go into `scratch`. */
+  /** The store is in the directory `data`. The records go into `scratch`. */
   constructor(data: string, scratch: string) {
     fs.mkdirSync(data, { recursive: true, mode: 0o700 })
     this.data = fs.realpathSync(data)
     this.records = path.join(scratch, "records")
     this.killOrder = path.join(scratch, "kill")
-    const library = path.join(scratch, "recordDisk.so")
-    const source = path.join(import.meta.dirname, "recordDisk.c")
-    const { status, stderr } = spawnSync("cc", ["-shared", "-fPIC", "-o", library, source, "-ldl", "-lpthread"])
-    if (status !== 0) throw new Error(`cc: ${stderr}`)
     this.environment = {
-      LD_PRELOAD: library,
+      LD_PRELOAD: library(),
       DISK_FOLDER: this.data,
       DISK_RECORDS: this.records,
       DISK_KILL: this.killOrder

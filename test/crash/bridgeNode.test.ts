@@ -4,8 +4,11 @@ import { describe, expect, it } from "vitest"
 import { BridgedCluster } from "../bridge/BridgedCluster.ts"
 import { nothing } from "../cluster/History.ts"
 import { eventually } from "../support/eventually.ts"
+import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { Publisher } from "./clients.ts"
-import { endLoad, rounds, startLoad } from "./longOutage.ts"
+import { endLoad, startLoad } from "./longOutage.ts"
+
+const rounds = Number(process.env["CRASH_ROUNDS"] ?? (isReleaseCheck ? 3 : 1))
 
 describe("a bridge", { timeout: 120_000 + rounds * 60_000 }, () => {
   it(`loses nothing in ${rounds} rounds in which its node is killed under load`, async () => {

@@ -1,13 +1,15 @@
 // After kill -9 or a power cut at any moment, no acknowledged message is lost and no QoS 2 message arrives twice.
-// CRASH_ROUNDS sets the number of rounds: 5 by default, 30 in `make test-crash`. CRASH_SEED repeats a run with its
-// printed seed.
+// CRASH_ROUNDS sets the number of rounds: 2 by default, 5 in the release check, 30 in `make test-crash`.
+// CRASH_SEED repeats a run with its printed seed.
 import { randomInt } from "node:crypto"
 import { describe, expect, it } from "vitest"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { onlyIf } from "../support/applicable.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
+import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { CrashRun, type Findings } from "./CrashRun.ts"
-import { missingRecorder } from "./RecordedDisk.ts"
+import { canRecord, missingRecorder } from "./RecordedDisk.ts"
 
-const rounds = Number(process.env["CRASH_ROUNDS"] ?? 5)
+const rounds = Number(process.env["CRASH_ROUNDS"] ?? (isReleaseCheck ? 5 : 2))
 const seed = Number(process.env["CRASH_SEED"] ?? randomInt(1_000_000))
 const timeout = 30_000 + rounds * 20_000
 
@@ -41,16 +43,12 @@ describe(`kill -9 under load, seed ${seed}`, () => {
 
   it(`postgres: ${rounds} times, and nothing acknowledged is lost`, { timeout }, async (context) => {
     if (missingPostgres !== undefined) return context.skip(missingPostgres)
-    const server = PostgresServer.start()
-    try {
-      const run = new CrashRun(seed, { store: `engine = "postgres"\nurl = "${server.url("crash")}"` })
-      const acknowledged = await crashing(run, rounds, (findings) => {
-        expect(shown(findings), `seed ${seed}, kill ${run.kills}\n${run.log}`).toEqual(nothing)
-      })
-      expect(acknowledged).toBeGreaterThan(0)
-    } finally {
-      server.stop()
-    }
+    const server = PostgresDatabase.create()
+    const run = new CrashRun(seed, { store: `engine = "postgres"\nurl = "${server.url("crash")}"` })
+    const acknowledged = await crashing(run, rounds, (findings) => {
+      expect(shown(findings), `seed ${seed}, kill ${run.kills}\n${run.log}`).toEqual(nothing)
+    })
+    expect(acknowledged).toBeGreaterThan(0)
   })
 
   it(`durability "memory": this test is able to fail`, { timeout }, async () => {
@@ -63,7 +61,7 @@ describe(`kill -9 under load, seed ${seed}`, () => {
   })
 })
 
-describe.skipIf(missingRecorder !== undefined)(`a power cut under load, seed ${seed}`, () => {
+describe.skipIf(missingRecorder !== undefined)(`a power cut under load, seed ${seed}`, onlyIf(canRecord), () => {
   it(`sqlite: ${rounds} times, and nothing acknowledged is lost or damaged`, { timeout }, async () => {
     const acknowledged = await crashing(new CrashRun(seed, { cutsPower: true }), rounds, (findings, run) => {
       expect(shown(findings), `seed ${seed}, cut ${run.kills}\n${run.log}`).toEqual(nothing)

@@ -5,17 +5,16 @@ import * as http from "node:http"
 import * as os from "node:os"
 import * as path from "node:path"
 import type { Packet } from "mqtt-packet"
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
+import { afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest"
 import { EmqttdProcess, run } from "../cli/EmqttdProcess.ts"
 import { eventually } from "../support/eventually.ts"
 import { fixture, format2Settings, largePayload, writePostgres2, writeSqlite2 } from "../support/format2/format2.ts"
 import { freePort } from "../support/freePort.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { MiniClient } from "./MiniClient.ts"
 
-let server: PostgresServer
-beforeAll(() => void (missingPostgres === undefined && (server = PostgresServer.start())))
-afterAll(() => server?.stop())
+let server: PostgresDatabase
+beforeAll(() => void (missingPostgres === undefined && (server = PostgresDatabase.create())))
 
 let cwd = ""
 beforeEach(() => {

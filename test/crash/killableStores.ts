@@ -5,7 +5,7 @@ import * as net from "node:net"
 import * as path from "node:path"
 import { EmqttdProcess, type Ended } from "../cli/EmqttdProcess.ts"
 import { type MoreRows, writePostgres2, writeSqlite2 } from "../support/format2/format2.ts"
-import type { PostgresServer } from "../support/PostgresServer.ts"
+import type { PostgresDatabase } from "../support/PostgresServer.ts"
 import { RecordedDisk, someSectors } from "./RecordedDisk.ts"
 
 export interface KillableStore {
@@ -39,7 +39,7 @@ export const killableSqlite = (folder: string, random: (below: number) => number
 let schemas = 0
 
 /** The process reaches the server through a relay. The server still gets the data of the last step. */
-export const killablePostgres = (folder: string, server: PostgresServer): KillableStore => {
+export const killablePostgres = (folder: string, server: PostgresDatabase): KillableStore => {
   const schema = `killed_${++schemas}`
   const place = server.url(schema)
   const relayed = new URL(place)

@@ -12,7 +12,7 @@ import { EmqttdProcess, type Ended, run } from "../cli/EmqttdProcess.ts"
 import { endAll, missing as missingMosquitto, mosquittoSub } from "../e2e/support/mosquittoClients.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 
 /** STREAM_KILLS=20 makes a longer proof. */
 const kills = Number(process.env["STREAM_KILLS"] ?? 1)
@@ -195,8 +195,7 @@ describe("readers of a stream get every acknowledged message in order", options,
   it("if a node with workers is killed", async () => readThroughKills([await Node.start("--workers", "2")]))
 
   it.skipIf(missingPostgres !== undefined)("if a node with PostgreSQL is killed", async () => {
-    const database = PostgresServer.start()
-    cleanUp.push(() => database.stop())
+    const database = PostgresDatabase.create()
     const store = ["--set", "store.engine=postgres", "--set", `store.url=${database.url("streams")}`]
     await readThroughKills([await Node.start(...store)])
   })

@@ -1,11 +1,12 @@
 // A process is killed while it cleans up a store, or while it migrates one of format 2. After any number of kills, the
 // store has the same content as the memory engine. CRASH_ROUNDS sets the number of stores.
 // CRASH_SEED repeats a run.
-import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { randomInt } from "node:crypto"
 import { type Changes, type Engine, growingChanges, noChanges } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { importStore } from "../support/importStore.ts"
 import { Random } from "../mqtt/generators.ts"
 import { seeded } from "../otp/turns.ts"
@@ -13,12 +14,13 @@ import { changes, delivery, message, session, subscription } from "../store/rows
 import { sqliteFolder } from "../store/sqliteFolder.ts"
 import { fixture } from "../support/format2/format2.ts"
 import { openForTest } from "../support/openForTest.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
+import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { assertSameContent, storeContent } from "../support/storeContent.ts"
 import { killablePostgres, killableSqlite, type KillableStore } from "./killableStores.ts"
-import { missingRecorder } from "./RecordedDisk.ts"
+import { canRecord, missingRecorder } from "./RecordedDisk.ts"
 
-const rounds = Number(process.env["CRASH_ROUNDS"] ?? 2)
+const rounds = Number(process.env["CRASH_ROUNDS"] ?? (isReleaseCheck ? 2 : 1))
 const seed = Number(process.env["CRASH_SEED"] ?? randomInt(1_000_000))
 const timeout = 60_000 + rounds * 30_000
 
@@ -134,18 +136,22 @@ const round = Effect.fnUntraced(
   Effect.scoped
 )
 
-let server: PostgresServer
-beforeAll(() => void (missingPostgres === undefined && (server = PostgresServer.start())))
-afterAll(() => server?.stop())
+let server: PostgresDatabase
+beforeAll(() => void (missingPostgres === undefined && (server = PostgresDatabase.create())))
 
 const engines = [
-  { name: "sqlite", missing: missingRecorder, make: killableSqlite },
-  { name: "postgres", missing: missingPostgres, make: (folder: string) => killablePostgres(folder, server) }
+  { name: "sqlite", applies: canRecord, missing: missingRecorder, make: killableSqlite },
+  {
+    name: "postgres",
+    applies: true,
+    missing: missingPostgres,
+    make: (folder: string) => killablePostgres(folder, server)
+  }
 ]
 
 for (const [title, work] of [["clean-up", cleanUp], ["the migration of format 2", migration]] as const) {
   describe(`kills during ${title}, seed ${seed}`, () => {
-    for (const { make, missing, name } of engines) {
+    for (const { applies, make, missing, name } of engines) {
       it.live(`${name}: ${rounds} stores, and each has everything`, (context) => {
         context.skip(missing !== undefined, missing)
         const random = seeded(seed)
@@ -156,16 +162,17 @@ for (const [title, work] of [["clean-up", cleanUp], ["the migration of format 2"
         return Effect.gen(function* () {
           const [{ steps }] = yield* inNewStore([undefined])
           let killed = 0
-          for (let count = 0; count < rounds; count++) {
+          // The number of steps varies a little, so a late kill may miss its process.
+          for (let count = 0; count < rounds || (killed === 0 && count < 5); count++) {
             // The first kills of all rounds cover the whole work. Later ones meet a process that continues it.
-            const first = 1 + Math.floor((count * steps + random(steps)) / rounds)
+            const first = 1 + Math.floor((count % rounds * steps + random(steps)) / rounds)
             const runs = yield* inNewStore([first, ...Array.from({ length: random(3) }, () => 1 + random(steps >> 1))])
             killed += runs.filter(({ code }) => code === null).length
           }
-          assert.isAtLeast(killed, rounds >> 1)
+          assert.isAtLeast(killed, Math.max(1, rounds >> 1))
           process.stdout.write(`${title}, ${name}, seed ${seed}: ${killed} kills in ${steps} steps\n`)
         })
-      }, timeout)
+      }, { ...onlyIf(applies), timeout })
     }
   })
 }

@@ -5,6 +5,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { promisify } from "node:util"
+import { runInProcess } from "../cli/runInProcess.ts"
 import { brokerProgram } from "../support/brokerCommand.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
@@ -41,6 +42,13 @@ export class FreshNode {
     return (await running).stdout
   }
 
+  /** Runs `emqttd ctl` in the process of the test, and returns its output. */
+  async ask(...args: ReadonlyArray<string>): Promise<string> {
+    const { code, stderr, stdout } = await runInProcess(["ctl", ...args, "--data", path.join(this.folder, "data")])
+    assert.strictEqual(code, 0, stderr)
+    return stdout
+  }
+
   async start(flags: ReadonlyArray<string>): Promise<void> {
     const child = this.child = spawn(brokerProgram.command, [
       ...brokerProgram.args,
@@ -65,7 +73,7 @@ export class FreshNode {
 
   /** The system chooses the port of a new listener, because the nodes of a test share one machine. */
   async portOf(listener: string): Promise<number | undefined> {
-    const listed = JSON.parse(await this.run(["ctl", "listeners", "list", "--json"]))
+    const listed = JSON.parse(await this.ask("listeners", "list", "--json"))
     return listed.find(({ name, state }) => name === listener && state === "running")?.port
   }
 

@@ -4,28 +4,27 @@ import { afterAll, assert, beforeAll, beforeEach, describe, it, onTestFinished }
 import mqtt, { type MqttClient } from "mqtt"
 import { randomUUID } from "node:crypto"
 import * as fs from "node:fs"
-import { chromiumMissing, startChromium } from "../../scripts/dashboard/chromium.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
+import { DatabaseRelay } from "../support/DatabaseRelay.ts"
 import { eventually } from "../support/eventually.ts"
-import { freePort } from "../support/freePort.ts"
 import { Mosquitto, mosquittoMissing } from "../support/Mosquitto.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { FreshNode } from "./FreshNode.ts"
 import { openPage, patient } from "./openPage.ts"
+import { chromiumMissing, startBrowser } from "./startBrowser.ts"
 
 const missing = chromiumMissing ?? mosquittoMissing ?? missingPostgres ?? opensslMissing
 const user = { username: "bea", password: "sécret 1" }
 const receiveMaximum = 17
 
-let browser, mosquitto: Mosquitto, postgres: PostgresServer, postgresPort: number, atPeer: MqttClient
+let browser, mosquitto: Mosquitto, database: PostgresDatabase, relay: DatabaseRelay, atPeer: MqttClient
 const bridged = new Set<string>()
 
 beforeAll(async () => {
   if (missing !== undefined) return
-  const files = certificates()
-  postgresPort = await freePort()
-  postgres = PostgresServer.start({ port: postgresPort, cert: files.file("server.crt"), key: files.file("server.key") })
-  ;[browser, mosquitto] = await Promise.all([startChromium(), Mosquitto.start()])
+  database = PostgresDatabase.create()
+  relay = await DatabaseRelay.start(database)
+  ;[browser, mosquitto] = await Promise.all([startBrowser(), Mosquitto.start()])
   atPeer = await mqtt.connectAsync(mosquitto.addresses[0])
   await atPeer.on("message", (_, payload) => bridged.add(JSON.parse(String(payload)).batch)).subscribeAsync("#", {
     qos: 1
@@ -33,11 +32,9 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   atPeer?.end(true)
-  postgres?.stop()
+  relay?.close()
   await Promise.all([browser?.close(), mosquitto?.stop()])
 })
-
-const query = (sql: string): string => postgres.query(sql, postgresPort)
 
 const makeNode = async () => {
   const node = await FreshNode.make()
@@ -99,12 +96,12 @@ const doJobs = async (node: FreshNode, table: string, { isAfterInit = false } = 
   await ui.press("Add message rule")
   await ui.enter({
     SQL: `SELECT payload.batch AS batch, payload.temp AS temp FROM "sensors/#"`,
-    URL: `postgres://emqttd@127.0.0.1:${postgresPort}/postgres`,
+    URL: `postgres://emqttd@${relay.host}/${database.name}`,
     Table: table
   })
   await ui.sees(`{"batch":"before","temp":21.5}`, ui.region("Results for recent messages").locator(".effect"))
   const statement = form.locator(".command .sql", { hasText: new RegExp(`${table}[^]*temp`) })
-  query(await statement.textContent())
+  database.query(await statement.textContent())
   await ui.press("Test")
   await ui.sees("Passed", ui.region("Sink test"))
   await save()
@@ -132,7 +129,7 @@ const confirmJobs = async (node: FreshNode, { authority, listener, table }: Resu
   await eventually("Mosquitto has the message", () => bridged.has(batch))
   await eventually(
     "PostgreSQL has the row",
-    () => query(`SELECT temp FROM ${table} WHERE batch = '${batch}'`) === "30.25"
+    () => database.query(`SELECT temp FROM ${table} WHERE batch = '${batch}'`) === "30.25"
   )
 }
 
@@ -164,7 +161,7 @@ describe("the five jobs of a newcomer", patient, () => {
     await Promise.all(nodes.map(start))
     await eventually(
       "the cluster has three members",
-      async () => (await absent.run(["ctl", "cluster", "status"])).match(/ alive /g)?.length === 3
+      async () => (await absent.ask("cluster", "status")).match(/ alive /g)?.length === 3
     )
     await absent.stop()
 

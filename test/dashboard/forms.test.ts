@@ -2,13 +2,13 @@
 import { afterAll, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
 import mqtt from "mqtt"
 import { execFileSync } from "node:child_process"
-import { chromiumMissing, startChromium } from "../../scripts/dashboard/chromium.ts"
 import { startBroker } from "../../scripts/dashboard/startBroker.ts"
 import { commandText } from "../../src/dashboard/format/names.ts"
 import { brokerProgram } from "../support/brokerCommand.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
 import { openPage, patient } from "./openPage.ts"
+import { chromiumMissing, startBrowser } from "./startBrowser.ts"
 
 const hostile = `<img src=x onerror=alert(1)><evil>\u202e`
 const marked = `<img src=x onerror=alert(1)><evil>U+202E`
@@ -17,7 +17,7 @@ describe("the forms of the dashboard", patient, () => {
   let browser, broker, ui, form
   beforeAll(async () => {
     if (chromiumMissing !== undefined) return
-    ;[browser, broker] = await Promise.all([startChromium(), startBroker('queue.when_full = "drop_newest"')])
+    ;[browser, broker] = await Promise.all([startBrowser(), startBroker('queue.when_full = "drop_newest"')])
     ui = await openPage(browser, broker.url, await broker.loginLink())
     form = ui.page.locator("form")
     await ui.sees("Healthy")

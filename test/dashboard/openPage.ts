@@ -46,6 +46,7 @@ export const openPage = async (browser, base: string, link = `${base}/`, options
   })
   await page.goto(link, { waitUntil: "commit" })
 
+  const checkFaults = () => assert.deepStrictEqual(faults.splice(0), [])
   const region = (name: string) => page.getByRole("region", { name, exact: true })
   const press = (name: string, within = page) => within.getByRole("button", { name, exact: true }).first().click()
   const sees = (text: string | RegExp, within = page) => within.getByText(text).first().waitFor()
@@ -113,9 +114,14 @@ export const openPage = async (browser, base: string, link = `${base}/`, options
       await view(false)
       assert.isEmpty(found, `${what}: ${found.join("\n")}`)
     },
+    /** Loads the page again, which costs less than a new page. The cache of the browser stays. */
+    reopen: async (link: string) => {
+      await page.goto(link, { waitUntil: "commit" })
+    },
+    checkFaults,
     close: async () => {
       await page.close()
-      assert.deepStrictEqual(faults, [])
+      checkFaults()
     }
   }
 }

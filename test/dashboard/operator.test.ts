@@ -2,17 +2,17 @@
 import { afterAll, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
 import { spawnSync } from "node:child_process"
 import { readFileSync, writeFileSync } from "node:fs"
-import { chromiumMissing, startChromium } from "../../scripts/dashboard/chromium.ts"
 import { startBroker } from "../../scripts/dashboard/startBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { programAt } from "../support/serverProcess.ts"
 import { nginxMissing, startNginx } from "./nginx.ts"
 import { openPage, patient } from "./openPage.ts"
+import { chromiumMissing, startBrowser } from "./startBrowser.ts"
 
 let browser, peer
 beforeAll(async () => {
   if (chromiumMissing !== undefined) return
-  browser = await startChromium()
+  browser = await startBrowser()
   peer = await startBroker()
 })
 afterAll(() => Promise.all([browser?.close(), peer?.stop()]))

@@ -2,11 +2,11 @@
 import { afterAll, afterEach, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import { createServer } from "node:http"
-import { chromiumMissing, startChromium } from "../../scripts/dashboard/chromium.ts"
 import { startBroker } from "../../scripts/dashboard/startBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
 import { openPage, parts, patient } from "./openPage.ts"
+import { chromiumMissing, startBrowser } from "./startBrowser.ts"
 
 /** It is a valid topic level too. */
 const hostile = `"'><img src=x onerror=alert(1)><evil>\u202e\u200b`
@@ -16,7 +16,7 @@ describe("the dashboard", patient, () => {
   let browser, broker, ui, framePort
   beforeAll(async () => {
     if (chromiumMissing !== undefined) return
-    browser = await startChromium()
+    browser = await startBrowser()
     framePort = await freePort()
     const plugin = `export default { api: 1, description: ${
       JSON.stringify(hostile)
@@ -34,14 +34,31 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
   })
   beforeEach(async (context) => {
     context.skip(chromiumMissing !== undefined, chromiumMissing)
-    ui = await openPage(browser, broker.url, await broker.loginLink())
+    if (ui === undefined) ui = await openPage(browser, broker.url, await broker.loginLink())
+    else await ui.reopen(await broker.loginLink())
     await ui.sees("Healthy")
   })
-  afterEach(() => ui?.close())
-  afterAll(() => Promise.all([browser?.close(), broker?.stop()]))
+  afterEach(() => ui?.checkFaults())
+  afterAll(() => Promise.resolve(ui?.close()).finally(() => Promise.all([browser?.close(), broker?.stop()])))
 
   const retain = (topic: string, payload: string, more = {}) =>
     broker.api("POST", "publish", { topic, payload, retain: true, qos: 1, ...more })
+
+  // This test comes first, because it needs an empty cache.
+  it("loads at most 100 KB for its first view, and keeps its navigation in view", async () => {
+    await ui.region("Set up").waitFor()
+    const bytes = await ui.page.evaluate(
+      "performance.getEntries().reduce((sum, { transferSize = 0 }) => sum + transferSize, 0)"
+    )
+    assert.isAbove(bytes, 20_000)
+    assert.isAtMost(bytes, 100_000)
+    await ui.open("Settings")
+    assert.isBelow((await ui.region("Settings").boundingBox()).y, 100)
+    await ui.press("All")
+    await ui.page.getByRole("button", { name: "sys.heartbeat" }).scrollIntoViewIfNeeded()
+    assert.isAbove(await ui.page.evaluate("scrollY"), 900)
+    assert.isAbove((await ui.page.getByRole("button", { name: "Overview" }).boundingBox()).y, 0)
+  })
 
   it("makes no element and no request of hostile text, and axe-core finds no fault in any part", async () => {
     await ui.page.evaluate(`window.made = []; new MutationObserver(() =>
@@ -123,21 +140,6 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
     await check()
     assert.strictEqual(await ui.page.evaluate("made.length"), 0)
     assert.notMatch(await ui.page.locator("body").textContent(), /[\u202e\u200b]/)
-  })
-
-  it("loads at most 100 KB for its first view, and keeps its navigation in view", async () => {
-    await ui.region("Set up").waitFor()
-    const bytes = await ui.page.evaluate(
-      "performance.getEntries().reduce((sum, { transferSize = 0 }) => sum + transferSize, 0)"
-    )
-    assert.isAbove(bytes, 20_000)
-    assert.isAtMost(bytes, 100_000)
-    await ui.open("Settings")
-    assert.isBelow((await ui.region("Settings").boundingBox()).y, 100)
-    await ui.press("All")
-    await ui.page.getByRole("button", { name: "sys.heartbeat" }).scrollIntoViewIfNeeded()
-    assert.isAbove(await ui.page.evaluate("scrollY"), 900)
-    assert.isAbove((await ui.page.getByRole("button", { name: "Overview" }).boundingBox()).y, 0)
   })
 
   it("counts the messages of a client, and holds the list of the test client during a pause", async () => {

@@ -1,12 +1,12 @@
 // The topic view in Chromium: charts from a stream and from live values, Sparkplug B, the search, and publishing.
 // With PICTURES=FOLDER it saves the chart in both widths and both themes.
 import { afterAll, afterEach, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
-import { chromiumMissing, startChromium } from "../../scripts/dashboard/chromium.ts"
 import { readingsAt, recordedDay } from "../../scripts/dashboard/recordedDay.ts"
 import { startBroker } from "../../scripts/dashboard/startBroker.ts"
 import { boilerBirth, boilerData, boilerTopic, encodedFields } from "../sparkplug/eclipse.ts"
 import { eventually } from "../support/eventually.ts"
 import { openPage, patient } from "./openPage.ts"
+import { chromiumMissing, startBrowser } from "./startBrowser.ts"
 
 const hour = 3_600_000
 
@@ -16,17 +16,18 @@ describe("the topic view", patient, () => {
     if (chromiumMissing !== undefined) return
     const { end, files, settings } = await recordedDay("emqttd@home")
     recordedUntil = end
-    browser = await startChromium()
+    browser = await startBrowser()
     broker = await startBroker(`${settings}streams.plant.filters = ["spBv1.0/plant/DDATA/#"]`, files)
     device = await broker.connect("device")
   }, patient.timeout)
   beforeEach(async (context) => {
     context.skip(chromiumMissing !== undefined, chromiumMissing)
-    ui = await openPage(browser, broker.url, await broker.loginLink())
+    if (ui === undefined) ui = await openPage(browser, broker.url, await broker.loginLink())
+    else await ui.reopen(await broker.loginLink())
     await ui.open("Topics")
   }, patient.timeout)
-  afterEach(() => ui?.close())
-  afterAll(() => Promise.all([browser?.close(), broker?.stop()]))
+  afterEach(() => ui?.checkFaults())
+  afterAll(() => Promise.resolve(ui?.close()).finally(() => Promise.all([browser?.close(), broker?.stop()])))
 
   const publish = (topic: string, payload: string | Buffer, retain = true) =>
     device.publishAsync(topic, payload, { qos: 1, retain })

@@ -1,7 +1,7 @@
 // All databases behind one broker, as a user runs it: each link lets its own user in, over socket files; SIGHUP reads the rules again.
 import { afterAll, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
 import { MariaDbServer, missingMariaDb } from "../support/MariaDbServer.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../support/RedisServer.ts"
 import { missingSlapd, SlapdServer, suffix } from "../support/SlapdServer.ts"
 import { TestClient } from "../support/TestClient.ts"
@@ -23,12 +23,11 @@ let addRule: (topic: string) => void = () => {}
 
 beforeAll(async () => {
   if (missing !== undefined) return
-  const installing = MariaDbServer.start()
-  const postgres = PostgresServer.start()
-  stops.push(() => postgres.stop())
+  const starting = MariaDbServer.start()
+  const postgres = PostgresDatabase.create()
   for (const sql of [userTable, aclTable, row("pia", "sesame-1"), rule("pia", "pg/%u")]) postgres.query(sql)
   addRule = (topic) => void postgres.query(rule("pia", topic))
-  const mysql = await installing
+  const mysql = await starting
   stops.push(() => mysql.stop())
   for (const sql of [userTable, aclTable, row("mia", "sesame-2"), rule("mia", "my/%u")]) {
     mysql.query(`use emqttd; ${sql}`)

@@ -1,18 +1,19 @@
 // mosquitto_pub and mosquitto_sub over TLS with a client certificate, against the broker as a process.
 import { afterAll, afterEach, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
+import { skipUnless } from "../support/applicable.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { BrokerProcess } from "./support/BrokerProcess.ts"
 import { freePort } from "../support/freePort.ts"
 import { endAll, missing, mosquittoPub, mosquittoSub } from "./support/mosquittoClients.ts"
 import { uniqueName, versions } from "./support/MqttClient.ts"
 
-const lacks = missing ?? opensslMissing ??
-  (process.env["E2E_PORT"] === undefined ? undefined : "a broker that runs already has other certificates")
+const lacks = missing ?? opensslMissing
+const hasOwnBroker = process.env["E2E_PORT"] === undefined
 let broker: BrokerProcess | undefined
 let port = 0
 
 beforeAll(async () => {
-  if (lacks !== undefined) return
+  if (!hasOwnBroker || lacks !== undefined) return
   port = await freePort()
   const files = certificates()
   broker = await BrokerProcess.start(`
@@ -27,7 +28,10 @@ certificate_as = "user_name_cn"
 mountpoint = "of/%u/"
 `)
 })
-beforeEach((context) => context.skip(lacks !== undefined, lacks))
+beforeEach((context) => {
+  skipUnless(context, hasOwnBroker, "a broker that runs already has other certificates")
+  context.skip(lacks !== undefined, lacks)
+})
 afterEach(endAll)
 afterAll(() => broker?.stop())
 

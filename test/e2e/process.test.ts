@@ -5,6 +5,7 @@ import * as net from "node:net"
 import * as os from "node:os"
 import * as path from "node:path"
 import { BrokerProcess } from "./support/BrokerProcess.ts"
+import { skipUnless } from "../support/applicable.ts"
 import { freePort } from "../support/freePort.ts"
 import { MqttClient, versions } from "./support/MqttClient.ts"
 
@@ -14,7 +15,7 @@ const track = (broker: BrokerProcess): BrokerProcess => {
   return broker
 }
 beforeEach((context) =>
-  context.skip(process.env["E2E_PORT"] !== undefined, "E2E_PORT names a broker that is not ours to stop")
+  skipUnless(context, process.env["E2E_PORT"] === undefined, "E2E_PORT names a broker that is not ours to stop")
 )
 afterEach(async () => {
   await MqttClient.closeAll()

@@ -1,12 +1,10 @@
 // A broker that cannot continue tells its caller, and leaves the process alone.
 import { assert, it } from "@effect/vitest"
-import { onTestFinished } from "vitest"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { connect, failureOf, start, temporaryFolder } from "./withBroker.ts"
 
 it.skipIf(missingPostgres !== undefined)("a broker that loses its store closes itself and says why", async () => {
-  const server = PostgresServer.start()
-  onTestFinished(() => server.stop())
+  const server = PostgresDatabase.create()
   const store = { engine: "postgres", url: server.url("lost") } as const
   const broker = await start({ store, node: { data_dir: temporaryFolder() } })
   const client = await connect(broker.url)

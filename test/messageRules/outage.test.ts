@@ -55,6 +55,7 @@ describe.skipIf(missingPostgres !== undefined)("a rule that writes to PostgreSQL
       server.resume()
       await publish(messages * 2 / 3, messages)
       const count = () => Number(server.query("SELECT count(DISTINCT (client, n)) FROM public.t"))
+      await eventually("no result waits", () => broker.broker.messageRules.current?.list()[0]?.stored === 0)
       await eventually("all messages are in the table", () => count() === messages * 3)
       // The first copy of each message counts. Copies may follow.
       const wrong = server.query(

@@ -156,7 +156,7 @@ describe("the checks of others hold", () => {
 const logged = (at: PluginBroker, start: string): ReadonlyArray<string> =>
   at.lines.filter((line) => line.startsWith(start))
 
-describe("a plugin comes on again by itself", () => {
+describe.concurrent("a plugin comes on again by itself", () => {
   const change = (settings: Settings): Settings => ({
     ...settings,
     authentication: { ...settings.authentication, links: ["users", "anonymous"] }

@@ -9,8 +9,9 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
 import { EmqttdProcess, run } from "../cli/EmqttdProcess.ts"
 import { NodeFarm } from "../cluster/ClusterNode.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { freePort } from "../support/freePort.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { anonymousGets } from "./calls.ts"
 
@@ -144,20 +145,16 @@ describe("stored settings", { timeout: 120_000 }, () => {
   })
 
   it.skipIf(missingPostgres !== undefined)("are in PostgreSQL, so they outlive the data directory", async () => {
-    const database = PostgresServer.start()
-    try {
-      writeSettings(`[store]\nengine = "postgres"\nurl = "${database.url("stored")}"`)
-      const first = await start()
-      await ask("PATCH", "config", { set: { "access.anonymous": "nowhere" } })
-      await stop(first)
-      rmSync(join(cwd, "data"), { recursive: true })
-      const second = await start()
-      assert.strictEqual(await anonymousGets(port), 0x87)
-      assert.include((await emqttd("config", "dump")).stdout, `anonymous = "nowhere"`)
-      await stop(second)
-    } finally {
-      database.stop()
-    }
+    const database = PostgresDatabase.create()
+    writeSettings(`[store]\nengine = "postgres"\nurl = "${database.url("stored")}"`)
+    const first = await start()
+    await ask("PATCH", "config", { set: { "access.anonymous": "nowhere" } })
+    await stop(first)
+    rmSync(join(cwd, "data"), { recursive: true })
+    const second = await start()
+    assert.strictEqual(await anonymousGets(port), 0x87)
+    assert.include((await emqttd("config", "dump")).stdout, `anonymous = "nowhere"`)
+    await stop(second)
   })
 
   it("are the old or the new ones after a kill in the middle of a change", async () => {
@@ -184,8 +181,9 @@ describe("stored settings", { timeout: 120_000 }, () => {
     }
   })
 
-  it.skipIf(process.env["FORMER"] === undefined)(
+  it(
     "name a node of an earlier release, which gets them with its upgrade",
+    onlyIf(process.env["FORMER"] !== undefined),
     async () => {
       const farm = new NodeFarm()
       try {

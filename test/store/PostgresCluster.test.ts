@@ -14,10 +14,10 @@ import { changedRow } from "../support/changedRow.ts"
 import { type OwnerChange, type OwnerRow, Stage } from "../../src/store/shared/OwnerTable.ts"
 import { randomOf } from "../router/recorder.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { PostgresPlace } from "./places.ts"
 
-let server: PostgresServer
+let server: PostgresDatabase
 let pooler: PgBouncer | undefined
 
 const accessTo = (cluster: string, url: string) =>
@@ -67,13 +67,10 @@ const test = (title: string, run: () => Effect.Effect<void, unknown, Scope.Scope
 
 describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPostgres ?? ""}`, () => {
   beforeAll(async () => {
-    server = PostgresServer.start()
+    server = PostgresDatabase.create()
     if (missingPgBouncer === undefined) pooler = await PgBouncer.start(server.url("any"))
   })
-  afterAll(async () => {
-    await pooler?.stop()
-    server.stop()
-  })
+  afterAll(() => pooler?.stop())
 
   for (const way of ["direct", "pooled"] as const) {
     describe.skipIf(way === "pooled" && missingPgBouncer !== undefined)(way, () => {
@@ -216,8 +213,9 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
     Effect.gen(function* () {
       yield* accessTo("sync", server.url("missing"))
       const schema = clusterSchemaOf("sync")
+      const hasty = `${server.name}_hasty`
       server.query(
-        `CREATE ROLE hasty LOGIN SUPERUSER; ALTER ROLE hasty SET synchronous_commit = off;
+        `CREATE ROLE ${hasty} LOGIN SUPERUSER; ALTER ROLE ${hasty} SET synchronous_commit = off;
          CREATE TABLE modes(mode text); CREATE FUNCTION note_mode() RETURNS trigger LANGUAGE plpgsql AS
          $$ BEGIN INSERT INTO modes VALUES (current_setting('synchronous_commit')); RETURN NULL; END $$;` +
           ["member", "owner"].map((table) =>
@@ -225,7 +223,7 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
              DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note_mode();`
           ).join("")
       )
-      const { lease, owners } = yield* start("sync", "a", server.url("missing").replace("emqttd@", "hasty@"))
+      const { lease, owners } = yield* start("sync", "a", server.url("missing").replace("emqttd@", `${hasty}@`))
       yield* Effect.all([owners.change([claim("meter")], 0), owners.reach(Stage.Paused), lease.tenure.remove])
       assert.strictEqual(server.query("SELECT DISTINCT mode FROM modes"), "on")
     }))
@@ -285,8 +283,9 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
 
   test("a user who may not create tables gets the SQL, and the node works with it", () =>
     Effect.gen(function* () {
-      server.query("CREATE ROLE modest LOGIN")
-      const node = start("modest", "a", server.url("missing").replace("emqttd@", "modest@"))
+      const modest = `${server.name}_modest`
+      server.query(`CREATE ROLE ${modest} LOGIN`)
+      const node = start("modest", "a", server.url("missing").replace("emqttd@", `${modest}@`))
       for (const tables of ["the cluster", "store version"]) {
         const { message } = yield* Effect.flip(Effect.scoped(node))
         assert.include(message, `may not create the tables of ${tables}`)

@@ -6,7 +6,8 @@ import { growingChanges } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
 import { runHistories, takeOne } from "../property/histories.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
+import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { bytes, changes, delivery, message, session, subscription } from "./rows.ts"
 
 const contentOf = Effect.fnUntraced(function* (engine) {
@@ -57,11 +58,13 @@ const randomBatch = (random, content, number) => {
 
 it.live("PostgreSQL has exactly what the holder of the lease has committed", (context) => {
   context.skip(missingPostgres !== undefined, missingPostgres)
-  const server = PostgresServer.start()
-  context.onTestFinished(() => server.stop())
+  const server = PostgresDatabase.create()
   // The second argument makes the server wait until the connection has ended.
   const freeLock = () =>
-    server.query("SELECT pg_terminate_backend(pid, 60000) FROM pg_locks WHERE locktype = 'advisory'")
+    server.query(
+      "SELECT pg_terminate_backend(pid, 60000) FROM pg_locks JOIN pg_database ON database = oid " +
+        "WHERE locktype = 'advisory' AND datname = current_database()"
+    )
   return runHistories(function* (random, seed) {
     const open = openPostgres({ url: server.url(`random_${seed}`), durability: "fsync" })
     const model = yield* openMemory
@@ -102,5 +105,5 @@ it.live("PostgreSQL has exactly what the holder of the lease has committed", (co
         })
       }
     }
-  }, { seeds: 3, steps: 40 })
+  }, { seeds: isReleaseCheck ? 3 : 1, steps: 40 })
 })

@@ -1,20 +1,19 @@
 // The contract against a real PostgreSQL, and what is its own: a server that goes away and comes back, the lock, a newer schema.
-import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { isOfTheChange } from "../../src/store/Engine.ts"
 import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { storeContent } from "../support/storeContent.ts"
 import { engineContract } from "./Engine.contract.ts"
 import { PostgresPlace } from "./places.ts"
 import { recordsContract } from "./records.contract.ts"
 import { bytes, changes, delivery, message, session, subscription } from "./rows.ts"
 
-let server: PostgresServer | undefined
+let server: PostgresDatabase | undefined
 beforeAll(() => {
-  if (missingPostgres === undefined) server = PostgresServer.start()
+  if (missingPostgres === undefined) server = PostgresDatabase.create()
 })
-afterAll(() => server?.stop())
 
 let stores = 0
 const url = () => server?.url(`store_${++stores}`) ?? ""
@@ -30,7 +29,7 @@ const adopted = Effect.sync(() => ({
 engineContract("an adopted store of format 2 in postgres", adopted, missingPostgres)
 
 describe("postgres", () => {
-  const test = (title: string, run: (url: string, server: PostgresServer) => Effect.Effect<void, unknown>) =>
+  const test = (title: string, run: (url: string, server: PostgresDatabase) => Effect.Effect<void, unknown>) =>
     it.live(title, (context) => {
       context.skip(missingPostgres !== undefined, missingPostgres)
       return server === undefined ? Effect.void : run(url(), server)
@@ -38,9 +37,11 @@ describe("postgres", () => {
 
   test(
     "a server that went away is unreachable, and taken up again when it is back",
-    (url, server) =>
+    () =>
       Effect.gen(function* () {
-        const engine = yield* openPostgres({ url, durability: "fsync" })
+        const own = yield* Effect.acquireRelease(Effect.sync(() => PostgresServer.start()), (started) =>
+          Effect.sync(() => started.stop()))
+        const engine = yield* openPostgres({ url: own.url("away"), durability: "fsync" })
         const batch = (number: number) =>
           changes({
             sessions: [session(1)],
@@ -49,15 +50,20 @@ describe("postgres", () => {
           })
         yield* engine.commit(batch(1), 1)
         assert.lengthOf(yield* engine.readDeliveries(1, 0, 10), 1)
-        server.pause()
+        own.pause()
         for (let attempt = 0; attempt < 2; attempt++) {
           assert.strictEqual((yield* Effect.flip(engine.commit(batch(2), 2))).kind, "unreachable")
           assert.strictEqual((yield* Effect.flip(engine.readDeliveries(1, 0, 10))).kind, "unreachable")
         }
-        server.resume()
+        own.resume()
         yield* engine.commit(batch(2), 3)
         yield* engine.commit(batch(2), 4) // the same once more: an answer may have been lost
-        assert.deepStrictEqual((yield* engine.readDeliveries(1, 0, 10)).map(({ sequence }) => sequence), [1, 2])
+        assert.deepStrictEqual(
+          (yield* engine.readDeliveries(1, 0, 10)).map(({ sequence }) =>
+            sequence
+          ),
+          [1, 2]
+        )
       }).pipe(Effect.scoped)
   )
 
@@ -130,8 +136,8 @@ describe("postgres", () => {
     "a text that the database's encoding lacks is refused at once, and does not block the log",
     (url, server) =>
       Effect.gen(function* () {
-        server.query("CREATE DATABASE latin TEMPLATE template0 ENCODING 'LATIN1' LOCALE 'C'")
-        const open = openPostgres({ url: url.replace("/postgres?", "/latin?"), durability: "process" })
+        server.query(`CREATE DATABASE ${server.name}_latin TEMPLATE template0 ENCODING 'LATIN1' LOCALE 'C'`)
+        const open = openPostgres({ url: url.replace(server.name, `${server.name}_latin`), durability: "process" })
         const retained = (topic: string) => changes({ retained: [{ topic, message: message(1) }] })
         yield* Effect.scoped(Effect.gen(function* () {
           const engine = yield* open
@@ -159,8 +165,8 @@ describe("postgres", () => {
     "lists all retained messages in a database whose encoding has another order than UTF-8",
     (url, server) =>
       Effect.gen(function* () {
-        server.query("CREATE DATABASE windows TEMPLATE template0 ENCODING 'WIN1252' LOCALE 'C'")
-        const own = url.replace("/postgres?", "/windows?")
+        server.query(`CREATE DATABASE ${server.name}_windows TEMPLATE template0 ENCODING 'WIN1252' LOCALE 'C'`)
+        const own = url.replace(server.name, `${server.name}_windows`)
         // Each start moves the earlier topics from the log into the table. WIN1252 has the euro sign before ü.
         for (const topic of ["€", "ü", "a"]) {
           const batch = changes({ retained: [{ topic, message: message(1) }] })

@@ -8,14 +8,14 @@ import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { publishBytes } from "../support/packets.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 
 const stoppedLater = (server: PostgresServer): PostgresServer => {
   onTestFinished(() => server.stop())
   return server
 }
 
-const relayTo = async (server: PostgresServer): Promise<DatabaseRelay> => {
+const relayTo = async (server: PostgresDatabase): Promise<DatabaseRelay> => {
   const relay = await DatabaseRelay.start(server)
   onTestFinished(() => relay.close())
   return relay
@@ -65,7 +65,7 @@ describe.skipIf(missingPostgres !== undefined)("a broker with PostgreSQL", { tim
   })
 
   it("stores a commit once whose answer was lost, and ends its own connection that still has the lock", async () => {
-    const relay = await relayTo(stoppedLater(PostgresServer.start()))
+    const relay = await relayTo(PostgresDatabase.create())
     const { expectStored, failures, publish, publisher } = await startBroker(relay.url("lost"))
     await publish("before")
     relay.lose("answers")
@@ -78,13 +78,14 @@ describe.skipIf(missingPostgres !== undefined)("a broker with PostgreSQL", { tim
   it.skipIf(missingPgBouncer !== undefined)(
     "counts a silent server behind a pooler as unreachable, and frees it",
     async () => {
-      const server = stoppedLater(PostgresServer.start())
+      const server = PostgresDatabase.create()
       const pooler = await PgBouncer.start(server.url("pooled"))
       onTestFinished(() => pooler.stop())
       const connector = new PgConnector(Effect.runSync(parseAddress(pooler.url("pooled"), "")), () => Effect.void)
       const sleeping = connector.use((connection) => connection.query("SELECT pg_sleep(600)"), "300 millis")
       expect((await Effect.runPromise(Effect.flip(sleeping))).kind).toBe("unreachable")
-      const sleepers = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+      const sleepers =
+        "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND datname = current_database()"
       await eventually("the statement has ended", () => server.query(sleepers) === "0")
     }
   )
@@ -135,7 +136,7 @@ describe.skipIf(missingPostgres !== undefined)("a broker with PostgreSQL", { tim
   })
 
   it.each(["this", "an earlier"])("stops when a backup from %s run is restored under it", async (run) => {
-    const server = stoppedLater(PostgresServer.start())
+    const server = PostgresDatabase.create()
     const { loss, node, publish } = await startBroker(server.url("restored"), 2_000)
     const dump = server.dump("restored")
     await publish("after the backup")

@@ -11,27 +11,24 @@ import { statementsFor } from "../../src/store/postgres/schema.ts"
 import { Certificates, certificates, opensslMissing } from "../support/certificates.ts"
 import { freePort } from "../support/freePort.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { changes, numbers, queued, session } from "./rows.ts"
 
-let server: PostgresServer | undefined
+let server: PostgresDatabase | undefined
 let pooler: PgBouncer | undefined
 beforeAll(async () => {
   if (missingPostgres !== undefined) return
-  server = PostgresServer.start()
+  server = PostgresDatabase.create()
   if (missingPgBouncer === undefined) pooler = await PgBouncer.start(server.url("any"))
 })
-afterAll(async () => {
-  await pooler?.stop()
-  server?.stop()
-})
+afterAll(() => pooler?.stop())
 
 const open = (url: string) => openPostgres({ url, durability: "fsync" })
 const batch = (number: number) => changes({ sessions: [session(number)] })
 const sessionsIn = (engine: Effect.Success<ReturnType<typeof open>>) =>
   Effect.map(engine.readSessions(0, 100), (rows) => rows.map(({ row }) => row.session))
 
-const test = (title: string, run: (server: PostgresServer) => Effect.Effect<void, unknown, Scope.Scope>) =>
+const test = (title: string, run: (server: PostgresDatabase) => Effect.Effect<void, unknown, Scope.Scope>) =>
   it.live(title, (context) => {
     context.skip(missingPostgres !== undefined, missingPostgres)
     return server === undefined ? Effect.void : Effect.scoped(run(server))
@@ -39,7 +36,7 @@ const test = (title: string, run: (server: PostgresServer) => Effect.Effect<void
 
 const pooled = (
   title: string,
-  run: (url: string, server: PostgresServer) => Effect.Effect<void, unknown, Scope.Scope>
+  run: (url: string, server: PostgresDatabase) => Effect.Effect<void, unknown, Scope.Scope>
 ) =>
   it.live(title, (context) => {
     context.skip(missingPostgres !== undefined, missingPostgres)
@@ -57,7 +54,10 @@ describe("the lease of a schema", () => {
       yield* Effect.scoped(Effect.gen(function* () {
         // As when the first one's network is gone, and the server notices it.
         const cut = Effect.sync(() =>
-          server.query("SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND objid = 1883")
+          server.query(
+            "SELECT pg_terminate_backend(pid) FROM pg_locks JOIN pg_database ON database = oid " +
+              "WHERE locktype = 'advisory' AND objid = 1883 AND datname = current_database()"
+          )
         )
         // The heartbeat of the first one may take the lease back before the second one has it.
         const second = yield* Effect.retry(Effect.andThen(cut, open(server.url("taken"))), { times: 5 })
@@ -131,16 +131,17 @@ describe("the lease of a schema", () => {
 })
 
 describe("a schema that an administrator has prepared", () => {
-  const restricted = (server: PostgresServer, schema: string, role: string) => {
-    server.query("REVOKE CREATE ON DATABASE postgres FROM PUBLIC")
+  const restricted = (server: PostgresDatabase, schema: string, role: string) => {
+    server.query(`REVOKE CREATE ON DATABASE ${server.name} FROM PUBLIC`)
     server.query(`CREATE ROLE ${role} LOGIN`)
     return server.url(schema).replace("emqttd@", `${role}@`)
   }
 
   test("works if it is empty and the broker may create tables", (server) =>
     Effect.gen(function* () {
-      const url = restricted(server, "empty_one", "maker")
-      server.query("CREATE SCHEMA empty_one AUTHORIZATION maker")
+      const maker = `${server.name}_maker`
+      const url = restricted(server, "empty_one", maker)
+      server.query(`CREATE SCHEMA empty_one AUTHORIZATION ${maker}`)
       const engine = yield* open(url)
       yield* engine.commit(batch(1), 1)
       assert.deepStrictEqual(yield* sessionsIn(engine), [1])
@@ -148,13 +149,14 @@ describe("a schema that an administrator has prepared", () => {
 
   test("works if it has the tables of the manual and the broker may not create any", (server) =>
     Effect.gen(function* () {
-      const url = restricted(server, "emqttd", "writer")
+      const writer = `${server.name}_writer`
+      const url = restricted(server, "emqttd", writer)
       const manual = readFileSync(join(import.meta.dirname, "../../docs/store.md"), "utf8")
       const sql = /```sql\n(CREATE SCHEMA emqttd;[^]*?)```/.exec(manual)?.[1] ?? ""
       const { first, schema, tables } = statementsFor("emqttd")
       const plain = (text: string) => text.replace(/\s+/g, " ").trim()
       assert.include(plain(sql), plain([schema, ...tables, first].map((statement) => `${statement};`).join("\n")))
-      server.query(sql.replaceAll("the_user", "writer"))
+      server.query(sql.replaceAll("the_user", writer))
       const engine = yield* open(url)
       yield* engine.commit(batch(1), 1)
       assert.deepStrictEqual(yield* sessionsIn(engine), [1])

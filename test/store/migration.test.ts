@@ -6,6 +6,7 @@ import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { run } from "../cli/EmqttdProcess.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { assertSameContent, deliveriesOf, storeContent } from "../support/storeContent.ts"
 import { inSqlite, type Place, PostgresPlace, withPostgres } from "./places.ts"
@@ -118,7 +119,7 @@ describe("a store of version 2", () => {
     assert.match(stderr, /the migration to store version 3 needs 3 MB of free space, and the disk has 1 MB/)
     assert.strictEqual(code, 74)
     assert.isTrue(fs.readFileSync(path.join(directory, "after")).equals(fs.readFileSync(file)))
-  }, mayMount ? undefined : "this user may not mount a file system in a namespace")
+  }, onlyIf(mayMount))
 
   inPostgres("a row that the server cannot read stays in its table", function* (place) {
     place.writeFormat2(moreRows(5, 4_000))
@@ -130,12 +131,13 @@ describe("a store of version 2", () => {
 
   inPostgres("a user who may not create tables gets the SQL for an administrator", function* (place) {
     const { schema, server, url } = place
+    const user = `Some One of ${server.name}`
     place.writeFormat2()
     server.query(
-      `CREATE ROLE "Some One" LOGIN; GRANT USAGE ON SCHEMA ${schema} TO "Some One"; ` +
-        `GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO "Some One"`
+      `CREATE ROLE "${user}" LOGIN; GRANT USAGE ON SCHEMA ${schema} TO "${user}"; ` +
+        `GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO "${user}"`
     )
-    const restricted = new PostgresPlace(server, schema, url.replace("emqttd@", "Some%20One@"))
+    const restricted = new PostgresPlace(server, schema, url.replace("emqttd@", `${encodeURIComponent(user)}@`))
     const before = server.dump(schema)
     const { message: refusal } = yield* Effect.flip(restricted.open())
     assert.strictEqual(server.dump(schema), before)

@@ -13,12 +13,13 @@ import type { OpenReader } from "../../src/store/StoreReader.ts"
 import type { Random } from "../mqtt/generators.ts"
 import { runHistories } from "../property/histories.ts"
 import { openForTest } from "../support/openForTest.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
+import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { assertSameContent, deliveriesOf, plain, storeContent } from "../support/storeContent.ts"
 import { RandomBatches } from "./modelBatches.ts"
 import { sqliteFolder } from "./sqliteFolder.ts"
 
-const seeds = Number(process.env["CRASH_ROUNDS"] ?? 4)
+const seeds = Number(process.env["CRASH_ROUNDS"] ?? (isReleaseCheck ? 4 : 1))
 const steps = 80
 const timeout = 60_000 + seeds * 30_000
 
@@ -46,12 +47,12 @@ const inSqlite = (random: Random) =>
     }
   })
 
-const inPostgres = (server: PostgresServer) => (random: Random, seed: number) => {
+const inPostgres = (server: PostgresDatabase) => (random: Random, seed: number) => {
   const url = server.url(`model_${seed}`)
   const disconnect = () =>
     server.query(
       "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity " +
-        "WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()"
+        "WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()"
     )
   return Effect.succeed<Place>({
     open: () => openForTest(url, random),
@@ -171,7 +172,5 @@ it.live(
 
 it.live("postgres has the same content as the memory engine", (context) => {
   context.skip(missingPostgres !== undefined, missingPostgres)
-  const server = PostgresServer.start()
-  context.onTestFinished(() => server.stop())
-  return runHistories(history(inPostgres(server)), { seeds, steps })
+  return runHistories(history(inPostgres(PostgresDatabase.create())), { seeds, steps })
 }, timeout)

@@ -1,8 +1,9 @@
 // Runs a test once for SQLite and once for PostgreSQL, with an empty store whose tables it can see and change.
-import { afterAll, assert, beforeAll, it } from "@effect/vitest"
+import { assert, beforeAll, it } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
 import * as fs from "node:fs"
 import { DatabaseSync } from "node:sqlite"
+import type { TestOptions } from "vitest"
 import type { LogFields, LogSink } from "../../src/metrics/EventLog.ts"
 import type { Engine, OpenEngine } from "../../src/store/Engine.ts"
 import { defaultLimits, type LogLimits } from "../../src/store/log/limits.ts"
@@ -11,7 +12,7 @@ import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
 import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
 import type { OpenReader } from "../../src/store/StoreReader.ts"
 import { type MoreRows, writePostgres2, writeSqlite2 } from "../support/format2/format2.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { type SqliteFolder, sqliteFolder } from "./sqliteFolder.ts"
 
 export abstract class Place {
@@ -102,14 +103,14 @@ export class SqlitePlace extends Place {
 
 export class PostgresPlace extends Place {
   readonly engine = "postgres"
-  readonly server: PostgresServer
+  readonly server: PostgresDatabase
   readonly schema: string
   readonly url: string
   readonly read: OpenReader
   readonly args: ReadonlyArray<string>
 
   /** `url` may name another user, or a pooler. */
-  constructor(server: PostgresServer, schema: string, url = server.url(schema)) {
+  constructor(server: PostgresDatabase, schema: string, url = server.url(schema)) {
     super()
     this.server = server
     this.schema = schema
@@ -172,19 +173,18 @@ export class PostgresPlace extends Place {
 
 type Test<Where> = (place: Where) => Generator<Effect.Effect<unknown, unknown, Scope.Scope>, unknown>
 
-/** `missing` is a reason to skip the test. */
-export const inSqlite = (title: string, test: Test<SqlitePlace>, missing?: string): void =>
-  it.live(`sqlite: ${title}`, (context) => {
-    context.skip(missing !== undefined, missing)
-    return Effect.scoped(Effect.flatMap(sqliteFolder, (folder) => Effect.gen(() => test(new SqlitePlace(folder)))))
-  })
+export const inSqlite = (title: string, test: Test<SqlitePlace>, options: TestOptions = {}): void =>
+  it.live(
+    `sqlite: ${title}`,
+    () => Effect.scoped(Effect.flatMap(sqliteFolder, (folder) => Effect.gen(() => test(new SqlitePlace(folder))))),
+    options
+  )
 
-/** Starts a server for the tests of the calling file. */
+/** Creates a database for the tests of the calling file. `missing` is a reason to skip a test. */
 export const withPostgres = () => {
-  let server: PostgresServer
+  let server: PostgresDatabase
   let schemas = 0
-  beforeAll(() => void (missingPostgres === undefined && (server = PostgresServer.start())))
-  afterAll(() => server?.stop())
+  beforeAll(() => void (missingPostgres === undefined && (server = PostgresDatabase.create())))
   const inPostgres = (title: string, test: Test<PostgresPlace>, missing?: string): void =>
     it.live(`postgres: ${title}`, (context) => {
       context.skip((missingPostgres ?? missing) !== undefined, missingPostgres ?? missing)

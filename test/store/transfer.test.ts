@@ -1,5 +1,5 @@
 // What one engine exports another imports: everything, with the numbers that it had.
-import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { DeliveryState, type OpenEngine } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
@@ -8,15 +8,14 @@ import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
 import type { OpenReader } from "../../src/store/StoreReader.ts"
 import { exportStore } from "../../src/store/transfer/exportStore.ts"
 import { importStore } from "../support/importStore.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { bytes, changes, delivery, message, session, subscription } from "./rows.ts"
 import { sqliteFolder } from "./sqliteFolder.ts"
 
-let server: PostgresServer | undefined
+let server: PostgresDatabase | undefined
 beforeAll(() => {
-  if (missingPostgres === undefined) server = PostgresServer.start()
+  if (missingPostgres === undefined) server = PostgresDatabase.create()
 })
-afterAll(() => server?.stop())
 
 const { message: _, ...retained } = message(1, { packet: Uint8Array.of(0, 255, 10, 13), expiresAt: 7 })
 

@@ -4,7 +4,7 @@ import { NodeFarm } from "../cluster/ClusterNode.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { connectDevice, StoredNode } from "../cluster/StoredNode.ts"
 import { eventually } from "../support/eventually.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { payloads, publishAll, readAll, withStream } from "./reading.ts"
 
 const numbers = (from: number, count: number) => Array.from({ length: count }, (_, index) => `${from + index}`)
@@ -105,12 +105,12 @@ describe("the logs of a store that is given up", () => {
     { timeout: 120_000 },
     async (ownership, context) => {
       context.skip(missingPostgres !== undefined, missingPostgres)
-      const server = PostgresServer.start()
+      const database = PostgresDatabase.create()
       const farm = new NodeFarm()
       const start = (name: string, ...more: ReadonlyArray<string>) => {
         const own = ownership === "gossip"
-          ? set(`store.url=${server.url(name)}`, "cluster.adopt_after=1s")
-          : set(`store.url=${server.url("none").replace("&schema=none", "")}`, "cluster.ownership=database")
+          ? set(`store.url=${database.url(name)}`, "cluster.adopt_after=1s")
+          : set(`store.url=${database.url("none").replace("&schema=none", "")}`, "cluster.ownership=database")
         return farm.start(
           `${name}@test`,
           ...set("http.enabled=false", "store.engine=postgres"),
@@ -131,7 +131,6 @@ describe("the logs of a store that is given up", () => {
         await readsOn(a.port, numbers(0, 5))
       } finally {
         farm.close()
-        server.stop()
       }
     }
   )

@@ -14,6 +14,7 @@ import {
   verifyPassword
 } from "../../../src/access/authentication/passwords/verifyPassword.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
+import { skipUnless } from "../../support/applicable.ts"
 import { checkCount } from "../../support/innerState.ts"
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
@@ -69,7 +70,7 @@ describe("hashes of other programs", () => {
 describe("our own", () => {
   for (const algorithm of algorithms) {
     it(algorithm, async (context) => {
-      if (algorithm === "argon2id" && !hasArgon2id) return context.skip("argon2id is not known to this runtime")
+      skipUnless(context, algorithm !== "argon2id" || hasArgon2id, "argon2id is not known to this runtime")
       await Effect.runPromise(Effect.gen(function* () {
         const hash = yield* hashPassword(algorithm, bytes("päss:word"), 1_000)
         const text = formatPasswordHash(hash)

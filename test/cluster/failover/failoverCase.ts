@@ -1,11 +1,12 @@
 // Makes the tests of one case, one for each seed. `make test-failover` sets FAILOVER and runs all cases. Other targets
-// run one seed of the cases that are marked `always`. docs/testing.md explains the variables.
+// run one seed of the cases that are marked `isSample`. docs/testing.md explains the variables.
 import { assert, it } from "@effect/vitest"
 import * as path from "node:path"
+import { onlyIf } from "../../support/applicable.ts"
 import { projectRoot } from "../../support/brokerCommand.ts"
 import { missingHaProxy } from "../../support/HaProxy.ts"
 import { mosquittoMissing } from "../../support/Mosquitto.ts"
-import { PostgresServer } from "../../support/PostgresServer.ts"
+import type { PostgresDatabase } from "../../support/PostgresServer.ts"
 import type { Setup } from "./Service.ts"
 import { type Outcome, Site } from "./Site.ts"
 
@@ -30,7 +31,7 @@ export interface Run {
 export interface FailoverCase {
   readonly name: (typeof caseNames)[number]
   readonly title: string
-  readonly always?: boolean
+  readonly isSample?: boolean
   /** The reason why the case cannot run on this machine. */
   readonly missing?: string | undefined
   readonly play: (run: Run) => Promise<void>
@@ -48,15 +49,8 @@ if (!chosen.every((name) => caseNames.some((known) => known === name))) {
 }
 if (seeds.length === 0 || !seeds.every(Number.isInteger)) throw new Error("SEED and SEEDS must be whole numbers")
 
-/** Starts a PostgreSQL for this run. */
-export const startPostgres = ({ atEnd }: Run): PostgresServer => {
-  const server = PostgresServer.start()
-  atEnd(() => server.stop())
-  return server
-}
-
 /** All nodes have the same `store.url`, and the database decides who owns a session. */
-export const sharing = (database: Pick<PostgresServer, "url">): Setup => ({
+export const sharing = (database: Pick<PostgresDatabase, "url">): Setup => ({
   storeUrl: () => database.url("emqttd"),
   ownership: "database"
 })
@@ -93,10 +87,9 @@ const runOnce = async ({ expect, name, play }: FailoverCase, seed: number): Prom
 
 export const failoverCase = (one: FailoverCase): void => {
   const missing = missingHaProxy ?? mosquittoMissing ?? one.missing
-  const isWanted = isWhole ? chosen.includes(one.name) : one.always === true
+  const isWanted = isWhole ? chosen.includes(one.name) : one.isSample === true
   for (const seed of one.expect === undefined ? seeds : seeds.slice(0, 1)) {
-    it(`${one.name}, seed ${seed}: ${one.title}`, { timeout: 300_000 }, ({ skip }) => {
-      if (!isWanted) return skip(isWhole ? "CASE names other cases" : "only make test-failover runs this case")
+    it(`${one.name}, seed ${seed}: ${one.title}`, { ...onlyIf(isWanted), timeout: 300_000 }, ({ skip }) => {
       if (missing !== undefined) return isWhole ? assert.fail(missing) : skip(missing)
       return runOnce(one, seed)
     })

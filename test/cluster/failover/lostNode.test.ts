@@ -1,7 +1,7 @@
 // A node behind HAProxy is killed or frozen under load. With ownership in the database, no device misses anything.
 import { assert } from "@effect/vitest"
-import { missingPostgres } from "../../support/PostgresServer.ts"
-import { failoverCase, type Run, sharing, startPostgres } from "./failoverCase.ts"
+import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
+import { failoverCase, type Run, sharing } from "./failoverCase.ts"
 import type { Service } from "./Service.ts"
 
 /** With an odd seed, the node that runs the bridge fails. */
@@ -11,11 +11,11 @@ const victimOf = ({ seed, site: { bridgeNode, nodes } }: Run): Service =>
 failoverCase({
   name: "killed",
   title: "a node is killed and never returns",
-  always: true,
+  isSample: true,
   missing: missingPostgres,
   play: async (run) => {
     const { seed, site } = run
-    await site.begin(sharing(startPostgres(run)))
+    await site.begin(sharing(PostgresDatabase.create()))
     const victim = victimOf(run)
     await site.fail(victim, "SIGKILL")
     // The absent devices wake during the adoption or after it.
@@ -29,7 +29,7 @@ failoverCase({
   missing: missingPostgres,
   play: async (run) => {
     const { seed, site } = run
-    await site.begin(sharing(startPostgres(run)))
+    await site.begin(sharing(PostgresDatabase.create()))
     const victim = victimOf(run)
     await site.fail(victim, "SIGSTOP")
     if (seed % 3 === 0) await site.noticed(victim, "cluster: member is dead")

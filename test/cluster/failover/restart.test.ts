@@ -1,13 +1,14 @@
 // The nodes behind HAProxy are restarted one after the other under load. No device misses anything, with either store.
-import { missingPostgres } from "../../support/PostgresServer.ts"
-import { failoverCase, sharing, startPostgres } from "./failoverCase.ts"
+import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
+import { isReleaseCheck } from "../../support/releaseCheck.ts"
+import { failoverCase, sharing } from "./failoverCase.ts"
 
 failoverCase({
   name: "restart",
   title: "a rolling restart with ownership in the database",
   missing: missingPostgres,
   play: async (run) => {
-    const setup = sharing(startPostgres(run))
+    const setup = sharing(PostgresDatabase.create())
     await run.site.begin(setup)
     await run.site.roll(setup)
   }
@@ -16,7 +17,7 @@ failoverCase({
 failoverCase({
   name: "sqlite-restart",
   title: "a rolling restart with SQLite",
-  always: true,
+  isSample: isReleaseCheck,
   play: async ({ site }) => {
     await site.begin({})
     await site.roll({})

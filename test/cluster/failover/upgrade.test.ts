@@ -1,8 +1,8 @@
 // The nodes behind HAProxy are upgraded one after the other under load. FORMER names the executable of the former
 // release. That release gives a client a new session while its node is down, so its nodes leave before they stop.
 import * as fs from "node:fs"
-import { missingPostgres } from "../../support/PostgresServer.ts"
-import { failoverCase, startPostgres } from "./failoverCase.ts"
+import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
+import { failoverCase } from "./failoverCase.ts"
 
 const executable = process.env["FORMER"] ?? ""
 const missingFormer = fs.existsSync(executable)
@@ -14,8 +14,8 @@ failoverCase({
   title: "a rolling upgrade with PostgreSQL, and then a rolling change to ownership in the database",
   missing: missingFormer ?? missingPostgres,
   play: async (run) => {
-    const server = startPostgres(run)
-    const storeUrl = (node: string) => server.url(`node_${node}`)
+    const database = PostgresDatabase.create()
+    const storeUrl = (node: string) => database.url(`node_${node}`)
     await run.site.begin({ storeUrl, executable })
     await run.site.roll({ storeUrl }, { leavesFirst: true })
     await run.site.roll({ storeUrl, ownership: "database" })

@@ -6,12 +6,17 @@ import { createInterface } from "node:readline"
 
 const hub = join(import.meta.dirname, "hub.py")
 
+const trial = spawnSync("python3", [hub], { input: "node 10.99.0.1\n", encoding: "utf8", timeout: 60_000 })
+
+/** This user may not make network namespaces, or the system has no /dev/net/tun. */
+export const isNetworkDenied = !trial.stdout?.startsWith("ok") &&
+  (process.getuid?.() !== 0 || /^error \[Errno (?:1|2|13|19)\]/.test(trial.stdout ?? ""))
+
 /** The reason why this machine cannot make such networks, or undefined. */
 export const networkMissing: string | undefined = (() => {
   const wants = "networks of namespaces (root, /dev/net/tun, nsenter and python3)"
-  const made = spawnSync("python3", [hub], { input: "node 10.99.0.1\n", encoding: "utf8", timeout: 20_000 })
-  if (made.error !== undefined) return `${wants}: ${made.error.message}`
-  if (!made.stdout.startsWith("ok")) return `${wants}: ${(made.stdout + made.stderr).trim()}`
+  if (trial.error !== undefined) return `${wants}: ${trial.error.message}`
+  if (!trial.stdout.startsWith("ok")) return `${wants}: ${(trial.stdout + trial.stderr).trim()}`
   const entered = spawnSync("nsenter", ["--version"])
   return entered.error === undefined ? undefined : `${wants}: ${entered.error.message}`
 })()

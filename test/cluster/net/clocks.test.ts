@@ -2,12 +2,13 @@
 // libfaketime shifts the time of day of a node, but not its speed.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { connect } from "node:net"
+import { onlyIf } from "../../support/applicable.ts"
 import { TestClient } from "../../support/TestClient.ts"
 import type { Wire, WireEvents } from "../../support/Wire.ts"
 import { healed, isWhole, rounds, seed, told } from "../chaosChecks.ts"
 import type { ClusterNode } from "../ClusterNode.ts"
 import { faketime } from "./NetFarm.ts"
-import { networkMissing } from "./Network.ts"
+import { isNetworkDenied, networkMissing } from "./Network.ts"
 import { NetRun } from "./NetRun.ts"
 
 const missing = networkMissing ?? (faketime === undefined ? "libfaketime (apt-get install faketime)" : undefined)
@@ -41,9 +42,9 @@ const apart = async (): Promise<NetRun> => {
   return made
 }
 
-const describeNet = missing === undefined ? describe : describe.skip
+const options = { skip: missing !== undefined, ...onlyIf(!isNetworkDenied), timeout: 240_000 + rounds * 60_000 }
 
-describeNet(`clocks ten minutes apart, seed ${seed}`, { timeout: 240_000 + rounds * 60_000 }, () => {
+describe(`clocks ten minutes apart, seed ${seed}`, options, () => {
   it.each([...(isWhole ? [true] : [false])])(
     "under load, clients on the move, a node killed and another cut off (%s)",
     async (isWhole) => {

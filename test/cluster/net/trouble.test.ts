@@ -1,7 +1,8 @@
 // Real processes in network namespaces, under load: splits, slow and lossy networks, and frozen nodes.
 import { afterEach, describe, it } from "@effect/vitest"
+import { onlyIf } from "../../support/applicable.ts"
 import { agreed, healed, isWhole, rounds, seed, told } from "../chaosChecks.ts"
-import { networkMissing, type WireQuality } from "./Network.ts"
+import { isNetworkDenied, networkMissing, type WireQuality } from "./Network.ts"
 import { NetRun } from "./NetRun.ts"
 
 if (networkMissing !== undefined) console.log(`skipped: ${networkMissing}`)
@@ -121,11 +122,11 @@ const tried = async ({ begin, hasNoSides, nodes, what }: Trouble, times: number,
   await healed(run, `${what}, ${times} times`)
 }
 
-const describeNet = networkMissing === undefined ? describe : describe.skip
+const needsNetwork = { skip: networkMissing !== undefined, ...onlyIf(!isNetworkDenied) }
 /** In `make test-long`, once, while clients stay where they are. */
 const selected = ["one node of three apart from the two others"]
 
-describeNet(`trouble under load, seed ${seed}`, { timeout: 240_000 }, () => {
+describe(`trouble under load, seed ${seed}`, { ...needsNetwork, timeout: 240_000 }, () => {
   it.each(troubles.filter(({ what }) => selected.includes(what)))(
     "$what, and healed",
     (trouble) => tried(trouble, 1, 0)
@@ -133,7 +134,8 @@ describeNet(`trouble under load, seed ${seed}`, { timeout: 240_000 }, () => {
 })
 
 if (isWhole) {
-  describeNet(`trouble ${rounds} times while clients are on the move, seed ${seed}`, {
+  describe(`trouble ${rounds} times while clients are on the move, seed ${seed}`, {
+    ...needsNetwork,
     timeout: 60_000 + rounds * 30_000
   }, () => {
     it.each(troubles.map((one) => [one.what, one] as const))("%s", (_, trouble) => tried(trouble, rounds, 4))

@@ -7,7 +7,7 @@ import { parseSettings } from "../../../src/config/parseSettings.ts"
 import { checkRules } from "../../../src/messageRules/checkRules.ts"
 import { eventually } from "../../support/eventually.ts"
 import { InfluxServer, missingInflux } from "../../support/InfluxServer.ts"
-import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { publishAtOnce, withRulesFor } from "./withSink.ts"
 
 const manual = readFileSync("docs/sinks.md", "utf8")
@@ -33,14 +33,10 @@ describe("docs/sinks.md", () => {
   })
 
   it.skipIf(missingPostgres !== undefined)("has a table that takes the results of its rule", async () => {
-    const server = PostgresServer.start()
-    try {
-      server.query(/```sql\n([^]*?)```/.exec(manual)?.[1] ?? "")
-      await sendBurst("postgres", () => server.url("public"))
-      assert.strictEqual(server.query("SELECT count(*), sum(temp) FROM temps WHERE now() - at < '1 hour'"), "50|1250")
-    } finally {
-      server.stop()
-    }
+    const server = PostgresDatabase.create()
+    server.query(/```sql\n([^]*?)```/.exec(manual)?.[1] ?? "")
+    await sendBurst("postgres", () => server.url("public"))
+    assert.strictEqual(server.query("SELECT count(*), sum(temp) FROM temps WHERE now() - at < '1 hour'"), "50|1250")
   })
 
   it.skipIf(missingInflux !== undefined)("has a rule for InfluxDB that keeps every point of a burst", async () => {

@@ -1,13 +1,12 @@
 // The sink for PostgreSQL: tables that change, statements of many shapes, and the classes of errors.
-import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { assert, beforeAll, describe, it } from "@effect/vitest"
 import type { ValueMap } from "../../../src/messageRules/sql/Value.ts"
-import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { reasonsOf, results, verdictOf, withSink, writeOnce } from "./withSink.ts"
 
 describe.skipIf(missingPostgres !== undefined)("the sink for PostgreSQL", () => {
-  let server: PostgresServer
-  beforeAll(() => void (server = PostgresServer.start()))
-  afterAll(() => server.stop())
+  let server: PostgresDatabase
+  beforeAll(() => void (server = PostgresDatabase.create()))
   const sink = (user = "emqttd") =>
     ({ type: "postgres", url: server.url("public").replace("emqttd@", `${user}@`) }) as const
   const values = (...all: ReadonlyArray<ValueMap[string]>) => all.map((v) => ({ v }))
@@ -97,9 +96,10 @@ describe.skipIf(missingPostgres !== undefined)("the sink for PostgreSQL", () => 
   })
 
   it("tells a bad value from a wrong statement, whatever the code is", async () => {
+    const guest = `${server.name}_guest`
     server.query(`
       CREATE TABLE words (v tsvector, n int, c regclass); CREATE TABLE own (v text); CREATE TABLE closed (v text);
-      CREATE USER guest; GRANT INSERT ON own TO guest; ALTER TABLE own ENABLE ROW LEVEL SECURITY;
+      CREATE USER ${guest}; GRANT INSERT ON own TO ${guest}; ALTER TABLE own ENABLE ROW LEVEL SECURITY;
       CREATE POLICY mine ON own WITH CHECK (v = 'mine');
       CREATE FUNCTION raise(code text) RETURNS void AS $$ BEGIN RAISE 'no' USING ERRCODE = code; END $$ LANGUAGE plpgsql;
       CREATE FUNCTION broken(v text) RETURNS void AS $$ BEGIN INSERT INTO gone VALUES (v); END $$ LANGUAGE plpgsql`)
@@ -118,9 +118,9 @@ describe.skipIf(missingPostgres !== undefined)("the sink for PostgreSQL", () => 
         ["setting", "INSERT INTO words (v) VALUES (${v}) ON CONFLICT (n) DO NOTHING", "a"],
         ["setting", "INSERT INTO words (x) VALUES (${v})", "a"],
         ["setting", "SELECT broken(${v})", "a"],
-        ["written", "INSERT INTO own VALUES (${v})", "mine", "guest"],
-        ["data", "INSERT INTO own VALUES (${v})", "yours", "guest"],
-        ["setting", "INSERT INTO closed VALUES (${v})", "a", "guest"],
+        ["written", "INSERT INTO own VALUES (${v})", "mine", guest],
+        ["data", "INSERT INTO own VALUES (${v})", "yours", guest],
+        ["setting", "INSERT INTO closed VALUES (${v})", "a", guest],
         ...["U0001", "P0001", "23505", "27000"].map((code) => ["data", "SELECT raise(${v})", code]),
         ...["40P01", "53100", "25006", "57014", "55P03"].map((code) => ["passing", "SELECT raise(${v})", code])
       ]

@@ -2,6 +2,7 @@
 // type of column, has a rule of its own. SINK_SEED=7 chooses other random values.
 import { assert } from "@effect/vitest"
 import { isUtf8 } from "node:buffer"
+import { setTimeout as delay } from "node:timers/promises"
 import { Random } from "../../mqtt/generators.ts"
 import { eventually } from "../../support/eventually.ts"
 import { type GivenSink, publishAtOnce, withRulesFor } from "./withSink.ts"
@@ -110,6 +111,7 @@ export interface Place {
 
 /** `read` returns for each place the values by their key. `${k}` is the key in a template, and `${v}` the value. */
 export const roundTrip = async (
+  randomValues: number,
   sink: GivenSink,
   places: ReadonlyArray<Place>,
   read: () => Promise<ReadonlyArray<ReadonlyMap<string, Buffer | null>>>
@@ -117,7 +119,7 @@ export const roundTrip = async (
   const random = new Random(seed)
   const values = random.shuffled([
     ...new Set([...edges, ...places.flatMap(({ takes }) => takes)]),
-    ...Array.from({ length: 30 }, () => randomValue(random))
+    ...Array.from({ length: randomValues }, () => randomValue(random))
   ])
   const sql =
     `SELECT nth(2, split(topic, '/')) AS k, CASE WHEN topic =~ 'raw/+' THEN payload ELSE payload.v END AS v FROM "+/+"`
@@ -130,7 +132,10 @@ export const roundTrip = async (
     const isSettled = () => statuses().every(({ setAside, written }) => setAside + written === values.length)
     // A long run of refusals shows as trouble in sinks over HTTP, but it does not block them.
     const isBlocked = () => sink.type !== "influx" && statuses().some(({ retried }) => retried > 0)
-    await eventually("each result is written or set aside", () => isSettled() || isBlocked())
+    await eventually("each result is written or set aside", async () => {
+      await delay(200) // The status of so many rules is costly.
+      return isSettled() || isBlocked()
+    })
     assert.isTrue(isSettled(), statuses().map(({ name, reason }) => reason && `${name}: ${reason}`).join(""))
     const found = await read()
     const faults = places.flatMap(({ same, takes, template }, index) => {
@@ -145,5 +150,5 @@ export const roundTrip = async (
       })
     })
     assert.deepStrictEqual(faults, [], `seed ${seed}`)
-  })
+  }, "memory")
 }

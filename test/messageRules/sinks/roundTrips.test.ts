@@ -3,8 +3,9 @@
 import { afterAll, beforeAll, describe, it } from "@effect/vitest"
 import { InfluxServer, missingInflux } from "../../support/InfluxServer.ts"
 import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
-import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
+import { isReleaseCheck } from "../../support/releaseCheck.ts"
 import {
   bytes,
   clock,
@@ -19,6 +20,9 @@ import {
   textSent,
   time
 } from "./roundTrip.ts"
+
+/** These come on top of the fixed values. */
+const randomValues = isReleaseCheck ? 30 : 4
 
 const ways = [["alone", { batchSize: 1 }], ["in batches", { batchMillis: 200 }]] as const
 
@@ -81,13 +85,12 @@ describe.skipIf(missingPostgres !== undefined)("a round trip through PostgreSQL"
     ["price[]", list, "[21.3,null]"],
     ["varchar(4)[]", list, `["a,b","c\\"d\\\\","NULL",""]`]
   ]
-  let server: PostgresServer
+  let server: PostgresDatabase
   beforeAll(() => {
-    server = PostgresServer.start()
+    server = PostgresDatabase.create()
     server.query("CREATE DOMAIN price AS numeric(5,2); CREATE TYPE switch AS ENUM ('on', 'off')")
-    server.query("ALTER DATABASE postgres SET timezone = 'UTC'")
+    server.query(`ALTER DATABASE ${server.name} SET timezone = 'UTC'`)
   })
-  afterAll(() => server.stop())
 
   it.each(ways)("keeps each value or sets it aside, %s", async (_, batches) => {
     server.query(
@@ -100,6 +103,7 @@ describe.skipIf(missingPostgres !== undefined)("a round trip through PostgreSQL"
           type.endsWith("]") ? "to_json(v)::text" : type === "char(8)" ? "nullif(concat(v), '')" : "v::text"
         }, 'UTF8')`
     await roundTrip(
+      randomValues,
       { type: "postgres", url: server.url("public"), ...batches },
       columns.map(([type, same, ...takes], n) => ({
         template: `INSERT INTO t${n} (k, v) VALUES (\${k}, \${v}) -- ${type}`,
@@ -167,6 +171,7 @@ describe.skipIf(missingMariaDb !== undefined)("a round trip through MariaDB that
     const shown = (type: string) =>
       /blob|binary/.test(type) ? "v" : `CONVERT(${type.startsWith("bit") ? "v + 0" : "v"} USING utf8mb4)`
     await roundTrip(
+      randomValues,
       { type: "mysql", url: server.url(), ...batches },
       columns.map(([type, same, ...takes], n) => ({
         template: `${insert} INTO t${n} VALUES (\${k}, \${v}) /* ${type} */`,
@@ -195,7 +200,7 @@ describe.skipIf(missingRedis !== undefined)("a round trip through Redis", () => 
       end
       return lines`
     try {
-      await roundTrip({ type: "redis", url: server.url(), ...batches }, [
+      await roundTrip(randomValues, { type: "redis", url: server.url(), ...batches }, [
         // Redis has no null.
         {
           template: "HSET h0 ${k} ${v}",
@@ -240,6 +245,7 @@ describe.skipIf(missingInflux !== undefined)("a round trip through InfluxDB", ()
       // The first point gives the field its type.
       await fetch(`${server.origin}/write?db=d`, { method: "POST", body: "m0 v=1" })
       await roundTrip(
+        randomValues,
         { type: "influx", url: `${server.origin}/write?db=d`, ...batches },
         places,
         () => Promise.all(places.map((_, place) => read(place)))

@@ -9,7 +9,7 @@ import { canSkipVerification } from "../../../src/platform/fetchAuthority.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
-import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import { withService } from "../withService.ts"
 import { reasonsOf, results, withSink } from "./withSink.ts"
@@ -19,46 +19,41 @@ const nasty = [`it's "quoted"`, "'); DROP TABLE t; --", "a,b c=d\\", "line\r\nX-
 
 describe.skipIf(missingPostgres !== undefined)("PostgreSQL", () => {
   it("takes batches, refuses bad rows only, and tells a missing table from bad data", async () => {
-    const server = PostgresServer.start()
-    try {
-      server.query("CREATE TABLE public.t (id text PRIMARY KEY, name text, n int)")
-      const insert = "INSERT INTO public.t (id, name, n) VALUES (${id}, ${name}, ${n}) ON CONFLICT DO NOTHING"
-      await withSink({ type: "postgres", url: server.url("public") }, insert, async (write) => {
-        assert.isUndefined(await write(results(...nasty.map((name, n) => ({ name, n })))))
-        assert.isUndefined(await write(results({ name: "again", n: 1 })))
-        assert.strictEqual(server.query("SELECT count(*) FROM public.t").trim(), String(nasty.length))
-        assert.strictEqual(server.query("SELECT name FROM public.t WHERE n = 1").trim(), nasty[1])
-        const failure = await write(results({ name: "x", n: "no number" }))
-        assert.strictEqual(failure?.trouble, "data")
-      })
-      await withSink(
-        { type: "postgres", url: server.url("public") },
-        "INSERT INTO missing (a) VALUES (${a})",
-        async (write) => assert.strictEqual((await write(results({ a: 1 })))?.trouble, "setting")
-      )
-      await withSink(
-        { type: "postgres", url: server.url("public") },
-        "UPDATE public.t SET n = ${n} WHERE name = ${name}",
-        async (write) => {
-          const failure = await write(results({ name: "", n: 7 }, { name: "", n: "x" }, { name: nasty[0] ?? "", n: 8 }))
-          assert.deepStrictEqual([failure?.trouble, ...failure?.refused?.keys() ?? []], ["data", 1])
-          assert.strictEqual(server.query("SELECT sum(n) FROM public.t WHERE n > 6").trim(), "15")
-        }
-      )
-      const upsert =
-        "INSERT INTO public.t (name, id, n) VALUES ('a', ${payload.key}, '1') ON CONFLICT (id) DO UPDATE SET n = 2"
-      await withSink({ type: "postgres", url: server.url("public") }, upsert, async (write) => {
-        const keyed = (...keys: ReadonlyArray<string>) =>
-          results(...keys.map((key) => ({ payload: `{"key":"${key}"}` })))
-        // With "data" the writer halves the batch. Any other trouble would stop the rule for ever.
-        assert.strictEqual((await write(keyed("k", "k")))?.trouble, "data")
-        assert.strictEqual((await write(keyed(randomBytes(9_000).toString("hex"))))?.trouble, "data")
-        assert.isUndefined(await write(keyed("k", "l")))
-        assert.strictEqual(server.query("SELECT string_agg(id, '' ORDER BY id) FROM public.t WHERE name = 'a'"), "kl")
-      })
-    } finally {
-      server.stop()
-    }
+    const server = PostgresDatabase.create()
+    server.query("CREATE TABLE public.t (id text PRIMARY KEY, name text, n int)")
+    const insert = "INSERT INTO public.t (id, name, n) VALUES (${id}, ${name}, ${n}) ON CONFLICT DO NOTHING"
+    await withSink({ type: "postgres", url: server.url("public") }, insert, async (write) => {
+      assert.isUndefined(await write(results(...nasty.map((name, n) => ({ name, n })))))
+      assert.isUndefined(await write(results({ name: "again", n: 1 })))
+      assert.strictEqual(server.query("SELECT count(*) FROM public.t").trim(), String(nasty.length))
+      assert.strictEqual(server.query("SELECT name FROM public.t WHERE n = 1").trim(), nasty[1])
+      const failure = await write(results({ name: "x", n: "no number" }))
+      assert.strictEqual(failure?.trouble, "data")
+    })
+    await withSink(
+      { type: "postgres", url: server.url("public") },
+      "INSERT INTO missing (a) VALUES (${a})",
+      async (write) => assert.strictEqual((await write(results({ a: 1 })))?.trouble, "setting")
+    )
+    await withSink(
+      { type: "postgres", url: server.url("public") },
+      "UPDATE public.t SET n = ${n} WHERE name = ${name}",
+      async (write) => {
+        const failure = await write(results({ name: "", n: 7 }, { name: "", n: "x" }, { name: nasty[0] ?? "", n: 8 }))
+        assert.deepStrictEqual([failure?.trouble, ...failure?.refused?.keys() ?? []], ["data", 1])
+        assert.strictEqual(server.query("SELECT sum(n) FROM public.t WHERE n > 6").trim(), "15")
+      }
+    )
+    const upsert =
+      "INSERT INTO public.t (name, id, n) VALUES ('a', ${payload.key}, '1') ON CONFLICT (id) DO UPDATE SET n = 2"
+    await withSink({ type: "postgres", url: server.url("public") }, upsert, async (write) => {
+      const keyed = (...keys: ReadonlyArray<string>) => results(...keys.map((key) => ({ payload: `{"key":"${key}"}` })))
+      // With "data" the writer halves the batch. Any other trouble would stop the rule for ever.
+      assert.strictEqual((await write(keyed("k", "k")))?.trouble, "data")
+      assert.strictEqual((await write(keyed(randomBytes(9_000).toString("hex"))))?.trouble, "data")
+      assert.isUndefined(await write(keyed("k", "l")))
+      assert.strictEqual(server.query("SELECT string_agg(id, '' ORDER BY id) FROM public.t WHERE name = 'a'"), "kl")
+    })
   })
 })
 

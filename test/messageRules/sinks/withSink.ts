@@ -58,11 +58,17 @@ export const writeOnce = async (given: GivenSink, template: string, ...rows: Rea
 export const withRulesFor = async (
   given: GivenSink,
   rules: ReadonlyArray<Partial<MessageRuleSettings> & Pick<MessageRuleSettings, "name" | "sql">>,
-  run: (broker: DurableBroker, statuses: () => ReadonlyArray<RuleStatus>) => Promise<void>
+  run: (broker: DurableBroker, statuses: () => ReadonlyArray<RuleStatus>) => Promise<void>,
+  durability = defaultSettings.store.durability
 ) => {
   const sink = { ...sinkDefaults, timeoutMillis: 60_000, ...given, name: "s" }
   const all = rules.map((one) => ({ ...messageRuleDefaults, ...one, sink: "s" }))
-  const broker = new DurableBroker((settings) => ({ ...settings, message_rules: all, sinks: [sink] }))
+  const broker = new DurableBroker((settings) => ({
+    ...settings,
+    store: { ...settings.store, durability },
+    message_rules: all,
+    sinks: [sink]
+  }))
   try {
     await run(await broker.start(), () => broker.broker.messageRules.current?.list() ?? [])
   } finally {

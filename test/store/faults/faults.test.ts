@@ -6,20 +6,19 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { DatabaseSync } from "node:sqlite"
+import { skipUnless } from "../../support/applicable.ts"
 import { sourceProgram } from "../../support/brokerCommand.ts"
 import { eventually } from "../../support/eventually.ts"
 import { numbers } from "../rows.ts"
 import { sqliteFolder } from "../sqliteFolder.ts"
 
-const missing = process.platform !== "linux"
-  ? "faults of a disk are injected on Linux only"
-  : spawnSync("cc", ["--version"]).status === 0
+const missing = spawnSync("cc", ["--version"]).status === 0
   ? undefined
   : "a C compiler is missing: apt-get install gcc libc6-dev"
 
 let built = ""
 beforeAll(() => {
-  if (missing !== undefined) return
+  if (process.platform !== "linux" || missing !== undefined) return
   built = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-faults-"))
   const source = path.join(import.meta.dirname, "shim.c")
   const { status, stderr } = spawnSync("cc", [
@@ -124,6 +123,7 @@ const openOf = (folder: Effect.Success<typeof sqliteFolder>) => folder.open()
 
 const test = (title: string, run: Effect.Effect<void, unknown, import("effect").Scope.Scope>) =>
   it.live(title, (context) => {
+    skipUnless(context, process.platform === "linux", "faults of a disk are injected on Linux only")
     context.skip(missing !== undefined, missing)
     return Effect.scoped(run)
   })
@@ -244,7 +244,7 @@ describe("the disk", () => {
         Effect.sync(() => mount("-t", "tmpfs", "-o", "ro", "none")),
         (done) => Effect.sync(() => done && spawnSync("umount", [folder.directory]))
       )
-      context.skip(!mounted, "mounting is not permitted here")
+      skipUnless(context, mounted, "mounting is not permitted here")
       const failure = yield* Effect.flip(folder.open())
       assert.strictEqual(failure.kind, "read_only")
       assert.strictEqual(failure.message, `store ${folder.file}: it cannot be written (read-only)`)

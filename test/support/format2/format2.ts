@@ -6,7 +6,7 @@ import * as path from "node:path"
 import { DatabaseSync } from "node:sqlite"
 import { crc32, gunzipSync } from "node:zlib"
 import type { Changes, MessageRow } from "../../../src/store/Engine.ts"
-import type { PostgresServer } from "../PostgresServer.ts"
+import type { PostgresDatabase } from "../PostgresServer.ts"
 
 export const fixture = (name: string): Buffer =>
   gunzipSync(fs.readFileSync(path.join(import.meta.dirname, `${name}.gz`)))
@@ -109,7 +109,7 @@ export const writeSqlite2 = (data: string, moreRows?: MoreRows): void => {
 }
 
 /** Writes the store into a new schema. Texts in `moreRows` must have no tab, line break or backslash. */
-export const writePostgres2 = (server: PostgresServer, schema: string, moreRows = noRows): void => {
+export const writePostgres2 = (server: PostgresDatabase, schema: string, moreRows = noRows): void => {
   const bytea = (bytes: Buffer) => `\\\\x${bytes.toString("hex")}`
   // A text in a key has its hash in the column before it.
   const shown = (column: Row["columns"][number]) =>
