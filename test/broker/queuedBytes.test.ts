@@ -138,6 +138,7 @@ describe("queue.max_bytes", () => {
       await client.disconnect()
       const publisher = await inner.connect(4, { clientId: "p" })
       for (let index = 0; index < 20; index++) await publisher.publish("q/1", payloadOf(index), { qos: 1 })
+      await publisher.ping() // The last PUBACK can leave before the turn in which the session drops a message.
       expect(inner.broker.counters.deliveries_dropped_queue_full_total).toBe(14)
       expect(inner.lines.find((one) => one.includes("queue full"))).toContain('"limit":"queue.max_bytes"')
       const again = await inner.connect(4, away)
