@@ -12,7 +12,7 @@ export const changeLimits = (
 ): void => {
   Object.assign(nodeLimits, nodeLimitsOf(settings))
   memory.limit = queueMemory(settings)
-  retainer.settings = retainWithin(settings)
+  retainer.changeLimits(retainWithin(settings))
   router.changeStrategy(settings.shared.strategy)
   clusteredNode?.routes.changeStrategy(settings.shared.strategy)
 }

@@ -63,8 +63,10 @@ interface Warning {
 export class Retainer extends MailboxActor<Message> {
   /** Null if there are no other nodes. Set before the broker listens. */
   replicas: RetainedReplicas | null = null
-  /** New limits apply to the next message. The size of the mailbox stays. */
+  /** Only `changeLimits` sets them. */
   settings: RetainSettings
+  /** The messages that were waiting at the last change of the limits may be acknowledged. They keep their limits. */
+  private former: { readonly settings: RetainSettings; waiting: number } | undefined
   private tree: RetainedTree
   /** The topics under `$SYS`: a few messages about this node and the others. They are not stored. */
   private readonly system: RetainedTree
@@ -161,6 +163,16 @@ export class Retainer extends MailboxActor<Message> {
     return false
   }
 
+  /** New limits apply to the next message. The size of the mailbox stays. */
+  changeLimits(settings: RetainSettings): void {
+    this.former = { settings: this.limitsOfNext, waiting: this.mailbox.size }
+    this.settings = settings
+  }
+
+  private get limitsOfNext(): RetainSettings {
+    return this.former !== undefined && this.former.waiting > 0 ? this.former.settings : this.settings
+  }
+
   /** The setting that prevents this message from being retained at the moment. For the acknowledgement with 0x97. */
   limitFor(message: Message): string | undefined {
     // Each waiting message counts as a new topic. This may reject too early, but the broker never acknowledges a
@@ -169,7 +181,7 @@ export class Retainer extends MailboxActor<Message> {
     if (waiting > 0 && this.tree.size + waiting >= this.settings.maxMessages && this.get(message.topic) === undefined) {
       return message.payloadLength > 0 ? limitNames.max_messages : undefined
     }
-    const limit = this.mailbox.isFull ? "mailbox" : this.limitOf(message)
+    const limit = this.mailbox.isFull ? "mailbox" : this.limitOf(message, this.settings)
     return limit === undefined ? undefined : limitNames[limit]
   }
 
@@ -187,7 +199,8 @@ export class Retainer extends MailboxActor<Message> {
   }
 
   protected override handle(message: Message): void {
-    const { tree } = this
+    const { former, limitsOfNext, tree } = this
+    if (former !== undefined && --former.waiting <= 0) this.former = undefined
     if (message.payloadLength === 0) {
       // [MQTT-3.3.1-10] [MQTT-3.3.1-11] [MQTT5-3.3.1-6] [MQTT5-3.3.1-7] An empty payload deletes the retained message
       // and is not retained itself.
@@ -197,7 +210,7 @@ export class Retainer extends MailboxActor<Message> {
       if (this.rejectedNow.has(message.topic)) this.options.journal?.retain(message.topic, null)
       return
     }
-    const limit = this.limitOf(message)
+    const limit = this.limitOf(message, limitsOfNext)
     if (limit !== undefined) {
       this.reject(limit, message)
       return
@@ -223,8 +236,8 @@ export class Retainer extends MailboxActor<Message> {
     if (this.tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
   }
 
-  private limitOf(message: Message): RetainLimit | undefined {
-    const { maxMessages, maxPayloadBytes, maxTotalBytes } = this.settings
+  private limitOf(message: Message, settings: RetainSettings): RetainLimit | undefined {
+    const { maxMessages, maxPayloadBytes, maxTotalBytes } = settings
     const bytes = message.payloadLength
     if (bytes === 0) return undefined
     if (bytes > maxPayloadBytes) return "max_payload"

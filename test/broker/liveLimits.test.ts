@@ -46,6 +46,21 @@ it("retain.max_messages, which keeps the messages above the new limit", async ()
   assert.sameMembers([...inner.broker.services.retainer.topics()], ["a", "b"])
 })
 
+it("retain.max_messages, which keeps a message that was accepted and still waits for the retainer", async () => {
+  const client = await (await start()).connect(5)
+  const { retainer } = inner.broker.services
+  await client.publish("a", "1", { retain: true, qos: 1 })
+  await eventually("a is retained", () => retainer.get("a") !== undefined)
+  const message = retainer.get("a")
+  await client.publish("a", "", { retain: true, qos: 1 })
+  await client.publish("b", "1", { retain: true, qos: 1 })
+  await eventually("b is retained", () => retainer.get("b") !== undefined)
+  assert.isTrue(retainer.store(message))
+  retainer.changeLimits({ ...inner.broker.currentSettings.retain, maxMessages: 1 })
+  await eventually("a is retained again", () => retainer.get("a") !== undefined)
+  assert.sameMembers([...retainer.topics()], ["a", "b"])
+})
+
 it("shared.strategy, also for a group that exists", async () => {
   await start()
   const [one, other, publisher] = [await inner.connect(5), await inner.connect(5), await inner.connect(5)]

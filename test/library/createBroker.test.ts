@@ -1,6 +1,7 @@
 // The start and the end of a broker in the caller's program, and its settings.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
+import { AsyncLocalStorage } from "node:async_hooks"
 import { execFile } from "node:child_process"
 import * as fs from "node:fs"
 import { join } from "node:path"
@@ -108,12 +109,22 @@ describe("close", () => {
   })
 
   it("does not wait for timers that the caller's test has replaced", async () => {
+    const real = { setImmediate, setInterval, setTimeout }
     vi.useFakeTimers()
     onTestFinished(() => void vi.useRealTimers())
-    const broker = await createBroker()
-    await broker.publish("t", "", { qos: 1 })
-    assert.strictEqual(vi.getTimerCount(), 0)
-    await broker.close()
+    // Sockets of earlier tests in this worker can still set timers. Those stay real.
+    const isOfThisTest = new AsyncLocalStorage<true>()
+    for (const [name, original] of Object.entries(real)) {
+      globalThis[name] = new Proxy(globalThis[name], {
+        apply: (fake, self, args) => Reflect.apply(isOfThisTest.getStore() ? fake : original, self, args)
+      })
+    }
+    await isOfThisTest.run(true, async () => {
+      const broker = await createBroker()
+      await broker.publish("t", "", { qos: 1 })
+      assert.strictEqual(vi.getTimerCount(), 0)
+      await broker.close()
+    })
   })
 
   it("stores the messages that were published before it, for the next broker with this data directory", async () => {

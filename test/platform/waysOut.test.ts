@@ -1,6 +1,6 @@
 // Every kind of connection obeys [outbound]. Each address leads to a server that the test has started on loopback, and
 // the settings deny or allow loopback.
-import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { afterAll, afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Record } from "effect"
 import { mkdtempSync, rmSync } from "node:fs"
 import { createServer as createHttpsServer } from "node:https"
@@ -26,17 +26,18 @@ const count = (socket: Socket) => {
   connections++
   socket.destroy()
 }
-const [onPort, onFile] = [createServer(count), createServer(count)]
+let onPort: Server, onFile: Server
 const portOf = (server: Pick<Server, "address">): number => Object(server.address()).port
 
-beforeAll(async () => {
+// Each test has new servers, because a connection can arrive after its broker has stopped.
+beforeEach(async () => {
+  onPort = createServer(count)
+  onFile = createServer(count)
   await new Promise<void>((resolve) => onPort.listen(0, "127.0.0.1", resolve))
   await new Promise<void>((resolve) => onFile.listen(socketFile, resolve))
 })
-afterAll(() => {
-  for (const server of [onPort, onFile]) server.close()
-  rmSync(folder, { recursive: true, force: true })
-})
+afterEach(() => Promise.all([onPort, onFile].map((server) => new Promise((resolve) => server.close(resolve)))))
+afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 const denying = { "outbound.deny": ["127.0.0.0/8", "::1"] }
 const allowing = { "outbound.allow": ["127.0.0.1"], "outbound.unix_sockets": true }
