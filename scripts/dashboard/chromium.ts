@@ -11,12 +11,13 @@ const program = ["chromium", "chromium-browser", "google-chrome"]
 /** The reason to skip a test, or undefined. */
 export const chromiumMissing = program === undefined ? "chromium not found" : undefined
 
-export const startChromium = async (): Promise<Browser> => {
+export const startChromium = async (...flags: ReadonlyArray<string>): Promise<Browser> => {
   if (program === undefined) throw new Error(chromiumMissing)
   const { chromium } = await import("playwright-core")
   return chromium.launch({
     executablePath: program,
     args: [
+      ...flags,
       "--disable-gpu",
       "--disable-quic",
       "--disable-background-networking",

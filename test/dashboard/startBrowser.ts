@@ -1,11 +1,7 @@
-// Starts Chromium without a window, and without the parts that no test of a page needs. It can resolve no host name, so
-// it has no internet.
-import { programAt } from "../support/serverProcess.ts"
+// Starts Chromium without the parts that no test of a page needs.
+import { startChromium } from "../../scripts/dashboard/chromium.ts"
 
-const program = ["chromium", "chromium-browser", "google-chrome"].map(programAt).find((file) => file !== undefined)
-
-/** The reason to skip a test, or undefined. */
-export const chromiumMissing = program === undefined ? "chromium not found" : undefined
+export { chromiumMissing } from "../../scripts/dashboard/chromium.ts"
 
 const unusedFeatures = [
   // These start more renderers for each window, for the address bar and in reserve.
@@ -30,18 +26,4 @@ const unusedFeatures = [
   "ThirdPartyStoragePartitioning"
 ]
 
-export const startBrowser = async () => {
-  const { chromium } = await import("playwright-core")
-  return chromium.launch({
-    executablePath: program,
-    args: [
-      `--disable-features=${unusedFeatures.join()}`,
-      "--disable-gpu",
-      "--disable-quic",
-      "--disable-background-networking",
-      "--disable-component-update",
-      "--disable-sync",
-      "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
-    ]
-  })
-}
+export const startBrowser = () => startChromium(`--disable-features=${unusedFeatures.join()}`)
