@@ -4,6 +4,7 @@
 // Invariants: an engine never blocks the event loop. A batch is committed before the next one begins. A committed
 // change survives everything that the `durability` setting promises.
 import type { Effect, Scope } from "effect"
+import type { LossFeed } from "./Loss.ts"
 
 /**
  * A will: its PUBLISH packet in MQTT 5 form, its delay, and when it is due. Infinity = it is not due, because the
@@ -246,6 +247,8 @@ export interface Engine {
   readonly highest: StoredHighest
   /** Size on disk at the last commit, without free space. Undefined if unknown. */
   readonly usedBytes?: number | undefined
+  /** Undefined if the engine cannot be damaged. */
+  readonly losses?: LossFeed | undefined
   /** Fails when another broker has taken the store over. Undefined if that cannot happen. */
   readonly whenLost?: Effect.Effect<never, StoreFailure> | undefined
   /**

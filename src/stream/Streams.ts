@@ -62,6 +62,22 @@ export class Streams {
     return [...this.byName.values()]
   }
 
+  get bytes(): number {
+    return this.all().reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  /** See `SpaceUser`. */
+  freeSpace(bytes: number, keepBytes: number): number {
+    const before = this.bytes
+    while (before - this.bytes < bytes) {
+      const [largest] = this.all().filter(({ isMoving }) => !isMoving).flatMap(({ logs }) => [...logs.values()])
+        .sort((one, other) => other.bytes - one.bytes)
+      if (this.bytes - (largest?.segments[0]?.bytes ?? Infinity) < keepBytes) break
+      largest?.deleteOldest()
+    }
+    return before - this.bytes
+  }
+
   find(name: string): Stream | undefined {
     return this.byName.get(name)
   }

@@ -19,6 +19,7 @@ import {
 import { PageReader } from "../log/PageReader.ts"
 import { defaultLimits, type LogLimits } from "../log/limits.ts"
 import { packBatch } from "../log/packBatch.ts"
+import { LossFeed } from "../Loss.ts"
 import type { Answer, Ask, FromWriter, OpenOptions } from "./protocol.ts"
 import { networkFileSystem } from "./networkFileSystem.ts"
 
@@ -37,6 +38,7 @@ type Resume = (result: Effect.Effect<Answer, StoreFailure>) => void
 const mostStarts = 3
 
 class Writer {
+  readonly losses = new LossFeed()
   private readonly options: OpenOptions
   private readonly log: LogSink
   private thread: Worker | undefined
@@ -104,6 +106,7 @@ class Writer {
   private hear(message: FromWriter): void {
     this.unheard = null
     if (message._tag === "Notice") return this.log(...message.line)
+    if (message._tag === "Loss") return this.losses.report(message.loss)
     const resume = this.waiting.get(message.id)
     this.waiting.delete(message.id)
     if (message._tag === "Done") resume?.(Effect.succeed(message.answer))
@@ -127,6 +130,7 @@ const isHighest = (answer: Answer): answer is StoredHighest =>
 class SqliteEngine extends PageReader implements Engine {
   readonly description: string
   readonly highest: StoredHighest
+  readonly losses: LossFeed
   usedBytes: number | undefined
   private readonly writer: Writer
 
@@ -135,6 +139,7 @@ class SqliteEngine extends PageReader implements Engine {
     this.description = description
     this.highest = highest
     this.writer = writer
+    this.losses = writer.losses
   }
 
   commit(changes: Changes, now: number) {

@@ -4,20 +4,16 @@
 // that.
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
-import { newDatabase } from "../../platform/sqlite.ts"
 import type { StoredHighest } from "../Engine.ts"
-import { LogStore, type Read, type ReadAnswer } from "../log/LogStore.ts"
-import { type Damaged, runNow } from "../log/Tables.ts"
-import { StoreTrouble, troubleOf } from "./failures.ts"
-import { migrate } from "./migrate.ts"
+import type { Read, ReadAnswer } from "../log/LogStore.ts"
+import { runNow } from "../log/Tables.ts"
+import type { Loss } from "../Loss.ts"
+import { troubleOf } from "./failures.ts"
+import { GuardedDatabase, type Opened } from "./GuardedDatabase.ts"
 import type { Notice, OpenOptions } from "./protocol.ts"
 import { requireNoRestore } from "./restoreMark.ts"
-import { salvage } from "./salvage.ts"
 import { ownerOnly } from "./ownerOnly.ts"
-import { prepareSchema, storeVersion } from "./schema.ts"
-import { setAside } from "./setAside.ts"
-import { SqliteTables } from "./SqliteTables.ts"
-import { Statements } from "./Statements.ts"
+import type { Statements } from "./Statements.ts"
 import { takeLock } from "./takeLock.ts"
 
 /**
@@ -32,46 +28,37 @@ const vacuumPages = 256
 /** From this part of `store.max_size` on, each commit is folded at once. So the size has no finished messages in it. */
 const nearlyFull = 0.9
 
-interface Opened {
-  readonly statements: Statements
-  readonly tables: SqliteTables
-  readonly store: LogStore<never>
-}
-
 export class StoreFile {
   private readonly options: OpenOptions
   private readonly notice: Notice
   private readonly lock: DatabaseSync
-  private database: DatabaseSync
-  /** Undefined until the file has been read, and again after it was replaced because of damage. */
-  private opened: Opened | undefined
-  private readonly damaged: Array<Damaged> = []
+  private readonly guard: GuardedDatabase
   /** The size after the last commit or step of maintenance. */
   private usedBytes = 0
   private checkpointAt = firstCheckpointPages
   /** Only the first failure of maintenance is logged, until it succeeds again. */
   private isMaintenanceFailing = false
 
-  constructor(options: OpenOptions, notice: Notice) {
+  constructor(options: OpenOptions, notice: Notice, onLoss: (loss: Loss) => void = () => {}) {
     this.options = options
     this.notice = notice
     this.lock = takeLock(options)
     try {
       requireNoRestore(options)
       ownerOnly(options.file)
-      this.database = newDatabase(options.file)
-      this.guarded(() => {})
+      this.guard = new GuardedDatabase(options, notice, onLoss)
+      this.guard.use(() => {})
     } catch (error) {
       this.lock.close()
       throw troubleOf(options.name, error)
     }
     // The sessions are read next, which is quicker without a tail.
     this.maintain(({ store }) => runNow(store.foldAll()))
-    this.usedBytes = this.guarded(({ statements }) => statements.usedBytes)
+    this.usedBytes = this.guard.use(({ statements }) => statements.usedBytes)
   }
 
   highest(): StoredHighest {
-    return this.guarded(({ store }) => store.highest)
+    return this.guard.use(({ store }) => store.highest)
   }
 
   /** Returns the size of the used pages in bytes. Call `afterCommit` when the answer has been sent. */
@@ -84,7 +71,7 @@ export class StoreFile {
     const used = this.usedBytes + batch.length
     if (used < this.options.maxBytes * nearlyFull) return used
     this.maintain(({ store }) => runNow(store.foldAll()))
-    return this.guarded(({ statements }) => statements.usedBytes)
+    return this.guard.use(({ statements }) => statements.usedBytes)
   }
 
   /** Does the work that no acknowledgement has to wait for. */
@@ -101,7 +88,7 @@ export class StoreFile {
   }
 
   read(request: Read): ReadAnswer {
-    return this.guarded(({ store }) => runNow(store.read(request)))
+    return this.guard.use(({ store }) => runNow(store.read(request)))
   }
 
   /** Does a step of a fold, or returns free pages to the file system. Returns true if there is more to do. */
@@ -139,7 +126,7 @@ export class StoreFile {
       if (free <= 4 * vacuumPages) this.vacuum(opened, free)
     })
     try {
-      this.database.close()
+      this.guard.close()
     } finally {
       this.lock.close()
     }
@@ -159,7 +146,7 @@ export class StoreFile {
   private vacuum({ tables }: Opened, pages: number): void {
     if (pages <= 0) return
     // SQLite frees one page for each row that is read, and Deno's `exec` reads only one row.
-    this.database.prepare(`PRAGMA incremental_vacuum(${pages})`).all()
+    this.guard.database.prepare(`PRAGMA incremental_vacuum(${pages})`).all()
     // The file shrinks only with a checkpoint.
     tables.pagesWritten += pages
   }
@@ -168,7 +155,7 @@ export class StoreFile {
   private checkpointNow(opened: Opened): void {
     const { statements, store, tables } = opened
     if (tables.pagesWritten === 0) return
-    const checkpoint = () => this.database.prepare("PRAGMA wal_checkpoint(PASSIVE)").get()
+    const checkpoint = () => this.guard.database.prepare("PRAGMA wal_checkpoint(PASSIVE)").get()
     this.ifDiskIsFull(checkpoint, () => {
       // The file cannot grow. It need not, if the log has acknowledgements that free enough pages.
       runNow(store.foldAll())
@@ -179,7 +166,7 @@ export class StoreFile {
 
   /** On a full disk the write-ahead log cannot grow. After a checkpoint, SQLite overwrites it from its start. */
   private withRoom<A>(work: (opened: Opened) => A): A {
-    return this.guarded((opened) => this.ifDiskIsFull(() => work(opened), () => this.checkpointNow(opened)))
+    return this.guard.use((opened) => this.ifDiskIsFull(() => work(opened), () => this.checkpointNow(opened)))
   }
 
   /** If `work` finds the disk full, it runs once more after `makeRoom`. */
@@ -196,67 +183,12 @@ export class StoreFile {
   /** Runs work that can wait if it fails: the log keeps all changes, and the next commit tries again. */
   private maintain(work: (opened: Opened) => void): void {
     try {
-      this.guarded(work)
+      this.guard.use(work)
       this.isMaintenanceFailing = false
     } catch (error) {
       if (this.isMaintenanceFailing) return
       this.isMaintenanceFailing = true
       this.notice("error", `${troubleOf(this.options.name, error).message} (maintenance)`, {})
     }
-  }
-
-  private open(): Opened {
-    const { notice, options } = this
-    const version = prepareSchema(this.database, options.name, options.sync)
-    const statements = new Statements(this.database)
-    const onDamage = (damaged: Damaged) => void this.damaged.push(damaged)
-    if (version < storeVersion) {
-      migrate(statements, version, options, { notice, onDamage, settle: () => this.settle(statements, undefined) })
-    }
-    const tables = new SqliteTables(statements, storeVersion, options.name, onDamage)
-    // The former process or the migration may have left a long write-ahead log.
-    tables.pagesWritten = 1
-    return { statements, tables, store: runNow(LogStore.open(tables, onDamage, options.limits)) }
-  }
-
-  /** Runs `work`. If the file is damaged, saves the readable rows into a new file and runs `work` again. */
-  private guarded<A>(work: (opened: Opened) => A): A {
-    try {
-      return this.settled(work)
-    } catch (error) {
-      if (error instanceof StoreTrouble || troubleOf("", error).kind !== "damaged") throw error
-    }
-    this.opened = undefined
-    this.damaged.length = 0
-    this.database.close()
-    try {
-      const { damaged, gaps, kept, rows } = salvage(this.options, new Date().toISOString().replaceAll(":", "-"))
-      this.notice("error", `store ${this.options.name}: the file was damaged; all readable rows are in a new file`, {
-        rows_saved: rows,
-        rows_damaged: damaged,
-        unreadable_places: gaps,
-        damaged_file_kept: kept
-      })
-    } finally {
-      this.database = newDatabase(this.options.file)
-    }
-    return this.settled(work)
-  }
-
-  private settled<A>(work: (opened: Opened) => A): A {
-    const opened = this.opened ??= this.open()
-    const result = work(opened)
-    if (this.damaged.length > 0) this.settle(opened.statements, opened.store)
-    return result
-  }
-
-  private settle(statements: Statements, store: LogStore<never> | undefined): void {
-    const damaged = this.damaged.splice(0)
-    // The log names the rows even if the disk has no room for their copies.
-    for (const { key, table } of damaged) {
-      const message = `store ${this.options.name}: a damaged row was moved to the table "damaged"`
-      this.notice("error", message, { table, key: key.join(" ") })
-    }
-    for (const session of setAside(statements, damaged)) store?.dropQueue(session)
   }
 }

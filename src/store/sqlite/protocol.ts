@@ -4,6 +4,7 @@ import type { LogSink } from "../../metrics/EventLog.ts"
 import type { StoredHighest, StoreFailureKind } from "../Engine.ts"
 import type { LogLimits } from "../log/limits.ts"
 import type { Read, ReadAnswer } from "../log/LogStore.ts"
+import type { Loss } from "../Loss.ts"
 
 export interface OpenOptions {
   /** The absolute path of the database. */
@@ -36,3 +37,4 @@ export type FromWriter =
   | { readonly _tag: "Page"; readonly id: number; readonly page: ArrayBuffer; readonly length: number }
   | { readonly _tag: "Failed"; readonly id: number; readonly kind: StoreFailureKind; readonly message: string }
   | { readonly _tag: "Notice"; readonly line: Parameters<Notice> }
+  | { readonly _tag: "Loss"; readonly loss: Loss }

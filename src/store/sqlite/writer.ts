@@ -14,7 +14,8 @@ let quiet: ReturnType<typeof setTimeout> | undefined
 const say = (message: FromWriter, transfer: ReadonlyArray<ArrayBuffer> = []): void =>
   parentPort?.postMessage(message, [...transfer])
 
-const open = (options: OpenOptions): StoreFile => new StoreFile(options, (...line) => say({ _tag: "Notice", line }))
+const open = (options: OpenOptions): StoreFile =>
+  new StoreFile(options, (...line) => say({ _tag: "Notice", line }), (loss) => say({ _tag: "Loss", loss }))
 
 const answerTo = (ask: Ask): Answer => {
   if (ask._tag === "Open") {
