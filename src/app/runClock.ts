@@ -42,8 +42,7 @@ export const runClock = (
       bans.tick(now)
       log.settle()
       slowActors.tick(now)
-      const set = clock.tick()
-      if (set !== 0) log.warning("the system clock was set", { seconds: Math.round(set / 1000) })
+      clock.tick(log)
       wheel.advance(now, (timed) => timed.onTimer())
     }
     const round = Effect.suspend(() => {

@@ -2,12 +2,15 @@
 // clock do not affect it. It continues from the last run of the broker (app/store/StoredClock.ts), so stored times stay
 // valid after a change of the system clock.
 // Invariant: it never goes back while the broker runs.
+import { buildDate, isCalendarSet } from "./calendar.ts"
 
 /** Smaller differences between the two clocks count as none, in ms. */
-const sameMillis = 1_000
+export const sameMillis = 1_000
 
 export class SteadyClock {
-  private base = Date.now() - performance.now()
+  /** The last step of the system clock in this run: its time on this clock, and its size. A step back is negative. */
+  lastStep: { readonly at: number; readonly millis: number } | undefined
+  private base = Math.max(Date.now(), buildDate) - performance.now()
   private lastBehind = 0
 
   readonly now = (): number => Math.floor(this.base + performance.now())
@@ -23,6 +26,11 @@ export class SteadyClock {
     if (Math.abs(behind) < sameMillis) this.lastBehind = 0
     else if (Math.abs(behind - this.lastBehind) >= sameMillis) this.lastBehind = behind
     return this.lastBehind
+  }
+
+  /** False while the system clock shows a time before the build date. */
+  get isSystemSet(): boolean {
+    return isCalendarSet(Date.now())
   }
 
   /** Converts a time of this clock to the system clock, for people. */

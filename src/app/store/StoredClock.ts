@@ -1,52 +1,148 @@
-// Keeps the broker's own clock across restarts. Every time in the store is a time of that clock. The store also has the
-// difference to the system clock. So if the system clock changes while the broker runs, no session expires too early
-// after a restart. A store without this record was written when both clocks were the same.
+// Continues the broker's clock across restarts, and notices steps of the system clock (docs/clock.md). Every deadline in
+// the store is a time of the broker's clock. A start adds the downtime only as far as no known step can explain it.
+// Invariant: the time of a commit minus the stored `behind` is the broker's time. Both change in the same commit.
 import { Effect } from "effect"
-import type { SteadyClock } from "../../otp/SteadyClock.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import { isCalendarSet } from "../../otp/calendar.ts"
+import { sameMillis, type SteadyClock } from "../../otp/SteadyClock.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
-import type { Engine, StoreFailure } from "../../store/Engine.ts"
-import type { Journal } from "../../store/Journal.ts"
+import type { Changes, Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
+import { beatMillis, type Journal } from "../../store/Journal.ts"
 
 const kind = "clock"
-const key = "behind"
-/** Smaller changes of the difference are not recorded, in ms. */
-const recordedFromMillis = 5_000
+/** Smaller steps are stored, but not reported, in ms. */
+const reportedFromMillis = 5_000
+
+/** How the broker's clock relates to the system clock. */
+interface Offsets {
+  /** `SteadyClock.behind`. */
+  readonly behind: number
+  /** The greatest `behind` so far. A system clock that went back may return to it at any time. */
+  readonly mostBehind: number
+  /** False from a start with a wrong system clock until that clock is right. The next downtime is unknown then. */
+  readonly isAnchored: boolean
+}
+
+/** What a start finds. */
+interface Start {
+  readonly stored: Offsets
+  /** The broker's time at the last commit. */
+  readonly stoppedAt: number
+  /** In ms. Undefined if the system clock cannot tell. */
+  readonly downtime: number | undefined
+}
 
 export class StoredClock {
-  readonly clock: SteadyClock
+  private readonly clock: SteadyClock
   private readonly journal: Journal
-  private behind: number
+  private readonly start: Start
+  private offsets: Offsets
+  /** Undefined while a commit may or may not have changed the records. */
+  private committed: Offsets | undefined
+  private ticked: Offsets
+  private reportedBehind: number
 
-  constructor(clock: SteadyClock, journal: Journal, behind: number) {
+  constructor(clock: SteadyClock, journal: Journal, start: Start) {
+    const { downtime, stored } = start
     this.clock = clock
     this.journal = journal
-    this.behind = behind
+    this.start = start
+    this.committed = this.ticked = stored
+    this.offsets = downtime === undefined ? { ...stored, isAnchored: false } : stored
+    // Downtime that does not count moves the system clock ahead too, and is no step.
+    this.reportedBehind = start.stoppedAt === 0 ? clock.behind : Math.max(stored.behind, clock.behind)
   }
 
-  /** Returns the jump of the system clock since the last call, in ms. 0 means that nobody has set the clock. */
-  tick(): number {
-    const { behind } = this.clock
-    const change = behind - this.behind
-    if (Math.abs(change) < recordedFromMillis) return 0
-    this.behind = behind
-    this.journal.putRecordLazily(kind, key, Buffer.from(String(behind)))
-    return change
+  /** The former process may have run until its next commit was due. Its clients count as connected until then. */
+  get livedUntil(): number {
+    return Math.min(this.start.stoppedAt + beatMillis, this.clock.now())
+  }
+
+  /** Commits the changes with the present time. */
+  commit(engine: Pick<Engine, "commit">, changes: Changes): Effect.Effect<void, StoreFailure> {
+    const offsets = this.measure()
+    const at = this.clock.now() + offsets.behind
+    if (offsets === this.committed) return engine.commit(changes, at)
+    this.committed = undefined
+    const records = [...changes.records, ...recordsOf(offsets)]
+    return Effect.map(engine.commit({ ...changes, records }, at), () => void (this.committed = offsets))
+  }
+
+  /** Starts a commit if the system clock has stepped, and logs the step. */
+  tick(log: Pick<EventLog, "warning">): void {
+    const offsets = this.measure()
+    if (offsets === this.ticked) return
+    this.ticked = offsets
+    for (const { key, value } of recordsOf(offsets)) this.journal.putRecord(kind, key, value)
+    const millis = offsets.behind - this.reportedBehind
+    this.reportedBehind = offsets.behind
+    if (Math.abs(millis) < reportedFromMillis) return
+    this.clock.lastStep = { at: this.clock.now(), millis }
+    log.warning("the system clock was set", { seconds: Math.round(millis / 1000) })
+  }
+
+  /** Logs what the system clock meant for this start. `expired` counts what has passed its deadline, by kind. */
+  reportStart(log: Pick<EventLog, "warning">, expired: Readonly<Record<string, number>>): void {
+    const { clock, start: { downtime } } = this
+    const system_time = new Date(clock.toSystemTime(clock.now())).toISOString()
+    if (!clock.isSystemSet) log.warning("the system clock is not set, so downtime does not count", { system_time })
+    else if (downtime === undefined) {
+      log.warning("the system clock is or was wrong, so downtime does not count", { system_time })
+    }
+    if (!Object.values(expired).some((count) => count > 0)) return
+    const downtime_seconds = Math.round((downtime ?? 0) / 1000)
+    log.warning("expired or fell due while the broker was down", { ...expired, downtime_seconds, system_time })
+  }
+
+  /** Returns the same object until something changes. */
+  private measure(): Offsets {
+    const { clock, clock: { behind }, offsets } = this
+    const isAnchored = offsets.isAnchored || (behind > offsets.mostBehind - sameMillis && clock.isSystemSet)
+    if (behind === offsets.behind && isAnchored === offsets.isAnchored) return offsets
+    return this.offsets = { behind, mostBehind: Math.max(behind, offsets.mostBehind), isAnchored }
   }
 }
 
-/** Starts the clock where the store left it, never before the last commit. */
+/** Earlier releases read and write only "behind". They skip a value that is not one number. */
+const recordsOf = ({ behind, isAnchored, mostBehind }: Offsets): ReadonlyArray<RecordRow> => [
+  { kind, key: "behind", value: Buffer.from(String(behind)) },
+  { kind, key: "offsets", value: Buffer.from(`${behind} ${mostBehind} ${Number(isAnchored)}`) }
+]
+
+/** Each record stands in for the other if that is damaged. A store without both has never seen a step. */
+const readOffsets = Effect.fnUntraced(function* (engine: Engine | undefined): Effect.fn.Return<Offsets, StoreFailure> {
+  const records = new Map<string, ReadonlyArray<number>>()
+  if (engine !== undefined) {
+    yield* eachRecord(engine, kind, ({ key, value }) => {
+      const numbers = Buffer.from(value).toString().split(" ").map(Number)
+      if (numbers.every(Number.isFinite)) records.set(key, numbers)
+    })
+  }
+  const [copy, most = 0, anchored] = records.get("offsets") ?? []
+  const [behind = copy ?? 0] = records.get("behind") ?? []
+  return { behind, mostBehind: Math.max(behind, most), isAnchored: copy === behind ? anchored === 1 : behind >= most }
+})
+
+const downtimeOf = ({ behind, isAnchored, mostBehind }: Offsets, committedAt: number, aliveAt: number) => {
+  const now = Date.now()
+  if (!isCalendarSet(now)) return undefined
+  if (committedAt === 0) return 0
+  // A store that failed could not record a step. So the time until `aliveAt` does not count.
+  const since = Math.max(committedAt - behind + mostBehind, aliveAt)
+  return isAnchored && isCalendarSet(since) && now > since - sameMillis ? Math.max(0, now - since) : undefined
+}
+
+/** Starts the clock where the store left it, plus the downtime. `aliveAt` is the time of store/aliveFile.ts. */
 export const restoreClock = Effect.fnUntraced(function* (
   clock: SteadyClock,
   journal: Journal,
-  engine: Engine | undefined
+  engine: Engine | undefined,
+  aliveAt: number = 0
 ): Effect.fn.Return<StoredClock, StoreFailure> {
-  let behind = 0
-  if (engine !== undefined) {
-    yield* eachRecord(engine, kind, ({ value }) => {
-      const read = Number(Buffer.from(value).toString())
-      if (Number.isFinite(read)) behind = read
-    })
-    clock.start(Math.max(Date.now(), engine.highest.committedAt) - behind)
-  }
-  return new StoredClock(clock, journal, behind)
+  const stored = yield* readOffsets(engine)
+  const committedAt = engine?.highest.committedAt ?? 0
+  const stoppedAt = committedAt - stored.behind
+  const downtime = downtimeOf(stored, committedAt, aliveAt)
+  if (stoppedAt !== 0) clock.start(stoppedAt + (downtime ?? 0))
+  return new StoredClock(clock, journal, { stored, stoppedAt, downtime })
 })

@@ -3,6 +3,7 @@
 // Invariants: a message and its record come and go in the same turn. The limits refuse only new messages, never those
 // that were acknowledged before, here or on another node.
 import { randomInt } from "node:crypto"
+import type { Effect } from "effect"
 import { nobodyKnown } from "../../access/rules/Rule.ts"
 import type { DelayedSettings } from "../../config/sections/delayed.ts"
 import { shownId } from "../../config/sessionIds.ts"
@@ -13,6 +14,8 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { errorMessage } from "../../platform/errors.ts"
 import { Ranking } from "../../platform/Ranking.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type PublishResult, refusedWith, unstorable } from "../publish.ts"
 import type { Source } from "../Source.ts"
@@ -70,6 +73,12 @@ export class DelayedMessages {
     return this.order.first
   }
 
+  countDue(now: number): number {
+    let count = 0
+    for (const { dueAt } of this.byId.values()) if (dueAt <= now) count++
+    return count
+  }
+
   get(id: string): DelayedMessage | undefined {
     return this.byId.get(id)
   }
@@ -100,7 +109,14 @@ export class DelayedMessages {
   }
 
   /** Takes a record of the own store. A damaged one stays there. */
-  restore(id: string, record: Uint8Array): void {
+  restore(engine: Engine, onUnreadable: (row: RecordRow) => void): Effect.Effect<void, StoreFailure>
+  restore(id: string, record: Uint8Array): void
+  restore(
+    id: string | Engine,
+    record: Uint8Array | ((row: RecordRow) => void)
+  ): Effect.Effect<void, StoreFailure> | void {
+    if (typeof id !== "string") return eachRecord(id, delayedKind, ({ key, value }) => this.restore(key, value))
+    if (typeof record === "function") return
     const { log, topics } = this.parts
     try {
       this.add(DelayedMessage.read(id, record, topics))
