@@ -17,6 +17,8 @@ import { StreamLog } from "./log/StreamLog.ts"
 const mostSegmentBytes = 4 * 1024 * 1024 - 64 * 1024
 /** A segment is at most this part of a limit, because it is deleted as a whole. */
 const segmentsAtLeast = 16
+/** Segments grow with their stream from this size on. So a stream on a small disk can give way in small steps. */
+const leastSegmentBytes = 64 * 1024
 /** Limit of segments that one call deletes, so that a lowered limit does not make one long commit. */
 const deletionsAtOnce = 16
 
@@ -41,6 +43,7 @@ export class StreamTotals {
   notKept = 0
   deletedByAge = 0
   deletedBySize = 0
+  deletedForSpace = 0
   /** Messages that readers on this node have got. */
   read = 0
   readersRefused = 0
@@ -91,7 +94,7 @@ export class Stream implements Subscriber {
     const { maxAgeMillis } = settings
     this.settings = settings
     this.limits = { maxAgeMillis, maxBytes }
-    this.segmentBytes = Math.min(mostSegmentBytes, maxBytes / segmentsAtLeast)
+    this.sizeSegments()
     this.own ??= this.newLog()
     for (const log of this.logs.values()) {
       if (log.row.maxAgeMillis !== maxAgeMillis || log.row.maxBytes !== maxBytes) log.change(this.limits)
@@ -111,6 +114,11 @@ export class Stream implements Subscriber {
     this.own = undefined
   }
 
+  private sizeSegments(): void {
+    const grown = Math.max(leastSegmentBytes, this.bytes / 8)
+    this.segmentBytes = Math.min(mostSegmentBytes, this.limits.maxBytes / segmentsAtLeast, grown)
+  }
+
   private newLog(): StreamLog {
     const { blocks, journal, now } = this.parts
     const row = { ...this.limits, stream: this.name, state: "open", expiredBefore: 0 } as const
@@ -126,7 +134,7 @@ export class Stream implements Subscriber {
   deliver(message: Message): void {
     const { journal, now } = this.parts
     // `publish` has refused QoS 1 and 2 in this case, unless the publisher cannot be told.
-    if (message.qos === 0 && (journal.failing !== null || journal.isOverQuota)) return this.drop(message)
+    if (message.qos === 0 && this.isStoreFull) return this.drop(message)
     const log = this.own ??= this.newLog()
     const offset = log.append(message, now())
     this.totals.kept++
@@ -139,9 +147,14 @@ export class Stream implements Subscriber {
     if (message.qos === 0 && journal.isFull) journal.announce(true)
   }
 
+  private get isStoreFull(): boolean {
+    const { journal } = this.parts
+    return journal.failing !== null || journal.isOverQuota
+  }
+
   private drop({ topic }: Message): void {
     this.totals.notKept++
-    const reason = this.parts.journal.failing?.message ?? "the store has reached store.max_size"
+    const reason = this.parts.journal.failing?.message ?? "the store is full"
     this.parts.log.warning("stream: message with QoS 0 not kept", { stream: this.name, topic, reason })
   }
 
@@ -169,11 +182,13 @@ export class Stream implements Subscriber {
 
   /** Called every second. */
   expire(): void {
-    if (this.isMoving || this.parts.journal.failing !== null) return
+    if (this.isMoving) return
     const { oldestAllowed, own } = this
     if (own !== undefined) {
       own.rest(this.parts.now())
-      if (own.head.firstTime < this.parts.now() - this.limits.maxAgeMillis / segmentsAtLeast) own.seal()
+      const isOld = own.head.firstTime < this.parts.now() - this.limits.maxAgeMillis / segmentsAtLeast
+      // A new segment needs space, unless the same batch deletes it.
+      if (this.isStoreFull ? own.head.lastTime < oldestAllowed : isOld) own.seal()
     }
     for (const log of this.logs.values()) {
       for (let left = deletionsAtOnce; left > 0 && (log.segments[0]?.lastTime ?? Infinity) < oldestAllowed; left--) {
@@ -190,13 +205,32 @@ export class Stream implements Subscriber {
     this.deleteExcess()
   }
 
+  /** Deletes the oldest segment for the budget of the store, if `mayGo` accepts its size. */
+  giveWay(mayGo: (bytes: number) => boolean): boolean {
+    const log = this.oldestLog(({ bytes }) => bytes > 0)
+    if (this.isMoving || log === undefined || !mayGo(log.oldest.bytes)) return false
+    if (log.segments.length === 0) log.seal()
+    this.totals.deletedForSpace += log.deleteOldest()
+    this.sizeSegments()
+    this.parts.log.about(this.name, "warning", "stream: the store is short of space, the oldest messages are deleted", {
+      stream: this.name,
+      deleted_total: this.totals.deletedForSpace
+    })
+    return true
+  }
+
+  private oldestLog(isCandidate: (log: StreamLog) => boolean): StreamLog | undefined {
+    return [...this.logs.values()].filter(isCandidate).sort((one, other) =>
+      one.oldest.lastTime - other.oldest.lastTime
+    )[0]
+  }
+
   /** The newest segment of the own log stays, even if one large message exceeds the limit. */
   private deleteExcess(): void {
     if (this.isMoving) return
+    this.sizeSegments()
     for (let left = deletionsAtOnce; left > 0 && this.bytes + this.headRoom > this.limits.maxBytes; left--) {
-      const [oldest] = [...this.logs.values()]
-        .filter((log) => log.segments.length > (log === this.own ? 1 : 0))
-        .sort((one, other) => (one.segments[0]?.lastTime ?? 0) - (other.segments[0]?.lastTime ?? 0))
+      const oldest = this.oldestLog((log) => log.segments.length > (log === this.own ? 1 : 0))
       if (oldest === undefined) return
       if (this.totals.deletedBySize === 0) {
         const limit = `streams.${this.name}.max_bytes`

@@ -66,14 +66,14 @@ export class Streams {
     return this.all().reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  /** See `SpaceUser`. */
+  /** See `SpaceUser`. The largest stream gives way first, so a busy stream does not erase a quiet one. */
   freeSpace(bytes: number, keepBytes: number): number {
     const before = this.bytes
-    while (before - this.bytes < bytes) {
-      const [largest] = this.all().filter(({ isMoving }) => !isMoving).flatMap(({ logs }) => [...logs.values()])
-        .sort((one, other) => other.bytes - one.bytes)
-      if (this.bytes - (largest?.segments[0]?.bytes ?? Infinity) < keepBytes) break
-      largest?.deleteOldest()
+    // A segment that fills most of the budget alone would block the store until it expires.
+    const mayGo = (size: number) => this.bytes - size >= keepBytes || size > 3 * keepBytes
+    while (before - this.bytes < bytes && this.bytes > keepBytes) {
+      const streams = this.all().toSorted((one, other) => other.bytes - one.bytes)
+      if (!streams.some((stream) => stream.bytes > keepBytes / streams.length && stream.giveWay(mayGo))) break
     }
     return before - this.bytes
   }
@@ -178,8 +178,9 @@ export class Streams {
     const { journal } = this.parts
     let deleted = 0
     for (const log of [...this.byName.get(name)?.logs.values() ?? []]) {
-      log.seal()
-      for (const { end } = log.head; (log.segments[0]?.end ?? Infinity) <= end;) {
+      for (const { end } = log.head; log.bytes > 0 && log.oldest.first < end;) {
+        // One batch makes and deletes this segment, so it needs no space.
+        if (log.segments.length === 0) log.seal()
         deleted += log.deleteOldest()
         yield* awaitBatch(journal, journal.barrier())
       }

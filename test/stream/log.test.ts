@@ -91,6 +91,25 @@ describe("the log of a stream", () => {
     assert.deepStrictEqual(payloads.map(Number), payloads.map((_, index) => 3_000 - payloads.length + index))
   })
 
+  it("gives way in small steps, spares a quiet stream, and tells a reader that is behind", async () => {
+    await start((settings) => ({
+      ...settings,
+      streams: [{ name: "quiet", filters: ["q"] }, {}].flatMap((own) => withStream(own)(settings).streams)
+    }))
+    const { streams } = node.broker.services
+    const { position } = await readAll(node.broker, "#")
+    publishInside(node.broker, "q", "oldest")
+    for (let index = 0; index < 200; index++) publishInside(node.broker, "t/a", `${index}`.padEnd(10_000))
+    assert.closeTo(streams.freeSpace(100_000, 500_000), 150_000, 50_000)
+    streams.freeSpace(Infinity, 500_000)
+    assert.closeTo(streams.bytes, 625_000, 125_000)
+    assert.isAbove(streams.find("quiet").bytes, 0)
+    const { losses, payloads } = await readAll(node.broker, "#", position)
+    assert.deepStrictEqual([losses, Number(payloads[0])], [["expired"], streams.find("s").totals.deletedForSpace])
+    streams.freeSpace(Infinity, 0)
+    assert.strictEqual(streams.bytes, 0)
+  })
+
   it("keeps a message that is larger than the stream", async () => {
     await start(withStream({ maxBytes: mebibyte }))
     const large = Buffer.alloc(2 * mebibyte, 200)

@@ -34,7 +34,8 @@ export const streamFamilies = (streams: ReadonlyArray<Stream>): ReadonlyArray<Fa
       "Messages that were deleted because of this limit.",
       streams.flatMap(({ name: stream, totals }) => [
         [{ stream, limit: "max_age" }, totals.deletedByAge] as const,
-        [{ stream, limit: "max_bytes" }, totals.deletedBySize] as const
+        [{ stream, limit: "max_bytes" }, totals.deletedBySize] as const,
+        [{ stream, limit: "store" }, totals.deletedForSpace] as const
       ])
     ),
     counter("stream_read_total", "Messages that readers have got.", total("read")),

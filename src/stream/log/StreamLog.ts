@@ -70,6 +70,10 @@ export class StreamLog {
     return this.segmentBytes + this.head.bytes
   }
 
+  get oldest(): Segment | Head {
+    return this.segments[0] ?? this.head
+  }
+
   /** Readers get the messages below this offset. */
   get readableEnd(): number {
     const { journal, pending } = this
