@@ -48,6 +48,9 @@ const parseIsoTime = (text: string): number | undefined => {
   return Number.isNaN(time) || new Date(`${day}T00:00Z`).getUTCDate() !== Number(day?.slice(8)) ? undefined : time
 }
 
+/** A date and time without separators, to the minute, second or millisecond. As a Unix time it is in 1976 or 2612. */
+const compactDate = /^(19|20)\d\d(0[1-9]|1[0-2])[0-3]\d{5}(\d\d|\d{5})?$/
+
 /**
  * EMQX counts in microseconds, and people often give seconds or milliseconds. The size shows the unit for all times
  * from 1973 to the year 5000. A smaller number is probably an age without its unit, so it is refused.
@@ -55,7 +58,7 @@ const parseIsoTime = (text: string): number | undefined => {
 const parseUnixTime = (text: string): number | undefined => {
   const value = Number(text)
   if (value === 0) return 0
-  if (value < 1e8 || value >= 1e17) return undefined
+  if (value < 1e8 || value >= 1e17 || compactDate.test(text)) return undefined
   return value < 1e11 ? value * 1000 : value < 1e14 ? value : Math.ceil(value / 1000)
 }
 

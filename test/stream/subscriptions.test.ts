@@ -133,6 +133,8 @@ describe("a reader of a stream", () => {
   it.each([
     "$stream/none",
     "$s/yesterday/t/a",
+    "$s/20261227120000/t/a",
+    "$s/earliest..202612271200/t/a",
     "$s/1h",
     "$s/1h/other",
     "$stream/s/",

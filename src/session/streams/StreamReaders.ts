@@ -47,7 +47,7 @@ export class StreamReaders {
     this.durable = durable
   }
 
-  start(subscription: Subscription, place: StreamPlace): void {
+  start(subscription: Subscription, place: StreamPlace, _access?: () => unknown): void {
     const { connection: { subject }, services: { log, streams }, session } = this
     const { filter, topicFilter } = subscription
     this.stop(topicFilter)
