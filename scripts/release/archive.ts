@@ -4,6 +4,7 @@
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { sourceDate } from "./buildDate.ts"
 import { root } from "./compile.ts"
 import { executableName, type Target } from "./targets.ts"
 
@@ -11,17 +12,6 @@ export interface ArchiveContents {
   readonly executable: string
   /** The path inside the archive, and the text of the file. */
   readonly papers: ReadonlyArray<readonly [name: string, content: string]>
-}
-
-/**
- * Returns the date for all files of a release, in seconds since 1970: SOURCE_DATE_EPOCH, else the date of the commit,
- * else 0.
- */
-export const sourceDate = (): number => {
-  const given = process.env["SOURCE_DATE_EPOCH"]
-  if (given !== undefined && /^\d+$/.test(given)) return Number(given)
-  const { stdout } = spawnSync("git", ["log", "-1", "--format=%ct"], { cwd: root, encoding: "utf8" })
-  return /^\d+$/.test(stdout?.trim() ?? "") ? Number(stdout.trim()) : 0
 }
 
 export const archiveName = (target: Target, version: string): string => `emqttd-${version}-${target.name}.tar.gz`

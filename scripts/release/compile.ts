@@ -4,6 +4,7 @@
 import { execFileSync, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { buildDate } from "./buildDate.ts"
 import { threads } from "./threads.ts"
 
 export const root = path.resolve(import.meta.dirname, "../..")
@@ -39,6 +40,7 @@ export const compile = ({ executable, outfile, target }: CompileOptions): void =
   const args = [
     "build",
     ...flags,
+    `--define=EMQTTD_BUILD_DATE=${buildDate()}`,
     ...(target === undefined ? [] : [`--target=${target}`]),
     ...(executable === undefined ? [] : [`--compile-executable-path=${executable}`]),
     "src/main.ts",

@@ -4,7 +4,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import packageJson from "../../package.json" with { type: "json" }
-import { sourceDate } from "./archive.ts"
+import { sourceDate } from "./buildDate.ts"
 import { root } from "./compile.ts"
 import { operatorsPlaces, type PackagedFile, packageTree, writeTree } from "./packageTree.ts"
 import { papers } from "./papers.ts"

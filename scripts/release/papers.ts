@@ -5,7 +5,7 @@ import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import packageJson from "../../package.json" with { type: "json" }
-import { sourceDate } from "./archive.ts"
+import { sourceDate } from "./buildDate.ts"
 import { bundledPackages } from "./bundled.ts"
 import { root } from "./compile.ts"
 import { helpDocs } from "./helpDocs.ts"

@@ -4,7 +4,8 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import packageJson from "../../package.json" with { type: "json" }
-import { archiveName, sourceDate, writeArchive } from "./archive.ts"
+import { archiveName, writeArchive } from "./archive.ts"
+import { sourceDate } from "./buildDate.ts"
 import { bundledPackages, libraries } from "./bundled.ts"
 import { checksumsOf } from "./checksums.ts"
 import { compile, root } from "./compile.ts"

@@ -14,9 +14,11 @@ const maximumLead = 24 * 60 * 60 * 1000
 export class HybridClock {
   private last = 0
   private readonly now: () => number
+  private readonly follow: (millis: number) => void
 
-  /** `now` returns ms since 1970. */
-  constructor(now: () => number) {
+  /** `now` returns ms since 1970. `follow` gets the time of a stamp that is far ahead, and may advance `now` to it. */
+  constructor(now: () => number, follow: (millis: number) => void = () => {}) {
+    this.follow = follow
     this.now = now
   }
 
@@ -33,9 +35,16 @@ export class HybridClock {
    * Advances this clock to a stamp of another node. Returns false and ignores the stamp if it is more than a day ahead.
    */
   observe(stamp: number): boolean {
-    if (stamp > (this.now() + maximumLead) * perMillisecond) return false
+    if (this.isFarAhead(stamp)) {
+      this.follow(millisOfStamp(stamp))
+      if (this.isFarAhead(stamp)) return false
+    }
     if (stamp > this.last) this.last = stamp
     return true
+  }
+
+  private isFarAhead(stamp: number): boolean {
+    return stamp > (this.now() + maximumLead) * perMillisecond
   }
 }
 

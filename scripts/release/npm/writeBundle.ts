@@ -2,6 +2,7 @@
 // Invariant: the bundle imports no package. Only effect.js imports one, the Effect of the user's project.
 import * as path from "node:path"
 import { dashboardFiles } from "../../../src/web/dashboard/dashboardFiles.ts"
+import { buildDate } from "../buildDate.ts"
 import { root } from "../compile.ts"
 import { threads } from "../threads.ts"
 
@@ -28,7 +29,7 @@ const libraryStaysApart: Bun.BunPlugin = {
 export const writeBundle = async (folder: string): Promise<ReadonlySet<string>> => {
   const { metafile } = await build(folder, ["src/main.ts", "src/library/index.ts", ...threads], {
     splitting: true, // a broker loads only the code that it needs
-    define: { EMQTTD_DASHBOARD: JSON.stringify(await dashboardFiles()) },
+    define: { EMQTTD_DASHBOARD: JSON.stringify(await dashboardFiles()), EMQTTD_BUILD_DATE: String(buildDate()) },
     banner: importOf("node20.js"),
     metafile: true
   })

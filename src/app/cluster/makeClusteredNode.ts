@@ -27,6 +27,7 @@ import { ownSecret, readClusterFiles, readSecrets } from "./readClusterFiles.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { thisNode } from "../startSystemTopics.ts"
 import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
+import { isOnNetwork } from "../../config/workerSettings.ts"
 import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
 
 /** The node does not listen or connect yet, so parts can still be added to `cluster`. */
@@ -94,8 +95,11 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   })
   const introductions = new Introductions({ bus: links, own: thisNode })
   membership.listen(introductions)
-  const time = new ClusterTime(links, Date.now, scheduler.clock.now)
-  const tokens = new HybridClock(time.now)
+  // The bound protects against the wrong clock of another machine. Without one, or if the own clock is not set, it would
+  // only make new changes lose against stored ones.
+  const isBounded = () => isOnNetwork(settings.cluster) && scheduler.clock.isSystemSet
+  const time = new ClusterTime(links, Date.now, scheduler.clock.now, isBounded)
+  const tokens = new HybridClock(time.now, (millis) => time.follow(millis))
   const bridges = new BridgePlaces({
     bus: links,
     members: membership,

@@ -12,6 +12,7 @@ import { delayedKind } from "../../publish/delayed/DelayedMessage.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { eachSession } from "../../store/eachSession.ts"
 import { type Engine, growingChanges, noChanges } from "../../store/Engine.ts"
+import { lossKind } from "../../store/Loss.ts"
 import { openEngine } from "../../store/openEngine.ts"
 import { emptyStore } from "../../store/transfer/emptyStore.ts"
 import { readStoredMember, storedMemberRecord } from "../../store/workers/storedMember.ts"
@@ -66,13 +67,13 @@ const retire = Effect.fnUntraced(function* (engine: Engine, heir: Engine, hasPas
 })
 
 /**
- * Copies the records that no cluster moves or replicates: refused results of message rules, and the state of plugins.
- * The heir keeps its own value of a key. Returns how many other values are dropped for that.
+ * Copies the records that no cluster moves or replicates: refused results of message rules, the state of plugins, and
+ * losses. The heir keeps its own value of a key. Returns how many other values are dropped for that.
  */
 const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, heir: Engine) {
   const changes = growingChanges()
   let dropped = 0
-  for (const kind of [setAsideKind, stateKind]) {
+  for (const kind of [setAsideKind, stateKind, lossKind]) {
     const present = new Map<string, Uint8Array>()
     yield* eachRecord(heir, kind, ({ key, value }) => present.set(key, value))
     yield* eachRecord(engine, kind, (record) => {

@@ -1,7 +1,7 @@
 // The time by which nodes order connections and changes. Every node follows the clock that is furthest ahead, and keeps
 // this lead when the node with that clock is gone. Otherwise an earlier connection on a node with a fast clock would
 // count as the later one.
-// Invariant: this time is never behind the system clock, and at most a day ahead of it.
+// Invariant: this time is never behind the system clock. While `isBounded`, it is at most a day ahead of it.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
@@ -15,12 +15,14 @@ export class ClusterTime implements BusPart {
   private readonly bus: Bus
   private readonly system: () => number
   private readonly steady: () => number
+  private readonly isBounded: () => boolean
   /** `offset` is the distance from the steady clock. `told` is the last offset that was sent to the peers. */
   private offset = -Infinity
   private reportedOffset = -Infinity
 
   /** Both clocks return ms. */
-  constructor(bus: Bus, system: () => number, steady: () => number) {
+  constructor(bus: Bus, system: () => number, steady: () => number, isBounded = () => true) {
+    this.isBounded = isBounded
     this.bus = bus
     this.system = system
     this.steady = steady
@@ -31,13 +33,14 @@ export class ClusterTime implements BusPart {
     const system = this.system()
     const steady = this.steady()
     const lead = steady + this.offset - system
-    if (lead < 0 || lead > mostLeadMillis) this.offset = system - steady
+    if (lead < 0 || (lead > mostLeadMillis && this.isBounded())) this.offset = system - steady
     return steady + this.offset
   }
 
   /** Some clock of the cluster has shown this time. */
   follow(time: number): void {
-    if (time > this.now() + leastStepMillis && time < this.system() + mostLeadMillis) this.offset = time - this.steady()
+    if (time >= this.system() + mostLeadMillis && this.isBounded()) return
+    if (time > this.now() + leastStepMillis) this.offset = time - this.steady()
   }
 
   linkUp({ name }: Pick<Peer, "name">): void {

@@ -52,7 +52,8 @@ export const importStores = Effect.fnUntraced(function* <R>(
   let header: Header | undefined = first.emqttd_store
   for (const engine of engines) {
     if (header === undefined) return yield* refused(`the export is incomplete: it ends after line ${lines.number}`)
-    header = yield* fill(engine, header, lines, now)
+    // The broker's clock continues from the time of the last commit.
+    header = yield* fill(engine, header, lines, header.committed_at || now)
   }
   if (header !== undefined) return yield* refused(`line ${lines.number}: another export begins here`)
   return lines.number

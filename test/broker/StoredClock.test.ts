@@ -1,0 +1,132 @@
+// The broker's clock over several runs on one store. The test controls the true time and the error of the system clock.
+import { Effect } from "effect"
+import { afterEach, beforeEach, expect, it, vi } from "vitest"
+import { buildDate } from "../../scripts/release/buildDate.ts"
+import { restoreClock } from "../../src/app/store/StoredClock.ts"
+import { HybridClock, stampsIn } from "../../src/cluster/HybridClock.ts"
+import { ClusterTime } from "../../src/cluster/replicas/ClusterTime.ts"
+import { Counters } from "../../src/metrics/Counters.ts"
+import { Scheduler } from "../../src/otp/Scheduler.ts"
+import { SteadyClock } from "../../src/otp/SteadyClock.ts"
+import { type Engine, noChanges, storeFailure } from "../../src/store/Engine.ts"
+import { Journal } from "../../src/store/Journal.ts"
+import { openMemory } from "../../src/store/MemoryEngine.ts"
+import { engineWith } from "../support/engineWith.ts"
+
+const hour = 3_600_000
+const today = Date.UTC(2031, 0, 1)
+const errors = { right: 0, unset: -today, behind: -240 * hour, ahead: 9_000 * hour }
+
+let elapsed: number, error: number, engine: Engine
+beforeEach(() => {
+  elapsed = error = 0
+  vi.spyOn(Date, "now").mockImplementation(() => today + elapsed + error)
+  vi.spyOn(performance, "now").mockImplementation(() => elapsed)
+  const memory = Effect.runSync(Effect.scoped(openMemory))
+  const highest = { session: 0, message: 0, committedAt: 0 }
+  engine = engineWith(memory, { highest, commit: (changes, now) => memory.commit(changes, highest.committedAt = now) })
+})
+afterEach(() => {
+  vi.restoreAllMocks()
+  vi.unstubAllEnvs()
+})
+
+const start = (aliveAt = 0) => {
+  const clock = new SteadyClock()
+  const journal = new Journal({
+    scheduler: new Scheduler({ clock, onDefect: () => {} }),
+    counters: new Counters(),
+    enabled: false
+  })
+  const stored = Effect.runSync(restoreClock(clock, journal, engine, aliveAt))
+  return { clock, stored, commit: () => Effect.runSync(stored.commit(engine, noChanges)) }
+}
+
+const putRecord = (key: string, value: Buffer | null) =>
+  Effect.runSync(engine.commit({ ...noChanges, records: [{ kind: "clock", key, value }] }, Date.now()))
+
+/** "a>b" is a run with a step. Each run is killed after a commit. Returns what counts of the hour between two runs. */
+const countedHours = (runs: string): ReadonlyArray<number> => {
+  let stoppedAt = 0
+  return runs.split(" ").map((run) => {
+    const [first = "", last = first] = run.split(">")
+    error = errors[first]
+    const { clock, commit } = start()
+    const counted = (clock.now() - stoppedAt) / hour
+    elapsed += hour
+    error = errors[last]
+    commit()
+    stoppedAt = clock.now()
+    elapsed += hour
+    return counted
+  }).slice(1)
+}
+
+it.each([
+  ["right right", [1]],
+  ["right unset unset right right", [0, 0, 0, 1]],
+  ["right behind behind behind right right", [0, 0, 0, 0, 1]],
+  ["right unset>behind right", [0, 0]],
+  ["unset right right", [0, 1]],
+  ["unset>right right", [1]],
+  ["right behind>right right", [0, 1]],
+  ["right>behind right", [1]],
+  ["right>unset right", [1]],
+  ["right>ahead ahead right ahead", [1, 0, 0]],
+  ["right ahead right right", [9_001, 0, 0]]
+])("the runs %s count these hours of downtime: %j", (runs, hours) => expect(countedHours(runs)).toEqual(hours))
+
+it.each([["right", 1], ["ahead", 1], ["behind", 0], ["unset", 0]])(
+  "a store of an earlier release continues after a run whose clock was %s",
+  (name, hours) => {
+    error = errors[name]
+    putRecord("behind", Buffer.from(String(error)))
+    error = Math.max(0, error)
+    elapsed += hour
+    expect(start().clock.now()).toBe(today + hours * hour)
+  }
+)
+
+it.each(["behind", "offsets"])("a step survives a failed commit, and the loss of the record %s", (key) => {
+  const { commit, stored } = start()
+  error = errors.ahead
+  Effect.runSyncExit(stored.commit({ commit: () => Effect.fail(storeFailure("full", "no space")) }, noChanges))
+  commit()
+  putRecord(key, null)
+  expect(start().clock.now()).toBe(today)
+})
+
+it("a step while the store fails is no downtime", () => {
+  start().commit()
+  error = errors.ahead
+  const aliveAt = Date.now()
+  elapsed += hour
+  expect(start(aliveAt).clock.now()).toBe(today + hour)
+})
+
+it("the log has each step once, and what expired in a start", () => {
+  const log = { warning: vi.fn() }
+  start().commit()
+  elapsed += hour
+  const { clock, stored } = start()
+  for (const sessions of [0, 2]) stored.reportStart(log, { sessions })
+  for (error of [0, -hour, -hour]) stored.tick(log)
+  expect(log.warning.mock.calls).toMatchObject([
+    ["expired or fell due while the broker was down", { sessions: 2, downtime_seconds: 3_600 }],
+    ["the system clock was set", { seconds: -3_600 }]
+  ])
+  expect(clock.lastStep).toEqual({ at: today + hour, millis: -hour })
+})
+
+it.each([true, false])("with a bound (%s) or without, the time of a cluster meets a stamp far ahead", (isBounded) => {
+  error = errors.behind
+  const time = new ClusterTime(undefined as never, Date.now, () => elapsed, () => isBounded)
+  const stamps = new HybridClock(time.now, (millis) => time.follow(millis))
+  expect(stamps.observe(stampsIn(today))).toBe(!isBounded)
+  expect(stamps.next() > stampsIn(today)).toBe(!isBounded)
+})
+
+it.each([[0, today - 24 * hour], [48, 0]])("the build date is past if the commit is %i hours ahead", (hours, date) => {
+  vi.stubEnv("SOURCE_DATE_EPOCH", String((today + hours * hour) / 1000))
+  expect(buildDate()).toBe(date)
+})
