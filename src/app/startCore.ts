@@ -81,6 +81,7 @@ export const startCore = Effect.fn("startCore")(function* (
   const router = makeRouter(foundation, clusteredNode, { marks, queues: groups }, () => sessions.subscriptions())
   clusteredNode?.routes.use(router)
   const streams = yield* startStreams(foundation, store, router)
+  store.budget.users = [streams]
   const services = makeServices(parts, { wheel, retainer, router, groups, streams })
   const sparkplug = () => parts.access.builtIn.settings().sparkplug
   services.publish.hooks.births = new SparkplugBirths({ ...services, settings: sparkplug })
@@ -189,6 +190,7 @@ const makeServices = (
     topics,
     publishLimits: publishLimitsOf(settings),
     journal: store.journal,
+    budget: store.budget,
     reads: store.reads,
     counters,
     nodeLimits: nodeLimitsOf(settings),

@@ -44,10 +44,7 @@ export interface DataDirectory {
   readonly concern: DirectoryConcern | undefined
 }
 
-/**
- * Checks the directory by writing and removing a file of one block. An empty file would prove nothing: a full disk
- * accepts it.
- */
+/** Checks the directory by creating and removing an empty file. A full disk accepts it, so the broker starts there. */
 export const prepareDataDirectory = (
   directory: string,
   here = processFacts()
@@ -60,7 +57,6 @@ export const prepareDataDirectory = (
       fs.rmSync(probe, { force: true })
       const handle = fs.openSync(probe, "wx", 0o600)
       try {
-        fs.writeSync(handle, Buffer.alloc(4096))
         const facts = directoryFacts(absolute, fs.fstatSync(handle))
         return { path: absolute, concern: facts === undefined ? undefined : directoryConcern(facts, here) }
       } finally {

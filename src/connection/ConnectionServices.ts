@@ -12,11 +12,13 @@ import { type Arena, Outlet, type OutletSocket } from "../session/outgoing/Outle
 import type { ClientHooks } from "./ClientHooks.ts"
 import type { Presence } from "../session/Presence.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
+import type { SpaceBudget } from "../store/SpaceBudget.ts"
 
 export interface ConnectionServices extends SessionServices {
   readonly authentication: AuthenticationInForce
   readonly scram: Scram
   readonly bans: Bans
+  readonly budget: SpaceBudget
   readonly arena: Arena
   readonly publishLimits: PublishLimits
   /** Rewrites topics, and finds the messages for `delayed`. */

@@ -134,10 +134,35 @@ export const createFreshDataFile = (file: string, content: string | Uint8Array =
   if (!createDataFile(file, content, former)) throw new NotOwnFile(file, "a file that another process has just made")
 }
 
+/** A disk writes this much completely or not at all. */
+const sectorBytes = 512
+
+/** Needs no free space. Returns false unless the content covers the old one within one sector. */
+const overwrite = (file: string, content: string | Uint8Array, former: fs.Stats): boolean => {
+  const bytes = Buffer.byteLength(content)
+  if (bytes < former.size || bytes > sectorBytes || former.nlink > 1) return false
+  const handle = fs.openSync(file, fs.constants.O_RDWR | O_NOFOLLOW | O_NONBLOCK)
+  try {
+    const opened = fs.fstatSync(handle)
+    if (opened.ino !== former.ino || opened.dev !== former.dev) return false
+    fs.writeFileSync(handle, content)
+    fs.fsyncSync(handle)
+    return true
+  } finally {
+    fs.closeSync(handle)
+  }
+}
+
 /** Replaces a file by a complete new one. If the path is a link, the link is replaced and its target stays as it is. */
 export const replaceDataFile = (file: string, content: string | Uint8Array): void => {
-  const former = fs.lstatSync(file, { throwIfNoEntry: false })
-  createFreshDataFile(`${file}.new`, content, former?.isFile() === true ? former : undefined)
+  const found = fs.lstatSync(file, { throwIfNoEntry: false })
+  const former = found?.isFile() === true ? found : undefined
+  try {
+    createFreshDataFile(`${file}.new`, content, former)
+  } catch (error) {
+    if (errorCode(error) === "ENOSPC" && former !== undefined && overwrite(file, content, former)) return
+    throw error
+  }
   fs.renameSync(`${file}.new`, file)
 }
 

@@ -5,6 +5,7 @@
 // change survives everything that the `durability` setting promises.
 import type { Effect, Scope } from "effect"
 import type { LossFeed } from "./Loss.ts"
+import type { Space } from "./Space.ts"
 
 /**
  * A will: its PUBLISH packet in MQTT 5 form, its delay, and when it is due. Infinity = it is not due, because the
@@ -247,6 +248,8 @@ export interface Engine {
   readonly highest: StoredHighest
   /** Size on disk at the last commit, without free space. Undefined if unknown. */
   readonly usedBytes?: number | undefined
+  /** Undefined if the engine cannot see its disk. */
+  readonly space?: Space | undefined
   /** Undefined if the engine cannot be damaged. */
   readonly losses?: LossFeed | undefined
   /** Fails when another broker has taken the store over. Undefined if that cannot happen. */

@@ -89,8 +89,12 @@ export class Journal implements Task {
   changes = 0
   /** Why the store counts as down, so that clients are refused (Outage.ts). Null while they wait for it. */
   failing: StoreFailure | null = null
-  /** True while the store exceeds store.max_size (Quota.ts). New messages must not be stored then. */
+  /** True while the store is full (SpaceBudget.ts). New messages must not be stored then. */
   isOverQuota = false
+  /** True while a full disk has room only for changes that help to empty the store. */
+  isReserveLow = false
+  /** On a tight budget, a batch or a segment of a stream should not be larger than this. */
+  maxWriteBytes = Infinity
   /** Called for every changed record, even if nothing is stored. The value is null if the record was deleted. */
   onRecord: ((kind: string, key: string, value: Uint8Array | null) => void) | null = null
   /**
@@ -304,7 +308,7 @@ export class Journal implements Task {
     message?.detach()
     if (this.gathered.isEmpty) this.gatheredAt = this.scheduler.now
     this.gathered.set(topic, message)
-    if (this.gathered.bytes * 2 >= this.maxPendingBytes) this.barrier()
+    if (this.gathered.bytes * 2 >= this.batchBytes) this.barrier()
   }
 
   /** Stores a record that must be committed together with the last change of this retained topic. */
@@ -337,6 +341,17 @@ export class Journal implements Task {
     return isAwaited ? this.changed() : this.changedLazily()
   }
 
+  /** Within `run`, a full store takes messages, as long as its reserve lasts. For messages that were accepted earlier. */
+  withoutQuota<A>(run: () => A): A {
+    if (!this.isOverQuota || this.isReserveLow) return run()
+    this.isOverQuota = false
+    try {
+      return run()
+    } finally {
+      this.isOverQuota = true
+    }
+  }
+
   private record(kind: string, key: string, value: Uint8Array | null): boolean {
     this.onRecord?.(kind, key, value)
     if (this.enabled) this.forming.record(kind, key, value)
@@ -347,7 +362,11 @@ export class Journal implements Task {
 
   /** True if the current batch has reached its size limit. */
   get isFull(): boolean {
-    return this.forming.bytes >= this.maxPendingBytes
+    return this.forming.bytes >= this.batchBytes
+  }
+
+  private get batchBytes(): number {
+    return Math.min(this.maxPendingBytes, this.maxWriteBytes)
   }
 
   /** True if a commit has failed or takes unusually long. Work that needs no store must not wait behind it then. */
@@ -379,6 +398,13 @@ export class Journal implements Task {
     return this.changed()
   }
 
+  /** Makes the engine commit soon, even without a change. */
+  beat(): void {
+    if (!this.enabled) return
+    this.beating = true
+    this.changed()
+  }
+
   /** The waiter is woken once, at the next commit, stall or failure. */
   wait(waiter: Waiter): void {
     this.waiters.add(waiter)
@@ -395,7 +421,7 @@ export class Journal implements Task {
       if (isStalled !== this.isStalled) this.wakeAll()
     }
     if (!this.gathered.isEmpty && now - this.gatheredAt >= gatherMillis) this.barrier()
-    this.beating = wentAt > 0 && now - wentAt >= beatMillis
+    this.beating ||= wentAt > 0 && now - wentAt >= beatMillis
     if (this.beating || (this.lazy > 0 && (gatherMillis === 0 || now - wentAt >= gatherMillis))) this.flushSoon()
   }
 

@@ -28,7 +28,11 @@ const failuresOfAPart = 3
 const quickRetryMillis = 100
 
 /** Never ends. */
-export const writing = (journal: Journal, engine: Engine, options: WritingOptions): Effect.Effect<never> => {
+export const writing = (
+  journal: Journal,
+  engine: Pick<Engine, "commit">,
+  options: WritingOptions
+): Effect.Effect<never> => {
   const { times = new Histogram() } = options
   const attempt = (changes: Changes) =>
     timed(caught(() => Effect.flatMap(Clock.currentTimeMillis, (now) => engine.commit(changes, now))), times)

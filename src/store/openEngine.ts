@@ -17,10 +17,13 @@ export const storeFile = (dataDirectory: string): string => path.join(dataDirect
 export const openEngine = (
   { ca, durability, engine, maxBytes, url }: StoreSettings,
   dataDirectory: string,
-  log: LogSink
+  log: LogSink,
+  storesOnDisk?: number
 ): Effect.Effect<Engine, StoreFailure, Scope.Scope> => {
   if (durability === "memory" || engine === "memory") return openMemory
-  if (engine === "sqlite") return openSqlite({ file: storeFile(dataDirectory), durability, log, maxBytes })
+  if (engine === "sqlite") {
+    return openSqlite({ file: storeFile(dataDirectory), durability, log, maxBytes, storesOnDisk })
+  }
   // Loaded only if it is needed.
   return Effect.flatMap(
     Effect.promise(() => import("./postgres/PostgresEngine.ts")),
@@ -35,7 +38,9 @@ export const openNodeEngine = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Engine, StoreFailure, Scope.Scope> {
   const { cluster, node, store } = settings
   const { ca, durability, url } = store
-  if (cluster.ownership === "gossip" || durability === "memory") return yield* openEngine(store, node.dataDir, log)
+  if (cluster.ownership === "gossip" || durability === "memory") {
+    return yield* openEngine(store, node.dataDir, log, Math.max(1, node.workers))
+  }
   if (durability === "process") {
     log("warning", "store: a failure of the database can lose sessions and messages", { limit: "store.durability" })
   }

@@ -10,7 +10,7 @@ import { WorkerTotals } from "../../src/metrics/WorkerTotals.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
 import { PublishQueue } from "../../src/publish/PublishQueue.ts"
-import { Quota } from "../../src/store/Quota.ts"
+import { SpaceBudget } from "../../src/store/SpaceBudget.ts"
 import { fakePublish, SlowRules, sourceOf } from "../publish/fakes.ts"
 import { rule, same, sum } from "../support/invariants/rule.ts"
 import { history, takeOne } from "./histories.ts"
@@ -110,14 +110,14 @@ history("PublishQueue keeps its bound and the order, and answers each message on
   }
 })
 
-history("Quota logs each change once, and has space again at 5 % below the limit", (random) => {
-  const [engine, journal, lines] = [{}, { isOverQuota: false }, []]
+history("SpaceBudget logs each change once, and has space again at 5 % below the limit", (random) => {
+  const [engine, journal, lines] = [{ space: { limitBytes: 100 } }, { isOverQuota: false }, []]
   const log = { error: () => lines.push("reached"), warning: () => lines.push("below") }
-  const quota = new Quota(100, engine, journal, new Counters(), log)
+  const budget = new SpaceBudget({ maxBytes: 100, engine, journal, counters: new Counters(), log })
   return () => {
     const wasOver = journal.isOverQuota
     const used = engine.usedBytes = random.chance(10) ? undefined : 90 + random.below(15)
-    quota.judge()
+    budget.check(0)
     const isOver = used >= 100 ? true : used < 95 ? false : wasOver
     same(journal.isOverQuota, isOver, `the state at ${used} bytes`)
     same(lines.splice(0).join(), isOver === wasOver ? "" : isOver ? "reached" : "below", "the log")

@@ -6,6 +6,7 @@ import { aliveAt } from "../../store/aliveFile.ts"
 import { Journal } from "../../store/Journal.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
+import { SpaceBudget } from "../../store/SpaceBudget.ts"
 import { StoreReads } from "../../store/StoreReads.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { restoreClock, type StoredClock } from "./StoredClock.ts"
@@ -14,6 +15,7 @@ export interface DurableStore {
   /** Undefined means that nothing survives a restart. */
   readonly engine: Engine | undefined
   readonly journal: Journal
+  readonly budget: SpaceBudget
   readonly reads: StoreReads
   readonly clock: StoredClock
   /**
@@ -28,11 +30,19 @@ export const openStore = Effect.fn("openStore")(function* (
   { clock, counters, log, scheduler, settings, sink }: Foundation,
   given: OpenEngine | undefined
 ): Effect.fn.Return<DurableStore, StoreFailure, Scope.Scope> {
-  const { durability, engine: kind, gatherMillis, maxPendingBytes, refuseAfterMillis } = settings.store
+  const { durability, engine: kind, gatherMillis, maxBytes, maxPendingBytes, refuseAfterMillis } = settings.store
   const reads = new StoreReads()
   if (given === undefined && (durability === "memory" || kind === "memory")) {
     const journal = new Journal({ scheduler, counters, enabled: false })
-    return { engine: undefined, journal, reads, clock: yield* restoreClock(clock, journal, undefined), aliveAt: 0 }
+    const budget = new SpaceBudget({ maxBytes, engine: undefined, journal, counters, log })
+    return {
+      engine: undefined,
+      journal,
+      budget,
+      reads,
+      clock: yield* restoreClock(clock, journal, undefined),
+      aliveAt: 0
+    }
   }
   const engine = yield* given ?? openNodeEngine(settings, sink)
   const { message, session } = engine.highest
@@ -69,11 +79,15 @@ export const openStore = Effect.fn("openStore")(function* (
     onAlarm,
     onUnstorable
   })
+  const budget = new SpaceBudget({ maxBytes, engine, journal, counters, log })
+  budget.check(journal.committed)
+  const alive = yield* aliveAt(settings.node.dataDir)
   return {
     engine,
     journal,
+    budget,
     reads,
-    clock: yield* restoreClock(clock, journal, engine),
-    aliveAt: yield* aliveAt(settings.node.dataDir)
+    clock: yield* restoreClock(clock, journal, engine, alive),
+    aliveAt: alive
   }
 })

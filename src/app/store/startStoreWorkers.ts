@@ -8,7 +8,6 @@ import { markingAlive } from "../../store/aliveFile.ts"
 import { describePart, type Part } from "../../store/batchParts.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { tickMillis } from "../../store/Outage.ts"
-import { Quota } from "../../store/Quota.ts"
 import { reading } from "../../store/StoreReads.ts"
 import { writing } from "../../store/StoreWriter.ts"
 import type { Foundation } from "../makeFoundation.ts"
@@ -22,11 +21,10 @@ const upkeepPauseMillis = 50
 export const startStoreWorkers = (
   root: Supervisor,
   { counters, log, scheduler, settings }: Pick<Foundation, "counters" | "log" | "scheduler" | "settings">,
-  { engine, journal, reads }: DurableStore
+  { budget, clock, engine, journal, reads }: DurableStore
 ): void => {
   if (engine === undefined) return
-  const { maxBytes, retryIntervalMillis } = settings.store
-  const quota = new Quota(maxBytes, engine, journal, counters, log)
+  const { retryIntervalMillis } = settings.store
   const onFailure = (failure: StoreFailure) =>
     log.warning("store: cannot be read", { store: engine.description, kind: failure.kind, reason: failure.message })
   const onSetAside = (session: number, sequence: number, failure: StoreFailure) => {
@@ -50,13 +48,17 @@ export const startStoreWorkers = (
   const nextTick = Effect.suspend(() =>
     Effect.sleep(untilNextRound(scheduler.refresh(), journal.needsEachTick ? tickMillis : quietMillis))
   )
-  const ticking = Effect.forever(Effect.andThen(nextTick, Effect.sync(() => journal.tick())))
+  const tick = () => {
+    budget.check(journal.committed)
+    journal.tick()
+  }
+  const ticking = Effect.forever(Effect.andThen(nextTick, Effect.sync(tick)))
   const children = {
-    "store": writing(journal, engine, {
+    "store": writing(journal, { commit: (changes) => clock.commit(engine, changes) }, {
       retryMillis: retryIntervalMillis,
       times: counters.times.storeCommit,
       onSetAside: onPartSetAside,
-      onCommitted: () => quota.judge()
+      onCommitted: () => budget.check(journal.committed + 1)
     }),
     "store reader": reading(reads, engine, { retryMillis: retryIntervalMillis, onFailure, onSetAside }),
     "store clock": Effect.raceFirst(ticking, markingAlive(settings.node.dataDir, journal)),

@@ -20,6 +20,7 @@ import { PageReader } from "../log/PageReader.ts"
 import { defaultLimits, type LogLimits } from "../log/limits.ts"
 import { packBatch } from "../log/packBatch.ts"
 import { LossFeed } from "../Loss.ts"
+import type { Space } from "../Space.ts"
 import type { Answer, Ask, FromWriter, OpenOptions } from "./protocol.ts"
 import { networkFileSystem } from "./networkFileSystem.ts"
 
@@ -30,6 +31,7 @@ export interface SqliteOptions {
   readonly log: LogSink
   /** `store.max_size`; 0 = no limit. */
   readonly maxBytes?: number
+  readonly storesOnDisk?: OpenOptions["storesOnDisk"]
   readonly limits?: LogLimits
 }
 
@@ -39,6 +41,8 @@ const mostStarts = 3
 
 class Writer {
   readonly losses = new LossFeed()
+  usedBytes: number | undefined
+  space: Space | undefined
   private readonly options: OpenOptions
   private readonly log: LogSink
   private thread: Worker | undefined
@@ -107,6 +111,11 @@ class Writer {
     this.unheard = null
     if (message._tag === "Notice") return this.log(...message.line)
     if (message._tag === "Loss") return this.losses.report(message.loss)
+    if (message._tag === "Space") {
+      this.space = message.space
+      this.usedBytes = message.usedBytes
+      return
+    }
     const resume = this.waiting.get(message.id)
     this.waiting.delete(message.id)
     if (message._tag === "Done") resume?.(Effect.succeed(message.answer))
@@ -131,7 +140,6 @@ class SqliteEngine extends PageReader implements Engine {
   readonly description: string
   readonly highest: StoredHighest
   readonly losses: LossFeed
-  usedBytes: number | undefined
   private readonly writer: Writer
 
   constructor(description: string, highest: StoredHighest, writer: Writer) {
@@ -142,11 +150,19 @@ class SqliteEngine extends PageReader implements Engine {
     this.losses = writer.losses
   }
 
+  get usedBytes() {
+    return this.writer.usedBytes
+  }
+
+  get space() {
+    return this.writer.space
+  }
+
   commit(changes: Changes, now: number) {
     return Effect.suspend(() => {
       const { buffer, length } = packBatch(changes, now)
       return Effect.map(this.writer.ask({ _tag: "Commit", batch: buffer, length }, [buffer]), (used) => {
-        this.usedBytes = Number(used)
+        this.writer.usedBytes = Number(used)
       })
     })
   }
@@ -171,6 +187,7 @@ export const openSqlite = (options: SqliteOptions): OpenEngine =>
       name: options.file,
       sync: options.durability === "fsync",
       maxBytes,
+      storesOnDisk: options.storesOnDisk,
       // The log counts towards the limit, so it gets only a small part of it.
       limits: { ...limits, tailBytes: Math.min(limits.tailBytes, maxBytes / 16) }
     }

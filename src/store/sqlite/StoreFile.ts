@@ -5,16 +5,20 @@
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
 import type { StoredHighest } from "../Engine.ts"
+import type { LogLimits } from "../log/limits.ts"
 import type { Read, ReadAnswer } from "../log/LogStore.ts"
 import { runNow } from "../log/Tables.ts"
 import type { Loss } from "../Loss.ts"
+import { highWatermarkOf, type Space } from "../Space.ts"
 import { troubleOf } from "./failures.ts"
 import { GuardedDatabase, type Opened } from "./GuardedDatabase.ts"
 import type { Notice, OpenOptions } from "./protocol.ts"
+import { Reserve } from "./Reserve.ts"
 import { requireNoRestore } from "./restoreMark.ts"
 import { ownerOnly } from "./ownerOnly.ts"
 import type { Statements } from "./Statements.ts"
 import { takeLock } from "./takeLock.ts"
+import { keepWal, reuseWal } from "./walSpace.ts"
 
 /**
  * A checkpoint is due when SQLite's write-ahead log has this many pages, which is 4 MiB. It is then overwritten, and that
@@ -25,16 +29,22 @@ const checkpointPages = 1024
 const firstCheckpointPages = 64
 /** Number of free pages that one maintenance step returns to the file system. */
 const vacuumPages = 256
-/** From this part of `store.max_size` on, each commit is folded at once. So the size has no finished messages in it. */
-const nearlyFull = 0.9
+const leastWriteBytes = 64 * 1024
+/** The work of a step of a fold that has not fitted on the disk. */
+const smallStepBytes = 8 * 1024
 
 export class StoreFile {
   private readonly options: OpenOptions
   private readonly notice: Notice
   private readonly lock: DatabaseSync
   private readonly guard: GuardedDatabase
-  /** The size after the last commit or step of maintenance. */
-  private usedBytes = 0
+  private readonly reserve: Reserve
+  /** The LogStore reads them. A fold copies the tail, so the tail has to fit into the reserve. */
+  private readonly limits: LogLimits & { tailBytes: number }
+  /** The size after the last commit or step of maintenance, without the reserve. */
+  usedBytes = 0
+  /** Each measurement makes a new object. */
+  space: Space
   private checkpointAt = firstCheckpointPages
   /** Only the first failure of maintenance is logged, until it succeeds again. */
   private isMaintenanceFailing = false
@@ -42,19 +52,26 @@ export class StoreFile {
   constructor(options: OpenOptions, notice: Notice, onLoss: (loss: Loss) => void = () => {}) {
     this.options = options
     this.notice = notice
+    this.limits = { ...options.limits }
+    this.space = { limitBytes: options.maxBytes, maxWriteBytes: Infinity, isReserveLow: false }
     this.lock = takeLock(options)
     try {
       requireNoRestore(options)
       ownerOnly(options.file)
-      this.guard = new GuardedDatabase(options, notice, onLoss)
+      this.reserve = new Reserve(options.file, options.storesOnDisk)
+      reuseWal(this.reserve.file)
+      this.guard = new GuardedDatabase({ ...options, limits: this.limits }, notice, onLoss)
       this.guard.use(() => {})
     } catch (error) {
       this.lock.close()
       throw troubleOf(options.name, error)
     }
-    // The sessions are read next, which is quicker without a tail.
-    this.maintain(({ store }) => runNow(store.foldAll()))
-    this.usedBytes = this.guard.use(({ statements }) => statements.usedBytes)
+    this.maintain((opened) => {
+      this.measure(opened)
+      // The sessions are read next, which is quicker without a tail.
+      this.foldAll(opened)
+    })
+    this.watchDisk()
   }
 
   highest(): StoredHighest {
@@ -63,28 +80,40 @@ export class StoreFile {
 
   /** Returns the size of the used pages in bytes. Call `afterCommit` when the answer has been sent. */
   commit(batch: Uint8Array): number {
-    this.withRoom(({ store }) => {
-      while (store.isFull) runNow(store.foldStep())
-      runNow(store.append(batch))
+    this.guard.use((opened) => {
+      while (opened.store.isFull) this.foldStep(opened)
+      this.withRoom(opened, () => runNow(opened.store.append(batch)))
     })
     // Far from the limit an estimate is enough, and the acknowledgements need not wait for the exact size.
-    const used = this.usedBytes + batch.length
-    if (used < this.options.maxBytes * nearlyFull) return used
-    this.maintain(({ store }) => runNow(store.foldAll()))
-    return this.guard.use(({ statements }) => statements.usedBytes)
+    this.usedBytes += batch.length
+    if (this.isNearLimit) this.maintain((opened) => this.foldAll(opened))
+    return this.usedBytes
   }
 
   /** Does the work that no acknowledgement has to wait for. */
   afterCommit(): void {
     this.maintain((opened) => {
-      const { statements, store, tables } = opened
+      const { statements, store } = opened
       store.catchUp()
-      this.usedBytes = statements.usedBytes
-      if (tables.pagesWritten >= this.checkpointAt) {
+      this.usedBytes = statements.usedBytes - this.reserve.heldBytes
+      if (this.isCheckpointDue(opened)) {
         this.checkpointAt = checkpointPages
         this.checkpointNow(opened)
-      } else if (store.isFoldDue) runNow(store.foldStep())
+        this.measure(opened)
+      } else if (store.isFoldDue) this.foldStep(opened)
     })
+  }
+
+  /** Follows the free space, which other programs change too, and completes the reserve. */
+  watchDisk(): void {
+    this.maintain((opened) => {
+      this.measure(opened)
+      if (this.isNearLimit) this.foldAll(opened)
+      while (this.reserve.grow(opened)) {
+        this.checkpointNow(opened)
+        this.measure(opened)
+      }
+    }, false)
   }
 
   read(request: Read): ReadAnswer {
@@ -93,13 +122,13 @@ export class StoreFile {
 
   /** Does a step of a fold, or returns free pages to the file system. Returns true if there is more to do. */
   tidy(): boolean {
-    return this.withRoom((opened) => {
+    return this.guard.use((opened) => {
       const { statements, store } = opened
       const isFolding = store.isWorthFolding
-      if (isFolding) runNow(store.foldStep())
-      else this.vacuum(opened, Math.min(vacuumPages, this.surplusPages(statements)))
+      if (isFolding) this.foldStep(opened)
+      else this.shrink(opened)
       this.checkpointNow(opened)
-      this.usedBytes = statements.usedBytes
+      this.measure(opened)
       return isFolding || this.surplusPages(statements) > 0
     })
   }
@@ -121,10 +150,11 @@ export class StoreFile {
   /** Leaves an empty log, so the next start has nothing to replay. */
   close(): void {
     this.maintain((opened) => {
-      runNow(opened.store.foldAll())
+      this.foldAll(opened)
       const free = opened.statements.pragma("freelist_count")
-      if (free <= 4 * vacuumPages) this.vacuum(opened, free)
+      if (free <= 4 * vacuumPages && !this.reserve.isDiskFull) this.withRoom(opened, () => this.vacuum(opened, free))
     })
+    if (this.reserve.partBytes + this.reserve.heldBytes > 0) this.maintain(() => keepWal(this.reserve.file))
     try {
       this.guard.close()
     } finally {
@@ -132,9 +162,52 @@ export class StoreFile {
     }
   }
 
+  /** Then each commit is folded at once. So the budget acts on a size without finished messages. */
+  private get isNearLimit(): boolean {
+    return this.usedBytes >= highWatermarkOf(this.space.limitBytes)
+  }
+
+  private measure({ statements }: Opened): void {
+    const { options: { limits, maxBytes }, reserve } = this
+    reserve.measure(statements)
+    // Commits must not wait for a fold that has no room.
+    this.limits.tailBytes = reserve.isLow ? limits.tailBytes : Math.min(limits.tailBytes, reserve.stepBytes)
+    this.usedBytes = statements.usedBytes - reserve.heldBytes
+    this.space = {
+      limitBytes: Math.max(0, Math.min(maxBytes, this.usedBytes + reserve.roomBytes)),
+      maxWriteBytes: Math.max(leastWriteBytes, Math.min(maxBytes / 64, reserve.stepBytes)),
+      isReserveLow: reserve.isLow
+    }
+  }
+
+  private isCheckpointDue({ statements, tables }: Opened): boolean {
+    return tables.pagesWritten >= Math.min(this.checkpointAt, this.reserve.stepBytes / statements.pageBytes)
+  }
+
+  private foldStep(opened: Opened): void {
+    const step = (work: number) => runNow(opened.store.foldStep(work))
+    if (this.reserve.partBytes > 0 && this.isCheckpointDue(opened)) this.checkpointNow(opened)
+    this.withRoom(opened, () => step(this.reserve.stepBytes), () => step(smallStepBytes))
+  }
+
+  private foldAll(opened: Opened): void {
+    while (!opened.store.isEmpty) this.foldStep(opened)
+    this.measure(opened)
+  }
+
+  /** Returns some free pages to the file system. */
+  private shrink(opened: Opened): void {
+    const { statements } = opened
+    const pages = Math.min(vacuumPages, this.reserve.stepBytes / statements.pageBytes, this.surplusPages(statements))
+    this.withRoom(opened, () => this.vacuum(opened, pages))
+  }
+
   /** The log will need its pages again. To give them back, SQLite would move other pages and write them once more. */
   private surplusPages(statements: Statements): number {
-    const kept = Math.min(1.5 * statements.usedBytes, this.options.limits.tailBytes) / statements.pageBytes
+    const { isDiskFull, partBytes } = this.reserve
+    // The program that has filled the disk would take them too.
+    if (isDiskFull) return 0
+    const kept = Math.min(1.5 * statements.usedBytes, partBytes || this.limits.tailBytes) / statements.pageBytes
     return Math.floor(statements.pragma("freelist_count") - kept)
   }
 
@@ -157,34 +230,41 @@ export class StoreFile {
     if (tables.pagesWritten === 0) return
     const checkpoint = () => this.guard.database.prepare("PRAGMA wal_checkpoint(PASSIVE)").get()
     this.ifDiskIsFull(checkpoint, () => {
-      // The file cannot grow. It need not, if the log has acknowledgements that free enough pages.
-      runNow(store.foldAll())
+      // The file cannot grow. It need not, if the reserve or the acknowledgements in the log free enough pages.
+      this.reserve.release(opened)
+      if (statements.pragma("freelist_count") < this.missingPages(statements)) runNow(store.foldAll())
       this.vacuum(opened, this.missingPages(statements))
+      return checkpoint()
     })
     tables.pagesWritten = 0
   }
 
-  /** On a full disk the write-ahead log cannot grow. After a checkpoint, SQLite overwrites it from its start. */
-  private withRoom<A>(work: (opened: Opened) => A): A {
-    return this.guard.use((opened) => this.ifDiskIsFull(() => work(opened), () => this.checkpointNow(opened)))
+  /** On a full disk no file can grow. After a checkpoint, SQLite overwrites the write-ahead log from its start. */
+  private withRoom(opened: Opened, work: () => void, smallerWork = work): void {
+    this.reserve.limitGrowth(opened.statements)
+    this.ifDiskIsFull(work, () => {
+      this.checkpointNow(opened)
+      this.reserve.release(opened)
+      this.reserve.limitGrowth(opened.statements)
+      this.measure(opened)
+      this.ifDiskIsFull(work, smallerWork)
+    })
   }
 
-  /** If `work` finds the disk full, it runs once more after `makeRoom`. */
-  private ifDiskIsFull<A>(work: () => A, makeRoom: () => void): A {
+  private ifDiskIsFull<A>(work: () => A, instead: () => A): A {
     try {
       return work()
     } catch (error) {
       if (troubleOf("", error).kind !== "full") throw error
     }
-    makeRoom()
-    return work()
+    return instead()
   }
 
   /** Runs work that can wait if it fails: the log keeps all changes, and the next commit tries again. */
-  private maintain(work: (opened: Opened) => void): void {
+  private maintain(work: (opened: Opened) => void, endsFailure = true): void {
     try {
       this.guard.use(work)
-      this.isMaintenanceFailing = false
+      if (endsFailure) this.isMaintenanceFailing = false
     } catch (error) {
       if (this.isMaintenanceFailing) return
       this.isMaintenanceFailing = true

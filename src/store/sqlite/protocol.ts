@@ -5,6 +5,7 @@ import type { StoredHighest, StoreFailureKind } from "../Engine.ts"
 import type { LogLimits } from "../log/limits.ts"
 import type { Read, ReadAnswer } from "../log/LogStore.ts"
 import type { Loss } from "../Loss.ts"
+import type { Space } from "../Space.ts"
 
 export interface OpenOptions {
   /** The absolute path of the database. */
@@ -15,6 +16,8 @@ export interface OpenOptions {
   readonly sync: boolean
   /** `store.max_size`, or Infinity. */
   readonly maxBytes: number
+  /** The number of stores that share the disk. Undefined: the free space is not watched. */
+  readonly storesOnDisk?: number | undefined
   readonly limits: LogLimits
 }
 
@@ -37,4 +40,5 @@ export type FromWriter =
   | { readonly _tag: "Page"; readonly id: number; readonly page: ArrayBuffer; readonly length: number }
   | { readonly _tag: "Failed"; readonly id: number; readonly kind: StoreFailureKind; readonly message: string }
   | { readonly _tag: "Notice"; readonly line: Parameters<Notice> }
+  | { readonly _tag: "Space"; readonly space: Space; readonly usedBytes: number }
   | { readonly _tag: "Loss"; readonly loss: Loss }

@@ -24,7 +24,8 @@ export const takeLock = ({ file, name }: Pick<OpenOptions, "file" | "name">): Da
   try {
     prepareLockFile(`${file}.lock`)
     lock = newDatabase(`${file}.lock`)
-    lock.exec("PRAGMA busy_timeout = 0; BEGIN EXCLUSIVE")
+    // A full disk has no room for a journal.
+    lock.exec("PRAGMA busy_timeout = 0; PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE")
     return lock
   } catch (error) {
     lock?.close()

@@ -2,6 +2,7 @@
 // point of the build.
 // Invariant: it answers every request once, in the order of arrival.
 import { parentPort } from "node:worker_threads"
+import type { Space } from "../Space.ts"
 import { StoreTrouble, troubleOf } from "./failures.ts"
 import type { Answer, Ask, FromWriter, OpenOptions, ToWriter } from "./protocol.ts"
 import { StoreFile } from "./StoreFile.ts"
@@ -10,6 +11,10 @@ let opened: OpenOptions | undefined
 let store: StoreFile | undefined
 let idle: ReturnType<typeof setTimeout> | undefined
 let quiet: ReturnType<typeof setTimeout> | undefined
+let watching: ReturnType<typeof setInterval> | undefined
+let reported: Space | undefined
+
+const watchMillis = 1_000
 
 const say = (message: FromWriter, transfer: ReadonlyArray<ArrayBuffer> = []): void =>
   parentPort?.postMessage(message, [...transfer])
@@ -17,9 +22,21 @@ const say = (message: FromWriter, transfer: ReadonlyArray<ArrayBuffer> = []): vo
 const open = (options: OpenOptions): StoreFile =>
   new StoreFile(options, (...line) => say({ _tag: "Notice", line }), (loss) => say({ _tag: "Loss", loss }))
 
+const reportSpace = (): void => {
+  if (store === undefined || store.space === reported) return
+  reported = store.space
+  say({ _tag: "Space", space: reported, usedBytes: store.usedBytes })
+}
+
+const watchDisk = (): void => {
+  store?.watchDisk()
+  reportSpace()
+}
+
 const answerTo = (ask: Ask): Answer => {
   if (ask._tag === "Open") {
     opened = ask.options
+    if (opened.storesOnDisk !== undefined) watching ??= setInterval(watchDisk, watchMillis)
     store = open(opened)
     return store.highest()
   }
@@ -34,8 +51,13 @@ const answerTo = (ask: Ask): Answer => {
     case "Close":
       clearTimeout(idle)
       clearTimeout(quiet)
+      clearInterval(watching)
       store.close()
-      store = opened = idle = undefined
+      store =
+        opened =
+        idle =
+        watching =
+          undefined
       return null
     default:
       return store.read(ask)
@@ -58,6 +80,7 @@ const claimSpaceWhenQuiet = (): void => {
 parentPort?.on("message", ({ ask, id }: ToWriter) => {
   try {
     const answer = answerTo(ask)
+    reportSpace()
     if (!(answer instanceof Uint8Array)) say({ _tag: "Done", id, answer })
     else say({ _tag: "Page", id, page: answer.buffer, length: answer.length }, [answer.buffer])
   } catch (error) {

@@ -214,27 +214,33 @@ describe("the disk", () => {
     })
   )
 
-  for (const [fault, kind] of [["readonly", "read_only"], ["full", "full"]] as const) {
-    test(
-      `${fault} from the start: the store is refused with one line, and whole when the disk is well`,
-      Effect.gen(function* () {
-        const folder = yield* sqliteFolder
-        yield* Effect.scoped(Effect.gen(function* () {
-          const well = yield* committer(folder.file)
-          assert.deepStrictEqual(yield* well.next, { opened: true })
-          assert.deepStrictEqual(yield* well.commit(1), { committed: 1 })
-        }))
-        const refused = yield* committer(folder.file, fault)
-        const answer = yield* refused.next
-        assert.strictEqual(answer?.["kind"], kind)
-        assert.match(
-          String(answer?.["text"]),
-          /^store .*store\.sqlite: (no space left on the device|it cannot be written \(read-only\))$/
-        )
-        assert.deepStrictEqual(yield* groupsIn(folder.open()), [1])
-      })
-    )
-  }
+  const startWith = Effect.fnUntraced(function* (fault: string) {
+    const folder = yield* sqliteFolder
+    yield* Effect.scoped(Effect.gen(function* () {
+      const well = yield* committer(folder.file)
+      assert.deepStrictEqual(yield* well.next, { opened: true })
+      assert.deepStrictEqual(yield* well.commit(1), { committed: 1 })
+    }))
+    const answer = yield* Effect.scoped(Effect.flatMap(
+      committer(folder.file, fault),
+      ({ next }) => Effect.repeat(next, { until: (line) => line?.["level"] === undefined })
+    ))
+    assert.deepStrictEqual(yield* groupsIn(folder.open()), [1])
+    return answer
+  })
+
+  test(
+    "readonly from the start: the store is refused with one line, and whole when the disk is well",
+    Effect.map(startWith("readonly"), (answer) => {
+      assert.strictEqual(answer?.["kind"], "read_only")
+      assert.match(String(answer?.["text"]), /^store .*store\.sqlite: it cannot be written \(read-only\)$/)
+    })
+  )
+
+  test(
+    "full from the start: the store opens, and is whole when the disk is well",
+    Effect.map(startWith("full"), (answer) => assert.deepStrictEqual(answer, { opened: true }))
+  )
 
   it.live("read-only, really: a new store in a file system that is mounted so", (context) =>
     Effect.gen(function* () {

@@ -1,0 +1,30 @@
+// The figures of the budget for disk space. SQLite's thread measures them, and SpaceBudget.ts acts on them.
+import { statfsSync } from "node:fs"
+
+export interface Space {
+  /** The size that the store may reach: `store.max_size`, or less if the disk has no more. */
+  readonly limitBytes: number
+  /** Batches of this size fit into the reserve, and do not overshoot the limit by much. */
+  readonly maxWriteBytes: number
+  /** True if less than half of the reserve is left on the disk. */
+  readonly isReserveLow: boolean
+}
+
+const mostHeadroomBytes = 128 * 1024 * 1024
+
+/** The space for the messages that arrive while history is being deleted. */
+export const headroomOf = (limitBytes: number): number => Math.min(limitBytes / 8, mostHeadroomBytes)
+
+/** History gives way above this size. */
+export const highWatermarkOf = (limitBytes: number): number => limitBytes - headroomOf(limitBytes)
+
+/** The free space of the disk with this file. Infinity if the system does not tell it. */
+export const freeBytesAt = (file: string): number => {
+  try {
+    const { bavail, blocks, bsize } = statfsSync(file)
+    return blocks > 0 ? bavail * bsize : Infinity
+  } catch {
+    // Deno may lack the permission, and some file systems lack the call. A full disk then shows as a failed commit.
+    return Infinity
+  }
+}

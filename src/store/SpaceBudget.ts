@@ -1,0 +1,101 @@
+// Keeps the store within `store.max_size` and within its disk (docs/disk-space.md). History gives way first. Then the
+// broker refuses messages that it would have to store. Stored ones can still be delivered, acknowledged and deleted.
+// Invariant: the log gets one line when the store is full, and one when it has space again.
+import type { Counters } from "../metrics/Counters.ts"
+import type { EventLog } from "../metrics/EventLog.ts"
+import type { Engine } from "./Engine.ts"
+import type { Journal } from "./Journal.ts"
+import { headroomOf, highWatermarkOf } from "./Space.ts"
+import type { SpaceUser } from "./StoredState.ts"
+
+/** History keeps this part of the limit, so that a flood of other data cannot erase it. */
+const historyPart = 1 / 4
+/** The part of the headroom that ends the refusals. For a limit of up to 1 GiB, that is 5 % of it. */
+const recoveryPart = 0.4
+/** History is deleted to this part of the headroom below the watermark, so that not each commit deletes some. */
+const slackPart = 0.25
+/** Refusals are near if less than this part of the headroom is left. */
+const warningPart = 0.8
+
+export interface SpaceBudgetParts {
+  /** `store.max_size`; 0 = no limit. */
+  readonly maxBytes: number
+  readonly engine: Pick<Engine, "description" | "usedBytes" | "space"> | undefined
+  readonly journal: Journal
+  readonly counters: Counters
+  readonly log: EventLog
+}
+
+export class SpaceBudget {
+  /** They are asked for space in this order. */
+  users: ReadonlyArray<SpaceUser> = []
+  private readonly parts: SpaceBudgetParts
+  /** The batch with the last deletions. The size of the store does not show them before its commit. */
+  private freeingBatch = 0
+
+  constructor(parts: SpaceBudgetParts) {
+    this.parts = parts
+  }
+
+  get limitBytes(): number {
+    return this.parts.engine?.space?.limitBytes ?? Infinity
+  }
+
+  /** Why messages are refused. Undefined if they are not. */
+  get refusal(): string | undefined {
+    if (!this.parts.journal.isOverQuota) return undefined
+    return this.isLimitedByDisk ? "the disk is full" : "store.max_size is reached"
+  }
+
+  /** A sentence for the operator if messages are refused, or soon will be. */
+  get concern(): string | undefined {
+    const { limitBytes, refusal } = this
+    const usedBytes = this.parts.engine?.usedBytes ?? 0
+    if (refusal !== undefined) return `The store refuses new messages, because ${refusal}.`
+    const marginBytes = this.isLimitedByDisk ? warningPart * this.headroomBytes : limitBytes / 10
+    const isNear = limitBytes - usedBytes < marginBytes
+    return isNear ? `The store is ${Math.round(100 * usedBytes / limitBytes)} % full.` : undefined
+  }
+
+  /** Called after each commit and at each tick. `committed` is the last batch that the engine has. */
+  check(committed: number): void {
+    const { engine, journal } = this.parts
+    if (engine?.space === undefined || engine.usedBytes === undefined) return
+    const { space: { isReserveLow, limitBytes, maxWriteBytes }, usedBytes } = engine
+    journal.maxWriteBytes = maxWriteBytes
+    journal.isReserveLow = isReserveLow
+    const excess = usedBytes - highWatermarkOf(limitBytes)
+    if (excess >= 0 && committed >= this.freeingBatch) this.free(excess + slackPart * this.headroomBytes)
+    const isFull = usedBytes >= limitBytes - (journal.isOverQuota ? recoveryPart * this.headroomBytes : 0)
+    if (isFull === journal.isOverQuota) return
+    journal.isOverQuota = isFull
+    this.report()
+  }
+
+  private get headroomBytes(): number {
+    return headroomOf(this.limitBytes)
+  }
+
+  private get isLimitedByDisk(): boolean {
+    return this.limitBytes !== this.parts.maxBytes || this.limitBytes === 0
+  }
+
+  private free(bytes: number): void {
+    let freed = 0
+    for (const user of this.users) {
+      if (freed < bytes) freed += user.freeSpace(bytes - freed, historyPart * this.limitBytes)
+    }
+    if (freed > 0) this.freeingBatch = this.parts.journal.barrier()
+  }
+
+  private report(): void {
+    const { counters, engine, journal, log } = this.parts
+    const [limit, full, recovered] = this.isLimitedByDisk
+      ? ["disk", "the disk is full", "the disk has space again"]
+      : ["store.max_size", "store.max_size reached", "below store.max_size again"]
+    const fields = { store: engine?.description, bytes: engine?.usedBytes, limit }
+    if (!journal.isOverQuota) return log.warning(`store: ${recovered}, messages are stored`, fields)
+    counters.store_quota_reached_total++
+    log.error(`store: ${full}, messages that must be stored are rejected`, fields)
+  }
+}
