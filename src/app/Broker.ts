@@ -23,6 +23,8 @@ import type { IntensityExceeded, Supervisor } from "../otp/Supervisor.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { LoginLinks } from "../web/loginLinks.ts"
 import type { Engine, OpenEngine } from "../store/Engine.ts"
+import { lockReason, type Losses } from "../store/Losses.ts"
+import type { NodeState } from "../store/StoredState.ts"
 import type { BuiltInAccess } from "./access/loadBuiltInAccess.ts"
 import { clientRecheck, countRevoked, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
@@ -47,7 +49,7 @@ import { type Core, startCore } from "./startCore.ts"
 import { startDelayedPublisher } from "./startDelayedPublisher.ts"
 import { startSystemTopics, type SystemTopics } from "./startSystemTopics.ts"
 import { startTelemetry } from "./telemetry/startTelemetry.ts"
-import { openStore } from "./store/openStore.ts"
+import { type DurableStore, openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
 import { lazyApi } from "../manage/server/lazyApi.ts"
 import { recordersOf } from "../manage/server/recorders.ts"
@@ -74,11 +76,12 @@ interface BrokerParts {
   readonly extensions: Extensions
   readonly clusteredNode: ClusteredNode | undefined
   readonly core: Core
-  readonly engine: Engine | undefined
   readonly http: HttpListeners | undefined
   readonly listeners: Listeners
   readonly run: Effect.Effect<never, IntensityExceeded>
   readonly shutdown: Shutdown
+  readonly state: NodeState
+  readonly store: DurableStore
   readonly stored: StoredAtStart
   readonly sys: SystemTopics
 }
@@ -107,6 +110,8 @@ export class Broker {
   readonly clusteredNode: ClusteredNode | undefined
   /** Undefined if nothing survives a restart. */
   readonly engine: Engine | undefined
+  readonly state: NodeState
+  readonly losses: Losses
   /**
    * Fails when a part has crashed too often, so that the process cannot go on. Callers may be interrupted while they
    * wait.
@@ -146,9 +151,8 @@ export class Broker {
   /** The program that started the broker also sets this field. */
   program: HostProgram = noProgram
 
-  private constructor(
-    { access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown, stored, sys }: BrokerParts
-  ) {
+  private constructor(parts: BrokerParts) {
+    const { access, clusteredNode, core, extensions, http, listeners, run, shutdown, state, store, stored, sys } = parts
     this.access = access
     this.extensions = extensions.all
     this.plugins = extensions.plugins
@@ -157,7 +161,9 @@ export class Broker {
     this.followers = extensions.followers
     this.builtIn = access.builtIn
     this.clusteredNode = clusteredNode
-    this.engine = engine
+    this.engine = store.engine
+    this.state = state
+    this.losses = store.losses
     this.http = http
     this.listeners = listeners
     this.overload = core.overload
@@ -214,7 +220,7 @@ export class Broker {
       health.finished("store")
 
       // 2. Core
-      const access = yield* startAccess(foundation, rules, store)
+      const access = yield* startAccess(foundation, rules, store, stored.state)
       access.builtIn.keys.useFile(keysInFile)
       if (http !== undefined) http.bans = access.bans
       const clusteredNode = yield* prepareCluster(foundation, store)
@@ -223,15 +229,17 @@ export class Broker {
       const extensions = yield* listExtensions(coreParts, core, (...state): void => sys.bridgeChanged(...state))
 
       // 3. Recovery
-      const beginSessions = yield* restoreFromStore(core, store)
+      const recovery = yield* restoreFromStore(core, store, extensions)
       health.finished("recovery")
 
       // 4. Cluster
       const sys = startSystemTopics(core, clusteredNode)
-      yield* startCluster(clusteredNode, core, { ...access.builtIn, revisions: stored.revisions }, store.engine)
+      const replicated = { ...access.builtIn, revisions: stored.revisions }
+      const outboxes = yield* startCluster(clusteredNode, core, replicated, store)
+      const state: NodeState = { ...recovery.state, outboxes, settings: stored.state, access: access.builtIn.state }
       const shutdown = new Shutdown(core.services, clusteredNode)
       offerShutdown?.(shutdown.run)
-      yield* beginSessions
+      yield* recovery.beginSessions
       health.joined(clusteredNode)
       health.watchStores(store, clusteredNode, settings)
       // This may record a change, which then has to reach the other nodes.
@@ -241,18 +249,16 @@ export class Broker {
       yield* startExtensions(extensions.all, settings, foundation.log)
 
       // 6. Listeners
-      const listeners = yield* makeListeners(foundation, core, clusteredNode, shutdown)
+      const listeners = yield* makeListeners(coreParts, core, shutdown)
 
       const run = yield* runTree(core.root)
-      const { engine } = store
-      const parts = { access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown, stored, sys }
-      const broker = new Broker(parts)
+      const broker = new Broker({ ...coreParts, core, extensions, http, listeners, run, shutdown, state, stored, sys })
       core.root.startChild(clientRecheck(broker, () => broker.current))
       recordersOf(broker)
       clusteredNode?.serveApi(broker.settingsPeers.serve(lazyApi(broker, "refuse")))
       yield* broker.settingsPeers.catchUp
       yield* listeners.startAll
-      startDelayedPublisher(core, clusteredNode, shutdown)
+      store.losses.whenUnlocked(() => startDelayedPublisher(core, clusteredNode, shutdown))
       yield* broker.nodeSettings.follow
       if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, broker)
       const { keys } = access.builtIn
@@ -296,6 +302,7 @@ export class Broker {
   /** Why a balancer should send no clients to this node, or undefined. */
   private get closedBecause(): string | undefined {
     if (this.shutdownState.isAnnounced) return "the broker shuts down"
+    if (this.losses.isLocked) return lockReason
     if (this.clusteredNode !== undefined && this.clusteredNode.state !== "member") return "this node leaves its cluster"
     if (this.addresses.length === 0) return "no MQTT listener is open"
     const { worker } = this.settings.node

@@ -28,7 +28,7 @@ const crashes = { times: 100_000, withinMillis: 10_000 }
 export type Extensions = Effect.Success<ReturnType<typeof listExtensions>>
 
 export const listExtensions = Effect.fnUntraced(function* (
-  { clusteredNode, foundation: { onCrash }, store: { engine } }: CoreParts,
+  { clusteredNode, foundation: { onCrash }, store: { engine, losses } }: CoreParts,
   { identity, root, ruleSessions, services, sessions }: Core,
   onState: OnState
 ) {
@@ -73,13 +73,12 @@ export const listExtensions = Effect.fnUntraced(function* (
     ),
     metrics: (messageRules) => messageRuleFamilies(messageRules.list())
   })
-  // The results that are set aside belong to the recovery, so they are read before the node joins its cluster.
-  yield* messageRules.prepare(services.settings)
   const register = sessions.bridges
   const runsBridges = yield* RunsBridges
   const bridges = yield* LazyExtension.make<Bridges>({
     noun: "bridge",
-    isNeeded: ({ bridges }) => bridges.length > 0 || register.made.length > 0 || register.named().length > 0,
+    isNeeded: ({ bridges }) =>
+      !losses.isLocked && (bridges.length > 0 || register.made.length > 0 || register.named().length > 0),
     prepare: Effect.flatMap(
       Effect.promise(() => import("../bridge/Bridges.ts")),
       ({ Bridges }) =>
@@ -99,6 +98,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     made = JSON.stringify(register.made)
     if (made !== before) fork(bridges.renew)
   })
+  if (losses.isLocked) losses.whenUnlocked(() => fork(bridges.renew))
   const all: ReadonlyArray<LazyExtension> = [streams, plugins, messageRules, bridges]
   return { all, plugins, messageRules, bridges, followers }
 })

@@ -8,25 +8,24 @@ import type { Refusal } from "../connection/Refusal.ts"
 import { Listeners } from "../listener/Listeners.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { openFileLimit } from "../platform/openFileLimit.ts"
-import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
+import { lockReason } from "../store/Losses.ts"
 import { leavingRefusal, prepareLeaving } from "./cluster/prepareLeaving.ts"
-import type { Foundation } from "./makeFoundation.ts"
 import { ProgramParts } from "./ProgramParts.ts"
 import type { Shutdown } from "./Shutdown.ts"
-import type { Core } from "./startCore.ts"
+import type { Core, CoreParts } from "./startCore.ts"
 
 const connectionsOverHttp = (settings: Settings): number =>
   settings.node.worker > 1 ? 0 : httpConnections(settings, openFileLimit()) * enabledHttpListeners(settings).length
 
 export const makeListeners = Effect.fn("makeListeners")(function* (
-  { onCrash, settings }: Foundation,
+  { clusteredNode, foundation: { onCrash, settings }, store: { losses } }: CoreParts,
   { overload, root, services, sessions }: Core,
-  clusteredNode: ClusteredNode | undefined,
   shutdown: Shutdown
 ): Effect.fn.Return<Listeners, never, Scope.Scope> {
   const unavailable = (reason: string): Refusal => ({ reasonCode: ReasonCode.ServerUnavailable, reason })
   const closedBecause = (): Refusal | undefined => {
     if (shutdown.hasBegun) return unavailable("the server is shutting down")
+    if (losses.isLocked) return unavailable(lockReason)
     if (clusteredNode === undefined) return undefined
     if (!clusteredNode.membership.seesMajority && settings.cluster.minority === "refuse") {
       return unavailable("this node sees no majority of its cluster")

@@ -32,6 +32,7 @@ import { PluginsApi } from "./plugins/api.ts"
 import { RetainedApi } from "./retained/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 import { SessionsApi } from "./sessions/api.ts"
+import { StoreApi } from "./store/api.ts"
 import { StreamsApi } from "./streams/api.ts"
 import { SubscriptionsApi } from "./subscriptions/api.ts"
 import { SupportApi } from "./support/api.ts"
@@ -70,6 +71,7 @@ export const resources = [
   resource(MetricsApi, () => import("./metrics/handlers.ts")),
   resource(MessagesApi, () => import("./messages/handlers.ts")),
   resource(ClusterApi, () => import("./cluster/handlers.ts")),
+  resource(StoreApi, () => import("./store/handlers.ts")),
   resource(BackupsApi, () => import("./backups/handlers.ts")),
   resource(BridgesApi, () => import("./bridges/handlers.ts")),
   resource(MessageRulesApi, () => import("./messageRules/handlers.ts")),

@@ -1,6 +1,9 @@
 // The kinds of state in the store, and the contract of each. docs/durability.md has what they do in each event.
-import type { Effect } from "effect"
-import type { Engine, StoreFailure } from "./Engine.ts"
+import { Effect } from "effect"
+import { eachRecord } from "./eachRecord.ts"
+import type { Engine, RecordRow, StoreFailure } from "./Engine.ts"
+import type { Loss } from "./Loss.ts"
+import type { Losses } from "./Losses.ts"
 
 export const stateKinds = [
   "sessions",
@@ -25,6 +28,68 @@ export interface SpaceUser {
   freeSpace(bytes: number, keepBytes: number): number
 }
 
-export interface StoredState extends SpaceUser {
-  restore(engine: Engine): Effect.Effect<void, StoreFailure>
+/** Losses, each with the client id, topic or key that it concerns. Undefined if the damage hides that. */
+export type Damage = ReadonlyMap<Loss, string | undefined>
+
+export interface StoredState {
+  /** Reads the state back. It runs once, in its phase of the start. */
+  readonly restore: Effect.Effect<void, StoreFailure>
+  /** Approximate size in bytes. */
+  readonly size: Effect.Effect<number, StoreFailure>
+  /** The data that gives way when space is short. Null if all of it has to stay. */
+  readonly expendable: SpaceUser | null
+  /** Selects the losses that may affect this state. */
+  damage(losses: ReadonlyArray<Loss>): Effect.Effect<Damage>
 }
+
+export type NodeState = Readonly<Record<StateKind, StoredState>>
+
+/** `damage` of the rows of one table. With `kinds`, their keys begin with one of these. */
+export const damageIn = (table: string, kinds?: ReadonlyArray<string>): StoredState["damage"] => (losses) =>
+  Effect.sync(() => {
+    const found = new Map<Loss, string | undefined>()
+    for (const loss of losses) {
+      const [first, second] = loss.key.map(String)
+      if (loss.table === "log") found.set(loss, undefined)
+      else if (loss.table !== table) continue
+      else if (kinds === undefined || first === undefined) found.set(loss, first)
+      else if (kinds.includes(first)) found.set(loss, second)
+    }
+    return found
+  })
+
+/** Passes a stored record to its owner. Returns false if it is undecodable. */
+export type RecordLoaders = Readonly<Record<string, (row: RecordRow) => boolean>>
+
+export interface RecordSource {
+  /** Undefined if nothing is stored. */
+  readonly engine: Engine | undefined
+  readonly losses: Losses
+}
+
+/** A state that consists of records. `loaders` has their kinds, in the order in which they are restored. */
+export const recordState = ({ engine, losses }: RecordSource, loaders: RecordLoaders): StoredState => {
+  const kinds = Object.keys(loaders)
+  const each = (take: (row: RecordRow) => void) =>
+    engine === undefined
+      ? Effect.void
+      : Effect.forEach(kinds, (kind) => eachRecord(engine, kind, take), { discard: true })
+  return {
+    restore: each((row) => loaders[row.kind]?.(row) || losses.reportUndecodable(row)),
+    size: Effect.suspend(() => {
+      let bytes = 0
+      return Effect.map(each(({ value }) => bytes += value.length), () => bytes)
+    }),
+    expendable: null,
+    damage: damageIn("record", kinds)
+  }
+}
+
+/** Makes a loader from a decoder and the function that takes its result. */
+export const loader =
+  <A>(decode: (key: string, value: Uint8Array) => A | undefined, take: (decoded: A) => unknown) =>
+  ({ key, value }: RecordRow): boolean => {
+    const decoded = decode(key, value)
+    if (decoded !== undefined) take(decoded)
+    return decoded !== undefined
+  }

@@ -9,6 +9,7 @@ import type { HttpHandler } from "../http/HttpServer.ts"
 import { upgradeOf } from "../http/Upgrade.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
+import { lockAdvice, lockReason } from "../store/Losses.ts"
 import { errorAnswer } from "./answers.ts"
 import { dashboardPart } from "./dashboard/dashboardPart.ts"
 import { docsPart } from "./docsPage.ts"
@@ -44,6 +45,9 @@ export const site = (parts: SiteParts): HttpHandler => {
   const rightsOf = ({ mountpoint, name, role, subject }: CallerFacts): string =>
     `${role} ${subject.superuser} ${showsPayloads(parts.node, role)} ${name} ${mountpoint}`
   return async (request, peer) => {
+    if (parts.node.losses.isLocked) {
+      return errorAnswer(503, "Locked", `Requests are refused, because ${lockReason}. ${lockAdvice}.`)
+    }
     const rules = parts.settings().http
     const refused = refusePage(request, rules)
     if (refused !== undefined) return refused

@@ -251,7 +251,7 @@ describe("built-in users", () => {
       assert.strictEqual(await scramIn(inner, "other", "x"), 0x87)
     }))
 
-  it("a record that is no user is named in the log, and the others are there", () =>
+  it("a record that is no user is named in the log, and the others are there once its loss is accepted", () =>
     broker({}, async (first) => {
       const { dataDir } = first.broker.services.settings.node
       for (const name of ["a", "b"]) await adminCall(first, "POST", "/api/v1/users/", { name, password: "x" })
@@ -260,6 +260,8 @@ describe("built-in users", () => {
       await Effect.runPromise(awaitBatch(journal, journal.putRecord("user", "a", value)))
       await first.end()
       const second = await startInnerBroker(withUsers({ dataDir }))
+      assert.strictEqual(await knock(second, "b", "x"), 0x88)
+      await adminCall(second, "DELETE", "/api/v1/store/losses")
       assert.strictEqual(await knock(second, "b", "x"), 0)
       assert.strictEqual(await knock(second, "a", "x"), 0x86)
       assert.isTrue(second.lines.some((line) => /a record cannot be read .*"kind":"user","key":"a"/.test(line)))

@@ -81,6 +81,8 @@ export interface InForce {
   authorization: Authorization
   /** Called when rules have changed without a reload, so connected clients have to be checked again. */
   replaced?: () => void
+  /** Denies the stored wills while the store lacks security records. All other publishers are refused or wait. */
+  lock?: Decision | undefined
 }
 
 export const superuser: Decision = { allowed: true, file: undefined, line: 0, by: "superuser" }

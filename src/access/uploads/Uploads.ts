@@ -1,29 +1,30 @@
 // The uploaded files of the cluster. The store keeps them and the cluster copies them, like users. Each node writes them
 // into its folder `files`, where listeners, bridges and sinks read them like any other file.
 // Invariant: an upload counts only when its file is complete in the folder.
-import { Effect } from "effect"
 import { randomUUID } from "node:crypto"
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs"
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import * as path from "node:path"
 import { filesFolder, isUploadName, uploadKind } from "../../config/guard/filesFolder.ts"
 import { type KeyFault, pathsOf, tablesOf } from "../../config/guard/tablesOf.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { errorCode } from "../../platform/errors.ts"
-import { eachRecord } from "../../store/eachRecord.ts"
-import type { Engine } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { loader } from "../../store/StoredState.ts"
 import { type Upload, uploadOf, uploadRecord } from "./Upload.ts"
 
 export const mostUploads = 500
 
 /** Only the broker's user can read the file. The workers of a node may write it at the same time. Throws. */
 export const writeUpload = (folder: string, { name, text }: Upload): void => {
+  const file = path.join(folder, name)
+  // A start on a full disk keeps the uploads that are there.
+  if (existsSync(file) && readFileSync(file, "utf8") === text) return
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   const unfinished = path.join(folder, `.${randomUUID()}.pem`)
   try {
     writeFileSync(unfinished, text, { mode: 0o600, flag: "wx" })
-    renameSync(unfinished, path.join(folder, name))
+    renameSync(unfinished, file)
   } finally {
     rmSync(unfinished, { force: true })
   }
@@ -36,28 +37,15 @@ export class Uploads {
   private readonly byName = new Map<string, Upload>()
   private readonly followers: Array<() => void> = []
 
-  private constructor({ dataDir, worker }: Settings["node"], journal: Journal, log: EventLog) {
+  constructor({ dataDir, worker }: Settings["node"], journal: Journal, log: EventLog) {
     // All workers use the folder of the first one, whose data directory contains those of the others.
     this.folder = filesFolder(worker > 1 ? path.dirname(dataDir) : dataDir)
     this.journal = journal
     this.log = log
   }
 
-  /** Writes all stored uploads into the folder, so a node that was restored from a backup has them too. */
-  static readonly load = Effect.fn("Uploads.load")(function* (
-    { node }: Settings,
-    { engine, journal }: { readonly engine: Engine | undefined; readonly journal: Journal },
-    log: EventLog
-  ) {
-    const uploads = new Uploads(node, journal, log)
-    if (engine === undefined) return uploads
-    yield* eachRecord(engine, uploadKind, ({ key, kind, value }) => {
-      const upload = uploadOf(key, value)
-      if (upload === undefined) log.error("store: a record cannot be read", { kind, key })
-      else uploads.keep(upload)
-    })
-    return uploads
-  })
+  /** Writes a stored upload into the folder, so a node that was restored from a backup has it too. */
+  readonly load = loader(uploadOf, (upload) => this.keep(upload))
 
   all(): ReadonlyArray<Upload> {
     return [...this.byName.values()]

@@ -1,7 +1,9 @@
-// Reads the node's own users and access rules (the rule source "built_in") from the store at the start. A record that
-// cannot be read stays in the store, and the log names it.
+// Reads the node's own users, access rules (the rule source "built_in"), API keys, uploads and bans from the store at
+// the start.
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
+import { decodeBan } from "../../access/bans/Ban.ts"
+import { banRecords, type Bans } from "../../access/bans/Bans.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import { keyKind, keyOf } from "../../access/keys/ApiKey.ts"
 import { ApiKeys } from "../../access/keys/ApiKeys.ts"
@@ -9,11 +11,12 @@ import { RuleDatabase, ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { Scram, scramKind } from "../../access/scram/Scram.ts"
 import { userKind, userOf } from "../../access/users/User.ts"
 import { UserDatabase } from "../../access/users/UserDatabase.ts"
+import { uploadKind } from "../../config/guard/filesFolder.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
-import { eachRecord } from "../../store/eachRecord.ts"
-import type { RecordRow, StoreFailure } from "../../store/Engine.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import { loader, recordState, type StoredState } from "../../store/StoredState.ts"
 import { Uploads } from "../../access/uploads/Uploads.ts"
+import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
 
 export interface BuiltInAccess {
@@ -24,6 +27,7 @@ export interface BuiltInAccess {
   readonly keys: ApiKeys
   /** The certificates and keys that stored settings name. */
   readonly uploads: Uploads
+  readonly state: StoredState
   /** Returns the settings in force. */
   readonly settings: () => Settings
   /** Called at each reload. It is also called at the start, once all parts that listen for changes exist. */
@@ -31,48 +35,39 @@ export interface BuiltInAccess {
 }
 
 export const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
-  settings: Settings,
-  { engine, journal }: DurableStore,
+  { log, settings }: Foundation,
+  store: DurableStore,
   inForce: InForce,
-  log: EventLog
+  bans: Bans
 ): Effect.fn.Return<BuiltInAccess, StoreFailure> {
+  const { journal } = store
   let inUse = settings
   const rules = new RuleDatabase(journal, () => inUse.authorization.maxBuiltInRules, (changed) => {
     inForce.authorization = inForce.authorization.replacing(changed)
     inForce.replaced?.()
   })
-  const unreadable = ({ key, kind }: RecordRow) => log.error("store: a record cannot be read", { kind, key })
-  if (engine !== undefined) {
-    yield* eachRecord(engine, ruleKind, (row) => {
-      if (!rules.load(row.key, row.value)) unreadable(row)
-    })
-  }
-  inForce.authorization = inForce.authorization.replacing(rules.set)
   const users = new UserDatabase(journal, () => inUse.auth_users.maxUsers)
-  if (engine !== undefined) {
-    yield* eachRecord(engine, userKind, (row) => {
-      const user = userOf(row.key, row.value)
-      if (user === undefined) unreadable(row)
-      else users.load(user)
-    })
-  }
   const keys = new ApiKeys(journal)
-  if (engine !== undefined) {
-    yield* eachRecord(engine, keyKind, (row) => {
-      const key = keyOf(row.key, row.value)
-      if (key === undefined) unreadable(row)
-      else keys.load(key)
-    })
-  }
-  const [row] = engine === undefined ? [] : yield* engine.readRecords(scramKind, "", 1)
-  const scram = new Scram(settings.auth_scram, (name) => users.find(name), row?.value ?? randomBytes(32))
-  let isKept = row !== undefined
+  const uploads = new Uploads(settings.node, journal, log)
+  const scram = new Scram(settings.auth_scram, (name) => users.find(name), randomBytes(32))
+  let isKept = false
+  const state = recordState(store, {
+    [ruleKind]: ({ key, value }) => rules.load(key, value),
+    [userKind]: loader(userOf, (user) => users.load(user)),
+    [keyKind]: loader(keyOf, (key) => keys.load(key)),
+    [scramKind]: ({ value }) => isKept = scram.take(value),
+    [uploadKind]: uploads.load,
+    [banRecords]: loader((_, value) => decodeBan(value), (ban) => bans.restore(ban))
+  })
+  yield* state.restore
+  inForce.authorization = inForce.authorization.replacing(rules.set)
   return {
     rules,
     users,
     keys,
-    uploads: yield* Uploads.load(settings, { engine, journal }, log),
+    uploads,
     scram,
+    state,
     settings: () => inUse,
     change: (next) => {
       inUse = next

@@ -2,12 +2,12 @@
 // `[authentication]`, and bans.
 import { Effect, type Scope } from "effect"
 import type { AuthenticationInvalid } from "../../access/authentication/makeAuthenticators.ts"
-import { decodeBan } from "../../access/bans/Ban.ts"
-import { banRecords, Bans } from "../../access/bans/Bans.ts"
+import { Bans } from "../../access/bans/Bans.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
-import { eachRecord } from "../../store/eachRecord.ts"
-import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import { lockReason } from "../../store/Losses.ts"
+import type { StoredState } from "../../store/StoredState.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import { type BuiltInAccess, loadBuiltInAccess } from "./loadBuiltInAccess.ts"
@@ -34,33 +34,24 @@ export const readAccessRules = Effect.fn("readAccessRules")(function* (
   return { read, inForce: { authorization: yield* read(settings) } }
 })
 
+/** Security fails closed: if access records or stored settings are lost, the node is locked. */
 export const startAccess = Effect.fn("startAccess")(function* (
-  { clock: { now }, counters, log, settings }: Foundation,
+  foundation: Foundation,
   rules: AccessRules,
-  store: DurableStore
+  store: DurableStore,
+  storedSettings: StoredState
 ): Effect.fn.Return<AccessControl, AuthenticationInvalid | StoreFailure, Scope.Scope> {
-  const builtIn = yield* loadBuiltInAccess(settings, store, rules.inForce, log)
+  const { clock: { now }, counters, log, settings } = foundation
+  const { journal, losses } = store
+  const bans = new Bans(settings.bans, { journal, counters, log, now: Date.now })
+  const builtIn = yield* loadBuiltInAccess(foundation, store, rules.inForce, bans)
+  const damage = yield* Effect.forEach([builtIn.state, storedSettings], (state) => state.damage(losses.all))
+  if (damage.some(({ size }) => size > 0)) {
+    losses.lock()
+    rules.inForce.lock = { allowed: false, file: undefined, line: 0, by: lockReason }
+    losses.whenUnlocked(() => rules.inForce.lock = undefined)
+  }
   const authentication = yield* startAuthentication(settings, { log, counters, now, users: builtIn.users })
   builtIn.users.onChange = authentication.forget
-  const bans = new Bans(settings.bans, { journal: store.journal, counters, log, now: Date.now })
-  if (store.engine !== undefined) yield* loadBans(store.engine, bans)
   return { rules, builtIn, authentication, bans }
 })
-
-/**
- * Reads the bans from the store when the broker starts. A ban that cannot be read is not in force, and the log names
- * its record.
- */
-const loadBans = Effect.fn("loadBans")(
-  function* (engine: Engine, bans: Bans): Effect.fn.Return<void, StoreFailure> {
-    const unreadable: Array<string> = []
-    yield* eachRecord(engine, banRecords, ({ key, value }) => {
-      const ban = decodeBan(value)
-      if (ban === undefined) unreadable.push(key)
-      else bans.restore(ban)
-    })
-    for (const key of unreadable) {
-      yield* Effect.logWarning("a ban in the store cannot be read and is not in force", { key })
-    }
-  }
-)

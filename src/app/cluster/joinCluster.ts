@@ -12,12 +12,13 @@ import type { Timed } from "../../otp/TimerWheel.ts"
 import { markManagementPort } from "../../platform/limitedTo.ts"
 import { tcp } from "../../platform/runtimeTcp.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
-import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
+import type { RecordSource, StoredState } from "../../store/StoredState.ts"
 import type { Core } from "../startCore.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
-import { restoreClusterRoutes, sessionKnowledge } from "./makeClusterRoutes.ts"
+import { outboxState, sessionKnowledge } from "./makeClusterRoutes.ts"
 import { warnOfProtocol1 } from "./makeClusteredNode.ts"
 import { shareStreams } from "./shareStreams.ts"
 import { startDelayedHandOver } from "./startDelayedHandOver.ts"
@@ -32,19 +33,21 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   clusteredNode: ClusteredNode,
   core: Core,
   builtIn: ReplicatedParts,
-  engine: Engine | undefined
-): Effect.fn.Return<void, ClusterFailed | StoreFailure, Scope.Scope> {
+  store: RecordSource
+): Effect.fn.Return<StoredState, ClusterFailed | StoreFailure, Scope.Scope> {
   const { cluster, links, membership, routes, transport } = clusteredNode
+  const { engine } = store
   const { root, services, sessions } = core
   const { log, scheduler, settings, wheel } = services
   yield* startTakeover(clusteredNode, core, leaseOf(engine))
   shareStreams(clusteredNode, services)
   routes.sessions = sessionKnowledge(core)
-  yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, engine)
+  yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, store)
   yield* startDelayedHandOver(clusteredNode, services, engine)
   // A new node has to keep messages for a member that is down, although it has never seen its subscriptions.
   for (const { name } of leaseOf(engine)?.watch.members ?? []) if (name !== membership.self) routes.expect(name)
-  if (engine !== undefined) yield* restoreClusterRoutes(engine, routes, log)
+  const outboxes = outboxState(store, routes)
+  yield* outboxes.restore
   warnOfProtocol1(settings.cluster, log)
   const { host, port } = clusterListensOn(settings.cluster)
   const carrier = unixPath(host) === undefined ? transport.tcp : tcp
@@ -85,6 +88,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
     address: hostPort(host, listener.port),
     advertised: hostPort(advertised.host, advertised.port)
   })
+  return outboxes
 })
 
 const linksAsTree = (links: Links, limit: number): Pick<TreeNode, "children" | "omitted"> => {

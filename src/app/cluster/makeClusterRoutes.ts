@@ -16,9 +16,8 @@ import { outboxKind, positionKind } from "../../cluster/forward/outboxRecords.ts
 import type { Links } from "../../cluster/links/Links.ts"
 import type { Membership } from "../../cluster/membership/Membership.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
-import { eachRecord } from "../../store/eachRecord.ts"
 import { slowdownOf } from "../../config/crowding.ts"
-import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import { loader, type RecordSource, recordState, type StoredState } from "../../store/StoredState.ts"
 import type { Core } from "../startCore.ts"
 
 export type ClusterRoutesNeeds = Pick<
@@ -130,29 +129,21 @@ export const sessionKnowledge = ({ services: { cluster }, sessions }: Core): Ses
   }
 })
 
-/**
- * Restores the messages that wait for other nodes. Also restores how far this node had read the streams of those nodes.
- */
-export const restoreClusterRoutes = Effect.fnUntraced(function* (
-  engine: Engine,
-  routes: ClusterRoutes,
-  log: ClusterRoutesNeeds["log"]
-): Effect.fn.Return<void, StoreFailure> {
+/** The messages that wait for other nodes, and how far this node has read the streams of those nodes. */
+export const outboxState = (store: RecordSource, routes: ClusterRoutes): StoredState => {
   const { forwarder } = routes
-  let damaged = 0
-  yield* eachRecord(engine, outboxKind, (row) => {
-    damaged += forwarder.restoreOutbox([row])
-  })
-  yield* eachRecord(engine, positionKind, ({ key, value }) => {
-    if (!forwarder.restorePosition(key, value)) damaged++
-  })
-  yield* eachRecord(engine, gapKind, ({ key, value }) => {
-    if (!routes.gaps.restore(key, value)) damaged++
-  })
-  yield* eachRecord(engine, filledKind, ({ key }) => routes.filler.restore(key))
-  yield* eachRecord(engine, listedKind, ({ key }) => routes.holders.restore(key))
-  yield* eachRecord(engine, peerKind, ({ key }) => routes.expect(key))
-  yield* eachRecord(engine, groupKind, ({ key }) => routes.expectGroup(key))
-  yield* eachRecord(engine, memberKind, ({ key }) => routes.expectMember(key))
-  if (damaged > 0) log.error("cluster: records in the store cannot be read", { records: damaged })
-})
+  const byKey = (take: (key: string) => void) => loader((key) => key, take)
+  return {
+    ...recordState(store, {
+      [outboxKind]: (row) => forwarder.restoreOutbox([row]) === 0,
+      [positionKind]: ({ key, value }) => forwarder.restorePosition(key, value),
+      [gapKind]: ({ key, value }) => routes.gaps.restore(key, value),
+      [filledKind]: byKey((key) => routes.filler.restore(key)),
+      [listedKind]: byKey((key) => routes.holders.restore(key)),
+      [peerKind]: byKey((key) => routes.expect(key)),
+      [groupKind]: byKey((key) => routes.expectGroup(key)),
+      [memberKind]: byKey((key) => routes.expectMember(key))
+    }),
+    size: Effect.sync(() => forwarder.owedBytes)
+  }
+}

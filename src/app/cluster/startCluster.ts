@@ -2,8 +2,9 @@
 // so a single node pays neither start-up time nor memory for it.
 import { Effect, type Scope } from "effect"
 import { isClustered } from "../../config/sections/cluster.ts"
-import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
+import { recordState, type StoredState } from "../../store/StoredState.ts"
 import { readStoredMember, storedMemberRecord } from "../../store/workers/storedMember.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { Core } from "../startCore.ts"
@@ -33,14 +34,14 @@ export const prepareCluster = Effect.fnUntraced(function* (
   return clusteredNode
 })
 
-/** Runs after the recovery, so that other nodes find the sessions of this one. */
+/** Runs after the recovery, so that other nodes find the sessions of this one. Returns the outboxes. */
 export const startCluster = (
   clusteredNode: ClusteredNode | undefined,
   core: Core,
   builtIn: ReplicatedParts,
-  engine: Engine | undefined
-): Effect.Effect<void, ClusterFailed | StoreFailure, Scope.Scope> =>
-  clusteredNode === undefined ? Effect.void : Effect.flatMap(
+  store: DurableStore
+): Effect.Effect<StoredState, ClusterFailed | StoreFailure, Scope.Scope> =>
+  clusteredNode === undefined ? Effect.succeed(recordState(store, {})) : Effect.flatMap(
     Effect.promise(() => import("./joinCluster.ts")),
-    ({ joinCluster }) => joinCluster(clusteredNode, core, builtIn, engine)
+    ({ joinCluster }) => joinCluster(clusteredNode, core, builtIn, store)
   )

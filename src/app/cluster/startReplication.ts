@@ -14,7 +14,8 @@ import { revisionKind } from "../../config/stored/Revision.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import { bridgeRecords, type BridgeRegister } from "../../session/bridges/BridgeRegister.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
-import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import { type RecordSource, recordState } from "../../store/StoredState.ts"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
@@ -30,13 +31,13 @@ export type ReplicatedParts = BuiltInAccess & { readonly revisions: Revisions }
 /** Called once the store has been read. */
 export const startReplication = Effect.fnUntraced(function* (
   { cluster, later, links, tokens }: ClusteredNode,
-  { bans, journal, log, retainer, scheduler, settings, topics }: Pick<
+  { bans, journal, retainer, scheduler, settings, topics }: Pick<
     ConnectionServices,
-    "bans" | "journal" | "log" | "retainer" | "scheduler" | "settings" | "topics"
+    "bans" | "journal" | "retainer" | "scheduler" | "settings" | "topics"
   >,
   { keys, revisions, rules, scram, uploads, users }: ReplicatedParts,
   bridges: BridgeRegister,
-  engine: Engine | undefined
+  store: RecordSource
 ): Effect.fn.Return<void, StoreFailure> {
   const now = () => scheduler.now
   const shared = {
@@ -67,21 +68,24 @@ export const startReplication = Effect.fnUntraced(function* (
     ]),
     wake: () => cluster.post(() => records.flush())
   })
+  const restore = (kind: string, part: Pick<Replica<unknown>, "restore">) =>
+    recordState(store, { [kind]: ({ key, value }) => part.restore(key, value) }).restore
+  const { engine, losses } = store
   if (engine !== undefined) {
-    const damaged = (yield* restore(engine, retained, retainedStampKind)) +
-      (yield* restore(engine, records, recordStampKind))
-    if (damaged > 0) log.error("cluster: stamps of replicated records cannot be read", { records: damaged })
+    yield* restore(retainedStampKind, retained)
+    yield* restore(recordStampKind, records)
     if (later.reconciler !== undefined) {
       const receipts = new StoredReceipts()
-      const records = (yield* restore(engine, later.reconciler.facts, factKind)) +
-        (yield* restore(engine, later.reconciler.awaited, awaitedKind)) +
-        (yield* restore(engine, receipts, receiptsKind))
-      if (records > 0) log.error("cluster: records in the store cannot be read", { records })
+      yield* restore(factKind, later.reconciler.facts)
+      yield* restore(awaitedKind, later.reconciler.awaited)
+      yield* restore(receiptsKind, receipts)
       later.reconciler.restored(receipts)
     }
     for (const kind of [userKind, scramKind, ruleKind, keyKind, uploadKind, revisionKind, banRecords, bridgeRecords]) {
-      yield* eachRecord(engine, kind, ({ key, value }) => records.has(kind, key, value))
+      yield* eachRecord(engine, kind, (row) => losses.isUndecodable(row) || records.has(kind, row.key, row.value))
     }
+    records.forgetMissing()
+    if (losses.all.length > 0) retained.forgetMissing()
   }
   for (const topic of retainer.topics()) retained.adopt(topic)
   cluster.add(retained, records)
@@ -89,17 +93,4 @@ export const startReplication = Effect.fnUntraced(function* (
   later.retained = retained
   later.records = records
   journal.onRecord = (kind, key, value) => records.recorded(kind, key, value)
-})
-
-/** Returns how many records cannot be read. */
-const restore = Effect.fnUntraced(function* (
-  engine: Engine,
-  replica: Pick<Replica<unknown>, "restore">,
-  kind: string
-) {
-  let damaged = 0
-  yield* eachRecord(engine, kind, ({ key, value }) => {
-    if (!replica.restore(key, value)) damaged++
-  })
-  return damaged
 })

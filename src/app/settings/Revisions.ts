@@ -14,28 +14,18 @@ import {
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { loader } from "../../store/StoredState.ts"
 
 /** The length of the history. The store has one more revision, from which the oldest difference starts. */
 export const mostRevisions = 100
 
-export interface ReadRevisions {
-  /** The winner comes first. */
-  readonly revisions: ReadonlyArray<Revision>
-  /** The keys of damaged records. */
-  readonly unreadable: ReadonlyArray<string>
-}
-
-export const readRevisions = Effect.fnUntraced(function* (
+/** For commands, which read the store without a broker. */
+export const readLatestRevision = Effect.fnUntraced(function* (
   reader: Pick<Engine, "readRecords">
-): Effect.fn.Return<ReadRevisions, StoreFailure> {
+): Effect.fn.Return<Revision, StoreFailure> {
   const revisions: Array<Revision> = []
-  const unreadable: Array<string> = []
-  yield* eachRecord(reader, revisionKind, ({ key, value }) => {
-    const revision = revisionOf(key, value)
-    if (revision === undefined) unreadable.push(key)
-    else revisions.push(revision)
-  })
-  return { revisions: revisions.sort(winnerFirst), unreadable }
+  yield* eachRecord(reader, revisionKind, loader(revisionOf, (revision) => revisions.push(revision)))
+  return revisions.sort(winnerFirst)[0] ?? noRevision
 })
 
 export class Revisions {

@@ -1,45 +1,49 @@
 // The phase of a start that follows the store: reads the revisions, and decides with which settings the node starts.
 import { Effect } from "effect"
 import { Uploads } from "../../access/uploads/Uploads.ts"
+import { uploadKind } from "../../config/guard/filesFolder.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import { noRevision, type Revision } from "../../config/stored/Revision.ts"
+import { noRevision, type Revision, revisionKind, revisionOf } from "../../config/stored/Revision.ts"
 import { storedSettingsMode } from "../../config/stored/withStored.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
+import { loader, recordState, type StoredState } from "../../store/StoredState.ts"
 import type { HttpListeners } from "../http/HttpListeners.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import { hasHadStored, readApplied } from "./appliedFile.ts"
-import { readRevisions, Revisions } from "./Revisions.ts"
+import { Revisions } from "./Revisions.ts"
 import { type Check, type UsableSettings, usableSettings, withoutStored } from "./usableSettings.ts"
 
 export interface StoredAtStart {
   readonly revisions: Revisions
+  readonly state: StoredState
   readonly usable: UsableSettings
 }
 
 export const loadStoredSettings = Effect.fnUntraced(function* (
   { log, settings }: Foundation,
-  { engine, journal }: DurableStore,
+  store: DurableStore,
   base: LoadedSettings,
   http: HttpListeners | undefined
 ): Effect.fn.Return<StoredAtStart, StoreFailure> {
-  const read = engine === undefined ? { revisions: [], unreadable: [] } : yield* readRevisions(engine)
-  for (const id of read.unreadable) {
-    log.error("stored settings: a revision cannot be read, so an older one may be in force", { id })
-  }
-  const revisions = new Revisions(journal, read.revisions)
-  if (storedSettingsMode(base) !== "on") return { revisions, usable: withoutStored(base) }
+  const found: Array<Revision> = []
+  const state = recordState(store, { [revisionKind]: loader(revisionOf, (revision) => found.push(revision)) })
+  yield* state.restore
+  const revisions = new Revisions(store.journal, found.splice(0))
+  if (storedSettingsMode(base) !== "on") return { revisions, state, usable: withoutStored(base) }
   if (revisions.latest === noRevision && settings.node.worker > 1) {
     const ofNode = yield* latestOfFirstWorker(base)
     if (ofNode !== noRevision) revisions.add(ofNode)
   }
   // A store that comes from a backup has the uploads, but its folder does not have their files yet.
-  if (revisions.latest !== noRevision) yield* Uploads.load(settings, { engine, journal }, log)
+  if (revisions.latest !== noRevision) {
+    yield* recordState(store, { [uploadKind]: new Uploads(settings.node, store.journal, log).load }).restore
+  }
   const open = { mqtt: [], http: http?.addresses.map(({ port }) => port) ?? [] }
   const check: Check = (next) =>
     Effect.flatMap(Effect.promise(() => import("./nodeFaults.ts")), ({ nodeFaults }) => nodeFaults(next, open))
   const applied = revisions.get((yield* readApplied(settings.node.dataDir)) ?? "")
-  return { revisions, usable: yield* usableSettings(base, [revisions.latest, applied], check) }
+  return { revisions, state, usable: yield* usableSettings(base, [revisions.latest, applied], check) }
 })
 
 /** The cluster brings a new worker the revisions too, but too late for settings that apply only at a start. */

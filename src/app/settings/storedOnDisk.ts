@@ -14,7 +14,7 @@ import { type Engine, noChanges, type RecordRow, type StoreFailure } from "../..
 import { memberStore } from "../../store/workers/WorkerStore.ts"
 import { keepsNothing, openReader } from "../../store/workers/workerStores.ts"
 import { readApplied, writeApplied } from "./appliedFile.ts"
-import { readRevisions } from "./Revisions.ts"
+import { readLatestRevision } from "./Revisions.ts"
 import { type UsableSettings, usableSettings } from "./usableSettings.ts"
 
 /**
@@ -29,7 +29,7 @@ export const latestOnDisk = Effect.fnUntraced(function* (base: LoadedSettings) {
   if (store.engine === "postgres" && (yield* readApplied(node.dataDir)) === undefined) return noRevision
   const first = yield* memberStore(node.workers > 1 ? settingsOfWorker(settings, 1) : settings)
   if (store.engine === "sqlite" && isMissing(first.file)) return noRevision
-  return (yield* readRevisions(yield* openReader(first))).revisions[0] ?? noRevision
+  return yield* readLatestRevision(yield* openReader(first))
 }, Effect.scoped)
 
 /** False if this user may not look into the data directory. Opening the store then says so. */
@@ -63,7 +63,7 @@ export const storeSettings = Effect.fnUntraced(function* (
   base: LoadedSettings,
   { author, records, ...change }: Change & { readonly author: string; readonly records: ReadonlyArray<RecordRow> }
 ): Effect.fn.Return<LoadedSettings, SettingsInvalid | StoreFailure> {
-  const [parent = noRevision] = (yield* readRevisions(engine)).revisions
+  const parent = yield* readLatestRevision(engine)
   const { values } = yield* Effect.mapError(Effect.fromResult(changeValues(parent.values, change)), invalid)
   const loaded = yield* Effect.mapError(Effect.fromResult(withStored(base, values)), invalid)
   const time = yield* Clock.currentTimeMillis

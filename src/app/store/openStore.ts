@@ -4,6 +4,7 @@ import { Effect, type Scope } from "effect"
 import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"
 import { aliveAt } from "../../store/aliveFile.ts"
 import { Journal } from "../../store/Journal.ts"
+import { Losses } from "../../store/Losses.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { SpaceBudget } from "../../store/SpaceBudget.ts"
@@ -18,11 +19,7 @@ export interface DurableStore {
   readonly budget: SpaceBudget
   readonly reads: StoreReads
   readonly clock: StoredClock
-  /**
-   * The last time that the former process recorded in a file while its store accepted no changes, in ms. 0 means
-   * unknown.
-   */
-  readonly aliveAt: number
+  readonly losses: Losses
 }
 
 /** Tests pass an engine of their own, which replaces that of `[store]`. */
@@ -41,7 +38,7 @@ export const openStore = Effect.fn("openStore")(function* (
       budget,
       reads,
       clock: yield* restoreClock(clock, journal, undefined),
-      aliveAt: 0
+      losses: yield* Losses.load(undefined, journal, log)
     }
   }
   const engine = yield* given ?? openNodeEngine(settings, sink)
@@ -88,6 +85,6 @@ export const openStore = Effect.fn("openStore")(function* (
     budget,
     reads,
     clock: yield* restoreClock(clock, journal, engine, alive),
-    aliveAt: alive
+    losses: yield* Losses.load(engine, journal, log)
   }
 })

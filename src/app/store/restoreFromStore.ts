@@ -1,7 +1,7 @@
 // Restores streams, sessions, their subscriptions, and delayed and retained messages from the store before the broker
 // listens. Queued messages stay in the store until their clients connect. When this is done, every published message
 // reaches every durable subscription.
-import { Clock, Effect } from "effect"
+import { Effect } from "effect"
 import { delayedKind } from "../../publish/delayed/DelayedMessage.ts"
 import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 import { groupOfRow } from "../../session/groups/Line.ts"
@@ -10,11 +10,15 @@ import type { SessionServices } from "../../session/SessionServices.ts"
 import { storedSubscription } from "../../session/subscriptions/Subscriptions.ts"
 import { takenKind } from "../../session/move/TakenDeliveries.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
-import { type StoredSession, type StoreFailure, storeFailure } from "../../store/Engine.ts"
+import { type Engine, type StoredSession, type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import { beatMillis } from "../../store/Journal.ts"
 import { readableMessage } from "../../store/storedMessage.ts"
+import { damageIn, type NodeState, type StoredState } from "../../store/StoredState.ts"
+import { blockKind, logKind, runKind, segmentKind } from "../../stream/log/records.ts"
+import type { Extensions } from "../extensions.ts"
 import type { Core } from "../startCore.ts"
 import type { DurableStore } from "./openStore.ts"
+import { queuesOfSessions, queueState } from "./queueState.ts"
 
 const sessionsPerPage = 1_000
 const retainedPerPage = 1_000
@@ -23,48 +27,113 @@ const retainedPageBytes = 4 * 1024 * 1024
 /** The log gets a line about the progress at most this often. */
 const progressMillis = 1_000
 
-/**
- * Returns the effect that starts the deadlines of the sessions. That effect can publish wills, so it has to run after
- * the node has joined its cluster.
- */
+/** The sessions of bridges and message rules need their records, and a group needs its members. */
+const order = ["streams", "bridge_queues", "rule_queues", "sessions", "delayed", "retained", "group_queues"] as const
+
+interface Recovery extends Pick<Core, "services" | "sessions"> {
+  readonly store: DurableStore
+  readonly found: Array<{ readonly session: Session; readonly crashed: boolean }>
+  /** The rows of the group queues. They stand among those of the sessions. */
+  readonly lines: Map<string, Array<StoredSession>>
+  readonly read: { sessions: number; messages: number; retained: number }
+  /** Runs after each page. */
+  readonly progress: Effect.Effect<void>
+}
+
+/** `beginSessions` starts their deadlines. It can publish wills, so it has to run after the node has joined its cluster. */
 export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   { services, sessions }: Core,
-  { aliveAt, engine }: DurableStore
-): Effect.fn.Return<Effect.Effect<void>, StoreFailure> {
-  yield* services.streams.restore()
-  yield* services.streams.apply(services.settings)
-  if (engine === undefined) return Effect.void
-  const started = yield* Clock.currentTimeMillis
-  let sessionCount = 0
-  let retained = 0
+  store: DurableStore,
+  extensions: Extensions
+) {
+  const { now } = services.scheduler.clock
+  const started = now()
   let saidAt = started
-  const progress = Effect.fnUntraced(function* () {
+  const read = { sessions: 0, messages: 0, retained: 0 }
+  const progress = Effect.gen(function* () {
     // The router processes the subscriptions of this page, and the event loop serves its sockets.
     yield* idle(services)
-    const now = yield* Clock.currentTimeMillis
-    if (now - saidAt < progressMillis) return
-    saidAt = now
-    yield* Effect.logInfo("reading the store", { sessions: sessionCount, retained })
+    if (now() - saidAt < progressMillis) return
+    saidAt = now()
+    yield* Effect.logInfo("reading the store", { sessions: read.sessions, retained: read.retained })
   })
+  const recovery: Recovery = { services, sessions, store, found: [], lines: new Map(), read, progress }
+  const state = stateOf(recovery, extensions)
+  for (const kind of order) yield* state[kind].restore
+  recovery.lines.clear()
+  if (read.sessions + read.retained + read.messages > 0) {
+    yield* Effect.logInfo("the store has been read", { ...read, milliseconds: now() - started })
+  }
+  const beginSessions = store.engine === undefined ? Effect.void : Effect.suspend(() => {
+    for (const { crashed, session } of recovery.found.splice(0)) session.begin(crashed)
+    sessions.transfers.mergeRestored()
+    services.groups.begin()
+    return services.cluster.reconciler === null ? idle(services) : Effect.void
+  })
+  return { state, beginSessions }
+})
 
+const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeState, (typeof order)[number]> => {
+  const { lines, services, sessions, store: { engine } } = recovery
+  const { delayed, groups, retainer, scheduler, settings, streams } = services
+  const ifStored = (restore: (engine: Engine) => StoredState["restore"]) =>
+    engine === undefined ? Effect.void : restore(engine)
+  return {
+    sessions: {
+      ...queueState(scheduler, () => queuesOfSessions(sessions, "client")),
+      restore: ifStored((engine) => restoreSessions(recovery, engine))
+    },
+    retained: {
+      restore: ifStored((engine) => restoreRetained(recovery, engine)),
+      size: Effect.sync(() => retainer.payloadBytes),
+      expendable: null,
+      damage: damageIn("retained")
+    },
+    group_queues: {
+      ...queueState(scheduler, () => [...groups.values()].flatMap(({ lines }) => lines.all)),
+      restore: ifStored(() => Effect.map(idle(services), () => groups.restore(lines)))
+    },
+    bridge_queues: {
+      ...queueState(scheduler, () => queuesOfSessions(sessions, "bridge")),
+      restore: ifStored((engine) =>
+        eachRecord(engine, bridgeRecords, ({ key, value }) => sessions.bridges.load(key, value))
+      )
+    },
+    rule_queues: {
+      ...queueState(scheduler, () => queuesOfSessions(sessions, "rule")),
+      restore: messageRules.prepare(settings)
+    },
+    streams: {
+      restore: Effect.andThen(streams.restore(), streams.apply(settings)),
+      size: Effect.sync(() => streams.bytes),
+      expendable: streams,
+      damage: damageIn("record", [logKind, runKind, segmentKind, blockKind])
+    },
+    delayed: {
+      restore: ifStored((engine) => eachRecord(engine, delayedKind, ({ key, value }) => delayed.restore(key, value))),
+      size: Effect.sync(() => delayed.bytes),
+      expendable: null,
+      damage: damageIn("record", [delayedKind])
+    }
+  }
+}
+
+const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine: Engine) {
+  const { found, lines, progress, read, services, sessions, store: { aliveAt } } = recovery
   // The former process may have run until the next commit was due. So its clients count as connected until then.
   const livedUntil = services.scheduler.clock.fromSystemTime(Math.max(engine.highest.committedAt, aliveAt) + beatMillis)
   const committedAt = Math.min(livedUntil, services.scheduler.refresh())
-  yield* eachRecord(engine, bridgeRecords, ({ key, value }) => sessions.bridges.load(key, value))
-  const found: Array<{ readonly session: Session; readonly crashed: boolean }> = []
-  const lines = new Map<string, Array<StoredSession>>()
-  let owed = 0
   for (let after = 0;;) {
     const page = yield* readable(`sessions after number ${after}`, engine.readSessions(after, sessionsPerPage))
     for (const stored of page) {
       after = stored.row.session
-      owed += stored.owed
+      read.messages += stored.owed
       const group = groupOfRow(stored.row)
       if (group !== undefined) {
         if (lines.get(group)?.push(stored) === undefined) lines.set(group, [stored])
         continue
       }
-      sessionCount++
+      read.sessions++
       const subscriptions = stored.subscriptions.flatMap(storedSubscription)
       const session = sessions.restore(stored, subscriptions, committedAt)
       found.push({ session, crashed: stored.row.connected })
@@ -74,10 +143,12 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
       }
     }
     if (page.length === 0) break
-    yield* progress()
+    yield* progress
   }
   yield* eachRecord(engine, takenKind, ({ key, value }) => sessions.restoreTaken(key, value))
-  yield* eachRecord(engine, delayedKind, ({ key, value }) => services.delayed.restore(key, value))
+})
+
+const restoreRetained = Effect.fnUntraced(function* ({ progress, read, services }: Recovery, engine: Engine) {
   let limit = 64
   for (let after = "";;) {
     const page = yield* readable(
@@ -98,22 +169,10 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
       if (message.isExpired(services.scheduler.now)) services.journal.retain(topic, null)
       else services.retainer.restore(message)
     }
-    retained += page.length
+    read.retained += page.length
     if (page.length === 0) break
-    yield* progress()
+    yield* progress
   }
-  const beginSessions = Effect.suspend(() => {
-    for (const { crashed, session } of found.splice(0)) session.begin(crashed)
-    sessions.transfers.mergeRestored()
-    services.groups.begin()
-    return services.cluster.reconciler === null ? idle(services) : Effect.void
-  })
-  yield* idle(services)
-  services.groups.restore(lines)
-  if (sessionCount + retained + owed === 0) return beginSessions
-  const milliseconds = (yield* Clock.currentTimeMillis) - started
-  yield* Effect.logInfo("the store has been read", { sessions: sessionCount, messages: owed, retained, milliseconds })
-  return beginSessions
 })
 
 /** If the engine cannot decode a row, the broker reports damage in one line. */

@@ -25,6 +25,7 @@ import { pluginsCommand } from "../../manage/plugins/ctl.ts"
 import { delayedCommand } from "../../manage/delayed/ctl.ts"
 import { retainedCommand } from "../../manage/retained/ctl.ts"
 import { sessionsCommand } from "../../manage/sessions/ctl.ts"
+import { storeCommand } from "../../manage/store/ctl.ts"
 import { streamsCommand } from "../../manage/streams/ctl.ts"
 import { subscriptionsCommand } from "../../manage/subscriptions/ctl.ts"
 import { diagnosticsCommand, logCommand, settingsCommand } from "../../manage/support/ctl.ts"
@@ -52,6 +53,7 @@ const subcommands = [
   retainedCommand,
   delayedCommand,
   streamsCommand,
+  storeCommand,
   eventsCommand,
   traceCommand,
   logCommand,

@@ -242,6 +242,10 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     stream.drop()
   }
 
+  get owedBytes(): number {
+    return [...this.streams.values()].reduce((sum, { byteSize }) => sum + byteSize, 0)
+  }
+
   /** The messages that this node keeps for a peer. */
   owedTo(peer: string): { readonly messages: number; readonly bytes: number } {
     const stream = this.streams.get(peer)

@@ -112,6 +112,21 @@ export class Replica<A> implements BusPart {
     return true
   }
 
+  /**
+   * Drops the stamps whose content the store has lost, so that the peers send it again. Otherwise this node would pass
+   * the loss on as a deletion.
+   */
+  forgetMissing(): void {
+    const { get, journal, stampKind } = this.options
+    for (let bucket = 0; bucket < bucketCount; bucket++) {
+      for (const [key, { deleted }] of [...this.stamps.bucket(bucket)]) {
+        if (deleted || get(key) !== undefined) continue
+        this.stamps.remove(key)
+        journal.deleteRecord(stampKind, key)
+      }
+    }
+  }
+
   /** Adds a key from the time before there was a cluster. Any change of other nodes takes precedence. */
   adopt(key: string): void {
     if (this.stamps.get(key) === undefined) this.set(key, { stamp: 0, node: this.options.bus.self.name }, false)

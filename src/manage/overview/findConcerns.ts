@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
+import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import { listBridges } from "../bridges/handlers.ts"
 import { clusterStatus } from "../cluster/handlers.ts"
 import { settingsConcerns } from "../config/settingsConcerns.ts"
@@ -30,6 +31,7 @@ const nearlyFull = 0.9
 
 export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
   const found: ReadonlyArray<Found> = [
+    ...ofLosses(node),
     ...ofNode(node),
     ...settingsConcerns(node),
     ...yield* ofExtensions(node),
@@ -44,6 +46,15 @@ export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
 })
 
 const counted = (count: number, thing: string): string => `${count} ${thing}${count === 1 ? "" : "s"}`
+
+function* ofLosses(node: ManagedNode): Iterable<Found> {
+  const { all: [oldest, ...others], isLocked } = node.losses
+  if (oldest === undefined) return
+  const message = isLocked
+    ? `Clients are refused, because ${lockReason}. ${lockAdvice}.`
+    : `Damage has cost data in ${counted(others.length + 1, "place")}. \`emqttd ctl store status\` lists the losses.`
+  yield { kind: "store", subject: `losses of ${nodeName(node)}`, message, since: oldest.foundAt }
+}
 
 function* ofNode(node: ManagedNode): Iterable<Found> {
   const { journal, scheduler: { clock }, settings } = node.services

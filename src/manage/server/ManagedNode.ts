@@ -18,6 +18,8 @@ import type { TreeNode } from "../../otp/ChildSpec.ts"
 import { inSlices, type Work } from "../../otp/inSlices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { Engine } from "../../store/Engine.ts"
+import type { Losses } from "../../store/Losses.ts"
+import type { NodeState } from "../../store/StoredState.ts"
 import type { LoginLinks } from "../../web/loginLinks.ts"
 import type { CallerRole } from "../Caller.ts"
 import type { Refused } from "../faults.ts"
@@ -38,6 +40,8 @@ export interface ManagedNode {
   readonly clusteredNode: ClusteredNode | undefined
   /** Undefined if nothing survives a restart. */
   readonly engine: Engine | undefined
+  readonly state: NodeState
+  readonly losses: Losses
   /** The open event streams. The broker ends them when it stops. */
   readonly streams: Set<{ readonly end: (reason: string) => void }>
   readonly loginLinks: LoginLinks

@@ -56,6 +56,11 @@ export class Line implements Subscriber, Waiter {
     this.allow(this.size, this.bytes)
   }
 
+  /** The number of its row in the store. */
+  get number(): number | undefined {
+    return this.state?.number
+  }
+
   get size(): number {
     return this.outgoing.owed
   }

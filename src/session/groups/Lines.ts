@@ -39,6 +39,10 @@ export class Lines {
     this.returned = stored.slice(1).map(this.makeLine).reverse()
   }
 
+  get all(): ReadonlyArray<Line> {
+    return [this.main, ...this.returned]
+  }
+
   get size(): number {
     return this.returned.reduce((sum, { size }) => sum + size, this.main.size)
   }

@@ -166,6 +166,7 @@ export class LastWill {
       properties: will.properties,
       now: services.scheduler.now
     })
+    if (services.rules.lock !== undefined) return this.published(services, message, services.rules.lock)
     // The session may be over before the access rules have answered.
     const publish = () =>
       new PublishQueue(services, source, 1).push(message, ({ denied, reasonCode }) => {

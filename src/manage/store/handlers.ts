@@ -1,0 +1,33 @@
+// Asks each kind of state for its size and its damage.
+import { Effect, Record } from "effect"
+import { stateKinds } from "../../store/StoredState.ts"
+import { Refused } from "../faults.ts"
+import { awaitDisk, type Handlers, logChange } from "../server/Handlers.ts"
+import { nodeName } from "../server/ManagedNode.ts"
+import type { StoreApi } from "./api.ts"
+
+const mostLosses = 1_000
+
+export const handlers: Handlers<typeof StoreApi> = (node) => ({
+  status: Effect.fnUntraced(function* () {
+    const bytes = yield* Effect.all(Record.map(node.state, ({ size }) => size))
+    const { all, isLocked } = node.losses
+    const listed = all.slice(0, mostLosses)
+    const damage = yield* Effect.all(Record.map(node.state, (state) => state.damage(listed)))
+    const losses = listed.map((loss) => ({
+      node: nodeName(node),
+      found_at: loss.foundAt,
+      kinds: stateKinds.filter((kind) => damage[kind].has(loss)),
+      subject: stateKinds.map((kind) => damage[kind].get(loss)).find((name) => name !== undefined) ?? null,
+      table: loss.table,
+      key: loss.key.map(String)
+    }))
+    return { bytes, locked: isLocked, losses_total: all.length, losses }
+  }, Effect.mapError(({ message }) => new Refused({ message }))),
+  acceptLosses: Effect.fnUntraced(function* () {
+    const accepted = node.losses.acceptAll()
+    if (accepted > 0) yield* logChange(node, "store: losses accepted", { losses: accepted })
+    yield* awaitDisk(node)
+    return { accepted }
+  })
+})
