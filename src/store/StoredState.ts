@@ -42,6 +42,14 @@ export interface StoredState {
   damage(losses: ReadonlyArray<Loss>): Effect.Effect<Damage>
 }
 
+/** The store keeps each queue as a session. */
+export interface StoredQueue {
+  readonly clientId: string
+  /** The number of that session. Undefined if the queue is not stored. */
+  readonly number: number | undefined
+  readonly bytes: number
+}
+
 export type NodeState = Readonly<Record<StateKind, StoredState>>
 
 /** `damage` of the rows of one table. With `kinds`, their keys begin with one of these. */

@@ -4,16 +4,9 @@ import { inSlices } from "../../otp/inSlices.ts"
 import type { Scheduler } from "../../otp/Scheduler.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { Loss } from "../../store/Loss.ts"
-import type { StoredState } from "../../store/StoredState.ts"
+import type { StoredQueue, StoredState } from "../../store/StoredState.ts"
 
-interface Queue {
-  readonly clientId: string
-  /** Undefined if it is not stored. */
-  readonly number: number | undefined
-  readonly bytes: number
-}
-
-export function* queuesOfSessions(sessions: Sessions, kind: SessionKind): Iterable<Queue> {
+export function* queuesOfSessions(sessions: Sessions, kind: SessionKind): Iterable<StoredQueue> {
   for (const session of [...kind === "client" ? sessions.ofClients() : sessions.ofBridgesAndRules()]) {
     if (session.kind !== kind) continue
     const { clientId, details: { outgoing }, durable } = session
@@ -27,7 +20,10 @@ const ofOneQueue = ["subscription", "awaiting_pubrel", "delivery", "queue"]
 /** A lost row of these tables does not say whose it was. */
 const ofAnyQueue = ["log", "session", "message", "shared_message"]
 
-export const queueState = (scheduler: Scheduler, queues: () => Iterable<Queue>): Omit<StoredState, "restore"> => ({
+export const queueState = (
+  scheduler: Scheduler,
+  queues: () => Iterable<StoredQueue>
+): Omit<StoredState, "restore"> => ({
   size: inSlices(scheduler, function* () {
     let sum = 0
     for (const { bytes, number } of queues()) {

@@ -11,7 +11,6 @@ import { storedSubscription } from "../../session/subscriptions/Subscriptions.ts
 import { takenKind } from "../../session/move/TakenDeliveries.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { type Engine, type StoredSession, type StoreFailure, storeFailure } from "../../store/Engine.ts"
-import { beatMillis } from "../../store/Journal.ts"
 import { readableMessage } from "../../store/storedMessage.ts"
 import { damageIn, type NodeState, type StoredState } from "../../store/StoredState.ts"
 import { blockKind, logKind, runKind, segmentKind } from "../../stream/log/records.ts"
@@ -36,6 +35,7 @@ interface Recovery extends Pick<Core, "services" | "sessions"> {
   /** The rows of the group queues. They stand among those of the sessions. */
   readonly lines: Map<string, Array<StoredSession>>
   readonly read: { sessions: number; messages: number; retained: number }
+  readonly expired: { sessions: number; queued_messages: number; retained: number }
   /** Runs after each page. */
   readonly progress: Effect.Effect<void>
 }
@@ -50,6 +50,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   const started = now()
   let saidAt = started
   const read = { sessions: 0, messages: 0, retained: 0 }
+  const expired = { sessions: 0, queued_messages: 0, retained: 0 }
   const progress = Effect.gen(function* () {
     // The router processes the subscriptions of this page, and the event loop serves its sockets.
     yield* idle(services)
@@ -57,10 +58,11 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
     saidAt = now()
     yield* Effect.logInfo("reading the store", { sessions: read.sessions, retained: read.retained })
   })
-  const recovery: Recovery = { services, sessions, store, found: [], lines: new Map(), read, progress }
+  const recovery: Recovery = { services, sessions, store, found: [], lines: new Map(), read, expired, progress }
   const state = stateOf(recovery, extensions)
   for (const kind of order) yield* state[kind].restore
   recovery.lines.clear()
+  store.clock.reportStart(services.log, { ...expired, delayed: services.delayed.countDue(now()) })
   if (read.sessions + read.retained + read.messages > 0) {
     yield* Effect.logInfo("the store has been read", { ...read, milliseconds: now() - started })
   }
@@ -74,7 +76,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
 })
 
 const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeState, (typeof order)[number]> => {
-  const { lines, services, sessions, store: { engine } } = recovery
+  const { lines, services, sessions, store: { engine, losses } } = recovery
   const { delayed, groups, retainer, scheduler, settings, streams } = services
   const ifStored = (restore: (engine: Engine) => StoredState["restore"]) =>
     engine === undefined ? Effect.void : restore(engine)
@@ -110,7 +112,7 @@ const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeSta
       damage: damageIn("record", [logKind, runKind, segmentKind, blockKind])
     },
     delayed: {
-      restore: ifStored((engine) => eachRecord(engine, delayedKind, ({ key, value }) => delayed.restore(key, value))),
+      restore: ifStored((engine) => delayed.restore(engine, losses.reportUndecodable)),
       size: Effect.sync(() => delayed.bytes),
       expendable: null,
       damage: damageIn("record", [delayedKind])
@@ -119,10 +121,9 @@ const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeSta
 }
 
 const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine: Engine) {
-  const { found, lines, progress, read, services, sessions, store: { aliveAt } } = recovery
-  // The former process may have run until the next commit was due. So its clients count as connected until then.
-  const livedUntil = services.scheduler.clock.fromSystemTime(Math.max(engine.highest.committedAt, aliveAt) + beatMillis)
-  const committedAt = Math.min(livedUntil, services.scheduler.refresh())
+  const { expired, found, lines, progress, read, services, sessions, store } = recovery
+  const now = services.scheduler.refresh()
+  const { livedUntil } = store.clock
   for (let after = 0;;) {
     const page = yield* readable(`sessions after number ${after}`, engine.readSessions(after, sessionsPerPage))
     for (const stored of page) {
@@ -135,7 +136,11 @@ const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine:
       }
       read.sessions++
       const subscriptions = stored.subscriptions.flatMap(storedSubscription)
-      const session = sessions.restore(stored, subscriptions, committedAt)
+      const session = sessions.restore(stored, subscriptions, livedUntil)
+      if (stored.row.expiryMillis > 0 && session.details.expiresAt <= now) {
+        expired.sessions++
+        expired.queued_messages += stored.owed
+      }
       found.push({ session, crashed: stored.row.connected })
       // The router refuses subscriptions while its mailbox is full.
       while (subscriptions.length > 0 && !services.router.subscribe(session, subscriptions, () => {})) {
@@ -148,7 +153,7 @@ const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine:
   yield* eachRecord(engine, takenKind, ({ key, value }) => sessions.restoreTaken(key, value))
 })
 
-const restoreRetained = Effect.fnUntraced(function* ({ progress, read, services }: Recovery, engine: Engine) {
+const restoreRetained = Effect.fnUntraced(function* ({ expired, progress, read, services }: Recovery, engine: Engine) {
   let limit = 64
   for (let after = "";;) {
     const page = yield* readable(
@@ -166,8 +171,10 @@ const restoreRetained = Effect.fnUntraced(function* ({ progress, read, services 
           services.log.error("store: a retained message cannot be read and stays in the store", { topic, reason })
       )
       if (message === undefined) continue
-      if (message.isExpired(services.scheduler.now)) services.journal.retain(topic, null)
-      else services.retainer.restore(message)
+      if (message.isExpired(services.scheduler.now)) {
+        expired.retained++
+        services.journal.retain(topic, null)
+      } else services.retainer.restore(message)
     }
     read.retained += page.length
     if (page.length === 0) break

@@ -33,6 +33,7 @@ export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
   const found: ReadonlyArray<Found> = [
     ...ofLosses(node),
     ...ofNode(node),
+    ...ofClock(node),
     ...settingsConcerns(node),
     ...yield* ofExtensions(node),
     ...ofDrops(node),
@@ -54,6 +55,18 @@ function* ofLosses(node: ManagedNode): Iterable<Found> {
     ? `Clients are refused, because ${lockReason}. ${lockAdvice}.`
     : `Damage has cost data in ${counted(others.length + 1, "place")}. \`emqttd ctl store status\` lists the losses.`
   yield { kind: "store", subject: `losses of ${nodeName(node)}`, message, since: oldest.foundAt }
+}
+
+/** Earlier releases reject a new kind of concern, so the clock counts as a setting. */
+function* ofClock(node: ManagedNode): Iterable<Found> {
+  const { isSystemSet, lastStep, now, toSystemTime } = node.services.scheduler.clock
+  const about = { kind: "settings", subject: `system clock of ${nodeName(node)}` } as const
+  if (!isSystemSet) yield { ...about, message: "It is not set. Timestamps are wrong, and downtime does not count." }
+  else if (lastStep !== undefined && now() - lastStep.at < dayMillis) {
+    const step = counted(Math.round(Math.abs(lastStep.millis) / 1000), "second")
+    const message = `It was set ${lastStep.millis < 0 ? "back" : "forward"} by ${step}. Nothing expires early.`
+    yield { ...about, message, since: toSystemTime(lastStep.at) }
+  }
 }
 
 function* ofNode(node: ManagedNode): Iterable<Found> {

@@ -4,11 +4,12 @@ import type { Message } from "../../mqtt/Message.ts"
 import type { MemberCounts } from "../../router/GroupElsewhere.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
 import type { StoredSession } from "../../store/Engine.ts"
+import type { StoredQueue } from "../../store/StoredState.ts"
 
 export interface QueueStatus {
   readonly key: string
   /** The messages that wait, in memory and on disk. */
-  readonly lines: { readonly size: number; readonly bytes: number }
+  readonly lines: { readonly size: number; readonly bytes: number; readonly all: ReadonlyArray<StoredQueue> }
   /** The members on all nodes. */
   readonly counts: MemberCounts
 }
