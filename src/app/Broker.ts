@@ -237,6 +237,7 @@ export class Broker {
       const replicated = { ...access.builtIn, revisions: stored.revisions }
       const outboxes = yield* startCluster(clusteredNode, core, replicated, store)
       const state: NodeState = { ...recovery.state, outboxes, settings: stored.state, access: access.builtIn.state }
+      store.budget.users = Object.values(state).flatMap(({ expendable }) => expendable ?? [])
       const shutdown = new Shutdown(core.services, clusteredNode)
       offerShutdown?.(shutdown.run)
       yield* recovery.beginSessions

@@ -81,7 +81,6 @@ export const startCore = Effect.fn("startCore")(function* (
   const router = makeRouter(foundation, clusteredNode, { marks, queues: groups }, () => sessions.subscriptions())
   clusteredNode?.routes.use(router)
   const streams = yield* startStreams(foundation, store, router)
-  store.budget.users = [streams]
   const services = makeServices(parts, { wheel, retainer, router, groups, streams })
   const sparkplug = () => parts.access.builtIn.settings().sparkplug
   services.publish.hooks.births = new SparkplugBirths({ ...services, settings: sparkplug })

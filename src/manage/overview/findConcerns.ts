@@ -27,7 +27,6 @@ const dayMillis = 86_400_000
 const certificateDays = 30
 const manyReconnects = 3
 const longQueue = 500
-const nearlyFull = 0.9
 
 export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
   const found: ReadonlyArray<Found> = [
@@ -70,13 +69,9 @@ function* ofClock(node: ManagedNode): Iterable<Found> {
 }
 
 function* ofNode(node: ManagedNode): Iterable<Found> {
-  const { journal, scheduler: { clock }, settings } = node.services
-  const used = (node.engine?.usedBytes ?? 0) / (settings.store.maxBytes || Infinity)
-  if (journal.failing !== null) {
-    yield { kind: "store", subject: nodeName(node), message: `The store cannot write: ${journal.failing.message}` }
-  } else if (used >= nearlyFull) {
-    yield { kind: "store", subject: nodeName(node), message: `The store is ${Math.round(used * 100)} % full.` }
-  }
+  const { budget, journal: { failing }, scheduler: { clock } } = node.services
+  const ofStore = failing === null ? budget.concern : `The store cannot write: ${failing.message}`
+  if (ofStore !== undefined) yield { kind: "store", subject: nodeName(node), message: ofStore }
   for (const { refused, setting, since } of node.overload.reachedLimits) {
     const message = `The broker has refused ${counted(refused, "client")} because of this limit.`
     yield { kind: "limit", subject: setting, message, since: clock.toSystemTime(since) }
