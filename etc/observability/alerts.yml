@@ -60,7 +60,7 @@ groups:
           description: Subscribers are offline or too slow. At 100 % sessions without a store drop messages.
 
       - alert: EmqttdStoreFailing
-        expr: emqttd_store_failing == 1
+        expr: emqttd_store_failing == 1 or emqttd_store_full == 1
         for: 30s
         labels: { severity: critical }
         annotations:

@@ -34,6 +34,7 @@ import { nodeLimitsOf, queueMemory, retainWithin } from "./memoryGuard.ts"
 import { runClock } from "./runClock.ts"
 import { startStreams, streamUpkeep } from "./startStreams.ts"
 import type { DurableStore } from "./store/openStore.ts"
+import { spaceWarnings } from "./store/spaceWarnings.ts"
 import { startStoreWorkers } from "./store/startStoreWorkers.ts"
 
 export interface Core {
@@ -90,6 +91,7 @@ export const startCore = Effect.fn("startCore")(function* (
   const identity = bridgeIdentity(foundation.settings, sessions.bridges)
   sessions.bridges.follow(() => marks.renamed())
 
+  for (const warning of spaceWarnings(foundation.settings)) foundation.log.warning(warning, {})
   startStoreWorkers(root, foundation, store)
   const workers = {
     clock: runClock(services, overload, slowActors, store.clock),

@@ -4,6 +4,7 @@ import { Console, Effect } from "effect"
 import { clusterFileFaults } from "../app/cluster/readClusterFiles.ts"
 import { loadKeysFile } from "../app/http/loadKeysFile.ts"
 import { accessFaults, certificateFaults, fileWarnings, messageRuleFaults } from "../app/settings/fileFaults.ts"
+import { spaceWarnings } from "../app/store/spaceWarnings.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
@@ -26,7 +27,7 @@ export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
     ...(yield* messageRuleFaults(settings)).map((fault) => `emqttd: ${fault}`)
   ]
   if (faults.length > 0) return yield* exitWith(ExitCode.Configuration, faults)
-  const ofFiles = [...yield* fileWarnings(settings), ...yield* pluginWarnings(settings)]
+  const ofFiles = [...yield* fileWarnings(settings), ...yield* pluginWarnings(settings), ...spaceWarnings(settings)]
   for (const warning of [...warnings, ...webSocketWarnings(loaded), ...ofRules, ...ofFiles]) {
     yield* Console.error(`warning: ${warning}`)
   }

@@ -1,4 +1,4 @@
-// Tells the other nodes whether the store of this node is down, when a link comes up and after each change. The
+// Tells the other nodes whether the store of this node is down or full, when a link comes up and after each change. The
 // forwarder and the health checks of workers read their answers. A part of the cluster.
 // Invariant: only peers with a link have a state here. Nodes of earlier releases never have one.
 import type { Journal } from "../store/Journal.ts"
@@ -8,20 +8,28 @@ import { type Bus, type BusPart, FrameKind, type Peer } from "./Bus.ts"
 export interface PeerStores {
   /** The peers whose store takes no changes. */
   readonly down: ReadonlySet<string>
+  /** The peers whose store refuses new messages. The value is true if its reserve is low too. */
+  readonly full: ReadonlyMap<string, boolean>
   /** True if the peer has told its state. Then it also knows the other frames for outages of a store. */
   knows(peer: string): boolean
 }
 
+type OwnStore = Pick<Journal, "failing" | "isOverQuota" | "isReserveLow">
+
+/** The second byte of the frame. Earlier releases neither send nor read it. */
+const Fullness = { Roomy: 0, Full: 1, ReserveLow: 2 } as const
+
 export class StoreStates implements PeerStores, BusPart {
   readonly kinds = [FrameKind.StoreState]
   readonly down = new Set<string>()
+  readonly full = new Map<string, boolean>()
   private readonly heard = new Set<string>()
   /** The last state that each peer was told. */
-  private readonly told = new Map<string, boolean>()
+  private readonly told = new Map<string, number>()
   private readonly bus: Bus
-  private readonly journal: Pick<Journal, "failing">
+  private readonly journal: OwnStore
 
-  constructor(bus: Bus, journal: Pick<Journal, "failing">) {
+  constructor(bus: Bus, journal: OwnStore) {
     this.bus = bus
     this.journal = journal
   }
@@ -35,13 +43,16 @@ export class StoreStates implements PeerStores, BusPart {
   }
 
   linkDown({ name }: Peer): void {
-    for (const known of [this.down, this.heard, this.told]) known.delete(name)
+    for (const known of [this.down, this.full, this.heard, this.told]) known.delete(name)
   }
 
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
     this.heard.add(name)
     if (new BodyReader(body).uint8() === 0) this.down.delete(name)
     else this.down.add(name)
+    const fullness = body[1] ?? Fullness.Roomy
+    if (fullness === Fullness.Roomy) this.full.delete(name)
+    else this.full.set(name, fullness === Fullness.ReserveLow)
   }
 
   tick(): void {
@@ -49,8 +60,11 @@ export class StoreStates implements PeerStores, BusPart {
   }
 
   private tell(name: string): void {
-    const isDown = this.journal.failing !== null
-    if (this.told.get(name) === isDown) return
-    if (this.bus.send(name, FrameKind.StoreState, Uint8Array.of(isDown ? 1 : 0))) this.told.set(name, isDown)
+    const { failing, isOverQuota, isReserveLow } = this.journal
+    const down = failing === null ? 0 : 1
+    const fullness = isReserveLow ? Fullness.ReserveLow : isOverQuota ? Fullness.Full : Fullness.Roomy
+    const state = down + 2 * fullness
+    if (this.told.get(name) === state) return
+    if (this.bus.send(name, FrameKind.StoreState, Uint8Array.of(down, fullness))) this.told.set(name, state)
   }
 }

@@ -1017,11 +1017,11 @@ export interface BrokerSettings {
     /** The longest Will Delay Interval, "0s" to "3650d" or "never" (any). A longer one is reduced to it. */
     readonly max_delay?: string | number | undefined
   } | undefined
-  /** The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/topics.md). The messages wait in memory and on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3 client is disconnected. The limits hold for each node, or for each of its workers. */
+  /** The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/topics.md). The messages wait on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3 client is disconnected. The limits hold for each node, or for each of its workers. */
   readonly delayed?: {
     /** false: topics that begin with $delayed/ are ordinary topics. Messages that wait already are still published. */
     readonly enabled?: boolean | undefined
-    /** Messages that may wait, 1 to 10,000,000. Each takes about 1 KiB of memory beside its size. */
+    /** Messages that may wait, 1 to 10,000,000. Each takes about 0.5 KiB of memory beside its topic. */
     readonly max_messages?: number | undefined
     /** The size of the messages that may wait, "1KiB" to "64GiB". */
     readonly max_bytes?: string | number | undefined
@@ -1080,7 +1080,7 @@ export interface BrokerSettings {
     readonly refuse_after?: string | number | undefined
     /** If the store cannot save changes (full disk, unreachable database), the broker tries again after this time, "100ms" to "10m". Until it succeeds, QoS 1 and 2 messages that must be stored are rejected. */
     readonly retry_interval?: string | number | undefined
-    /** For sqlite: the largest size of the database, "0B" to "1TiB"; "0B" = no limit but the disk. When it is reached, the broker rejects messages that must be stored (0x97 Quota exceeded; MQTT 3 clients are disconnected) until clients have received enough stored messages (store_quota_reached_total). */
+    /** For sqlite: the largest size of the database of each worker, "0B" to "1TiB"; "0B" = no limit but the disk. Near the limit, streams delete their oldest messages. At the limit, the broker rejects messages that must be stored (0x97 Quota exceeded; MQTT 3 clients are disconnected) until clients have received enough stored ones (docs/disk-space.md). */
     readonly max_size?: string | number | undefined
     /** Spares a memory card: retained messages with QoS 0 gather for this time, "0s" to "10m", and only the last value of each topic is written. Other changes that nobody waits for gather too, for 10 s at most. A power cut or a crash loses the gathered changes, but no acknowledged message (docs/durability.md). */
     readonly gather?: string | number | undefined

@@ -218,7 +218,7 @@ export class Counters {
   store_groups_total = 0
   /** Failed attempts to commit a batch. The broker repeats each of them. */
   store_failures_total = 0
-  /** How often the store reached store.max_size. */
+  /** How often the store reached store.max_size or filled its disk. */
   store_quota_reached_total = 0
   store_deliveries_total = 0
   /** Acknowledged before their batch was committed, so never written. */

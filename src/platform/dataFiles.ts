@@ -22,7 +22,7 @@ const kindOf = (found: fs.Stats): string =>
   found.isSymbolicLink() ? "a symbolic link" : found.isDirectory() ? "a directory" : "a special file"
 
 /** Returns undefined on Windows, and if the runtime is not allowed to ask. */
-const ownUser = (): number | undefined => {
+export const ownUser = (): number | undefined => {
   try {
     return process.geteuid?.()
   } catch {

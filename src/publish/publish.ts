@@ -92,7 +92,7 @@ const payloadInvalid = refusedWith(ReasonCode.PayloadFormatInvalid)
 
 export interface PublishParts {
   readonly router: Pick<Router, "marks" | "match" | "publish" | "publishHere" | "remote">
-  readonly retainer: Pick<Retainer, "limitFor" | "store">
+  readonly retainer: Pick<Retainer, "limitFor" | "store" | "storeAccepted">
   readonly journal: Pick<Journal, "changes" | "failing" | "batch" | "isOverQuota">
   readonly counters: Counters
   readonly log: Pick<EventLog, "about">
@@ -158,7 +158,11 @@ export const makePublish = (parts: PublishParts): Publish => {
 
     // 5. Retain: [MQTT-3.3.1-12] [MQTT5-3.3.1-8] Without RETAIN nothing is stored, removed or replaced. `Sys` itself
     // keeps the messages under `$SYS`.
-    if (message.retain && !message.topicName.isSystem && !retainer.store(message)) counters.retained_rejected_total++
+    if (message.retain && !message.topicName.isSystem) {
+      // A will was accepted with its CONNECT.
+      const isAccepted = journal.isOverQuota && source.answer === Answer.None
+      if (!(isAccepted ? retainer.storeAccepted(message) : retainer.store(message))) counters.retained_rejected_total++
+    }
 
     // 6. Router
     let receivers = source.isLocal ? router.publishHere(message) : router.publish(message)
@@ -226,7 +230,7 @@ const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message):
 }
 
 /**
- * True if the store fails or has reached its maximum size. A full store still takes an empty retained message, because
+ * True if the store fails or is full. A full store still takes an empty retained message, because
  * that deletes one.
  */
 const isStoreClosed = (journal: PublishParts["journal"], { payloadLength, retain }: Message): boolean =>

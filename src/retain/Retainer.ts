@@ -14,7 +14,7 @@ import type { RetainedNode } from "./RetainedNode.ts"
 import { RetainedTree } from "./RetainedTree.ts"
 
 /** The limits that can prevent a message from being retained. */
-export type RetainLimit = "max_messages" | "max_payload" | "max_total" | "mailbox" | "store"
+export type RetainLimit = "max_messages" | "max_payload" | "max_total" | "mailbox" | "store" | "space"
 
 /** The settings of these limits. */
 export const limitNames: Readonly<Record<RetainLimit, string>> = {
@@ -22,7 +22,8 @@ export const limitNames: Readonly<Record<RetainLimit, string>> = {
   max_payload: "retain.max_payload",
   max_total: "retain.max_total",
   mailbox: "retain.mailbox_capacity",
-  store: "store.max_pending"
+  store: "store.max_pending",
+  space: "store.max_size or the disk"
 }
 
 /** The broker's timer wheel, which calls `onTimer` at the deadline. */
@@ -146,7 +147,7 @@ export class Retainer extends MailboxActor<Message> {
     const { journal } = this.options
     const isFull = journal?.failing !== null && journal?.isFull === true
     if (isFull || (journal?.isOverQuota === true && message.payloadLength > 0)) {
-      this.warn("store", message)
+      this.warn(isFull ? "store" : "space", message)
       return false
     }
     if (this.cast(message)) {
@@ -161,6 +162,11 @@ export class Retainer extends MailboxActor<Message> {
     }
     this.warn("mailbox", message)
     return false
+  }
+
+  /** Like `store`, for a message that the broker or another node has accepted earlier. A full store takes it too. */
+  storeAccepted(message: Message): boolean {
+    return this.options.journal?.withoutQuota(() => this.store(message)) ?? this.store(message)
   }
 
   /** New limits apply to the next message. The size of the mailbox stays. */

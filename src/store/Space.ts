@@ -18,11 +18,21 @@ export const headroomOf = (limitBytes: number): number => Math.min(limitBytes / 
 /** History gives way above this size. */
 export const highWatermarkOf = (limitBytes: number): number => limitBytes - headroomOf(limitBytes)
 
+/** The reserve has this many parts of the same size (sqlite/Reserve.ts). */
+export const reserveParts = 3
+const leastPartBytes = 256 * 1024
+/** For a longer write-ahead log, SQLite would have to enlarge its shared memory, which is a file too. */
+const mostPartBytes = 15 * 1024 * 1024
+
+/** `bytes` are the files of a store and its share of the free space. A power of two rarely changes. */
+export const reservePartOf = (bytes: number): number =>
+  Math.max(leastPartBytes, Math.min(2 ** Math.floor(Math.log2(bytes / 16)), mostPartBytes))
+
 /** The free space of the disk with this file. Infinity if the system does not tell it. */
-export const freeBytesAt = (file: string): number => {
+export const freeBytesAt = (file: string, counted: "bavail" | "bfree" = "bavail"): number => {
   try {
-    const { bavail, blocks, bsize } = statfsSync(file)
-    return blocks > 0 ? bavail * bsize : Infinity
+    const { [counted]: free, blocks, bsize } = statfsSync(file)
+    return blocks > 0 ? free * bsize : Infinity
   } catch {
     // Deno may lack the permission, and some file systems lack the call. A full disk then shows as a failed commit.
     return Infinity

@@ -154,7 +154,7 @@ describe("while the store is full", () => {
     await publisher.receive("puback", { reasonCode: 0x97 })
     // An alarm, and no reason to be restarted.
     const status = nodeStatus(broker.broker)
-    expect([status.health.ok, status.store.failure]).toEqual([true, "no space left"])
+    expect([status.health.ok, status.store.failure]).toEqual([false, "no space left"])
     full = false
     // The CONNACK of a durable session waits for the batch that had failed.
     const { journal } = broker.broker.services

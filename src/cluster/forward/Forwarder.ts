@@ -80,7 +80,7 @@ export interface ForwarderOptions {
 }
 
 const ignore = (): void => {}
-const unknownStores: PeerStores = { down: new Set(), knows: () => false }
+const unknownStores: PeerStores = { down: new Set(), full: new Map(), knows: () => false }
 const noNames: NodeNames = { nameOf: () => "", numberOf: () => -1 }
 
 /** The largest number of positions that are kept for peers that are gone. Membership limits the number of streams. */

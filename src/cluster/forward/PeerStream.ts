@@ -438,12 +438,18 @@ export class PeerStream {
   get refusesDurable(): boolean {
     const isStuck = !this.ready || this.heldUpTo !== null || this.mustWait(this.entries[this.next])
     return (this.journal.failing !== null && isStuck) ||
+      (this.journal.isOverQuota && (!this.ready || this.heldUpTo !== null)) ||
       (this.owner.stores.down.has(this.peer) && this.outbox.isHalfFull)
   }
 
-  /** The members of a shared group may be clean, so their messages are refused only when the outbox needs it. */
+  /** The members of a shared group may be clean, so their messages are refused only when an outbox or a reserve needs it. */
   get refusesGroups(): boolean {
-    return this.refusesDurable && this.outbox.isNearlyFull
+    return (this.refusesDurable && (this.outbox.isNearlyFull || this.journal.isReserveLow)) ||
+      this.owner.stores.full.get(this.peer) === true
+  }
+
+  get isPeerFull(): boolean {
+    return this.owner.stores.full.has(this.peer)
   }
 
   // --- the outbox --------------------------------------------------------------------------------------------------

@@ -50,7 +50,7 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
       },
       take: (topic, message) => {
         this.incoming = message ?? deletion(topic, options.now())
-        const taken = retainer.store(this.incoming)
+        const taken = retainer.storeAccepted(this.incoming)
         this.incoming = undefined
         return taken
       },

@@ -594,10 +594,13 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return nodes.length > 0 || groups.length > 0
   }
 
-  cannotKeep({ topicName }: Message): boolean {
-    if (this.options.journal.failing === null && this.stores.down.size === 0) return false
+  cannotKeep({ payloadLength, retain, topicName }: Message): boolean {
+    const { options: { journal }, stores } = this
+    if (journal.failing === null && !journal.isOverQuota && stores.down.size + stores.full.size === 0) return false
+    const isDeletion = retain && payloadLength === 0
+    const refuses = ({ isPeerFull, refusesDurable }: PeerStream) => refusesDurable || (isPeerFull && !isDeletion)
     const { groups, levels, nodes } = this.routes.table.matchName(topicName)
-    return nodes.some((node, index) => levels[index] === RouteLevel.Durable && this.stream(node).refusesDurable) ||
+    return nodes.some((node, index) => levels[index] === RouteLevel.Durable && refuses(this.stream(node))) ||
       groups.some((group) => group.nodes.some(({ node }) => this.stream(node).refusesGroups))
   }
 

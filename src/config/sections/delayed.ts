@@ -6,13 +6,13 @@ export const delayed = section({
   isLive: true,
   explanation: `
     The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/topics.md).
-    The messages wait in memory and on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3
+    The messages wait on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3
     client is disconnected. The limits hold for each node, or for each of its workers.`,
   fields: {
     enabled: setting("enabled", trueOrFalse, true, "uniform")`
       false: topics that begin with $delayed/ are ordinary topics. Messages that wait already are still published.`,
     maxMessages: setting("max_messages", integer(1, 10_000_000), 200_000)`
-      Messages that may wait, {range}. Each takes about 1 KiB of memory beside its size.`,
+      Messages that may wait, {range}. Each takes about 0.5 KiB of memory beside its topic.`,
     maxBytes: setting("max_bytes", size("1KiB", "64GiB"), "128MiB")`
       The size of the messages that may wait, {range}.`,
     maxMessagesPerPublisher: setting("max_messages_per_publisher", integer(1, 10_000_000), 50_000)`

@@ -26,9 +26,9 @@ export const store = section({
       If the store cannot save changes (full disk, unreachable database), the broker tries again after this time,
       {range}. Until it succeeds, QoS 1 and 2 messages that must be stored are rejected.`,
     maxBytes: setting("max_size", size("0B", "1TiB"), "0B")`
-      For sqlite: the largest size of the database, {range}; "0B" = no limit but the disk. When it is reached, the
-      broker rejects messages that must be stored (0x97 Quota exceeded; MQTT 3 clients are disconnected) until clients
-      have received enough stored messages (store_quota_reached_total).`,
+      For sqlite: the largest size of the database of each worker, {range}; "0B" = no limit but the disk. Near the limit,
+      streams delete their oldest messages. At the limit, the broker rejects messages that must be stored (0x97 Quota
+      exceeded; MQTT 3 clients are disconnected) until clients have received enough stored ones (docs/disk-space.md).`,
     gatherMillis: setting("gather", duration("0s", "10m"), "0s")`
       Spares a memory card: retained messages with QoS 0 gather for this time, {range}, and only the last value of each
       topic is written. Other changes that nobody waits for gather too, for 10 s at most. A power cut or a crash loses

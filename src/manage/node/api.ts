@@ -31,10 +31,10 @@ export const Status = Schema.Struct({
   event_loop_lag_ms: Schema.Int,
   overload: Schema.Array(ReachedLimit),
   /**
-   * `failure` says why the store cannot write, and is empty if it can. `pending_bytes` wait to be written. Neither
-   * makes `health.ok` false, because a restart would not help.
+   * `failure` says why the store cannot write, and is empty if it can. `pending_bytes` wait to be written. While it is
+   * `full`, it refuses new messages. Nodes of earlier releases omit that field.
    */
-  store: Schema.Struct({ failure: Schema.String, pending_bytes: Schema.Finite }),
+  store: Schema.Struct({ failure: Schema.String, full: Schema.optional(Schema.Boolean), pending_bytes: Schema.Finite }),
   listeners: Schema.Array(ListenerStatus)
 })
 
@@ -124,6 +124,7 @@ export const combinedStatus = (all: All<Status>): Status => ({
   overload: all.flatMap(({ overload }) => overload),
   store: {
     failure: all.map(({ store }) => store.failure).find((failure) => failure !== "") ?? "",
+    full: all.some(({ store }) => store.full === true),
     pending_bytes: sum(all.map(({ store }) => store.pending_bytes))
   },
   listeners: combinedListeners([all[0].listeners, ...all.slice(1).map(({ listeners }) => listeners)])

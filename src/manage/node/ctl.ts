@@ -22,7 +22,7 @@ const statusLines = (status: Status): ReadonlyArray<string> => {
       ["retained", `${retained.messages} messages, ${bytesText(retained.bytes)}`],
       ["memory", `${bytesText(memory.resident_bytes)} of ${bytesText(memory.limit_bytes)}`],
       ["event loop", `${status.event_loop_lag_ms} ms late`],
-      ["store", store.failure === "" ? "ok" : `cannot write: ${store.failure}`],
+      ["store", store.failure === "" ? (store.full === true ? "full" : "ok") : `cannot write: ${store.failure}`],
       ["overload", overload.length === 0 ? "none" : "the node refuses new clients:"],
       ...overload.map(({ refused, setting, since }) => [
         "",

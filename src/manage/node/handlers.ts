@@ -45,15 +45,22 @@ export const nodeStatus = (node: ManagedNode): Status => {
     })),
     store: {
       failure: journal.failing?.message ?? "",
+      full: journal.isOverQuota,
       pending_bytes: journal.pendingBytes
     },
     listeners: listListeners(node)
   }
 }
 
-/** Returns the reasons why a load balancer or process supervisor should not count on this node. */
+const storeProblems = ({ services: { budget: { refusal }, journal } }: ManagedNode): ReadonlyArray<string> => {
+  if (journal.failing !== null) return ["the store cannot write"]
+  return refusal === undefined ? [] : [`the store refuses new messages, because ${refusal}`]
+}
+
+/** Returns the reasons why this node does not do all its work. */
 const healthProblems = (node: ManagedNode): ReadonlyArray<string> => [
   ...(node.isClosing ? ["the node is shutting down"] : []),
+  ...storeProblems(node),
   ...node.tree(0).children
     .filter(({ restart, status }) => restart === "permanent" && status !== "running")
     .map(({ name, status }) => `${name} is ${status}`)

@@ -3,15 +3,13 @@
 // log, rows of zeros whose deletion makes free pages, and a margin that new messages leave free. Part of the StoreFile.
 // Invariant: on a disk with much free space, nothing is written for it.
 import * as fs from "node:fs"
-import { freeBytesAt } from "../Space.ts"
+import { ownUser } from "../../platform/dataFiles.ts"
+import { freeBytesAt, reservePartOf, reserveParts } from "../Space.ts"
 import type { Opened } from "./GuardedDatabase.ts"
 import type { Statements } from "./Statements.ts"
 import { growWal, walBytes } from "./walSpace.ts"
 
 const roomyBytes = 1024 * 1024 * 1024
-const leastPartBytes = 256 * 1024
-/** For a longer write-ahead log, SQLite would have to enlarge its shared memory, which is a file too. */
-const mostPartBytes = 15 * 1024 * 1024
 const rowBytes = 64 * 1024
 /** These pages may exist only in the write-ahead log. So a store without a free page can still record a deletion. */
 const overdraftPages = 32
@@ -58,11 +56,10 @@ export class Reserve {
     const reachable = fs.statSync(file).size + this.freeBytes
     const wal = walBytes(file)
     if (this.freeBytes * stores < roomyBytes) {
-      const fitting = 2 ** Math.floor(Math.log2((reachable + wal) / 16))
-      this.partBytes = Math.max(this.partBytes, this.heldBytes, leastPartBytes, Math.min(fitting, mostPartBytes))
+      this.partBytes = Math.max(this.partBytes, this.heldBytes, reservePartOf(reachable + wal))
     }
     const { heldBytes, partBytes } = this
-    this.roomBytes = reachable - statements.usedBytes + heldBytes + Math.min(wal, partBytes) - 3 * partBytes
+    this.roomBytes = reachable - statements.usedBytes + heldBytes + Math.min(wal, partBytes) - reserveParts * partBytes
   }
 
   /**
@@ -71,7 +68,9 @@ export class Reserve {
    */
   limitGrowth(statements: Statements): void {
     if (this.partBytes === 0) return
-    const pages = Math.floor((fs.statSync(this.file).size + freeBytesAt(this.file)) / statements.pageBytes)
+    // ext4 keeps some blocks for root.
+    const free = freeBytesAt(this.file, ownUser() === 0 ? "bfree" : "bavail")
+    const pages = Math.floor((fs.statSync(this.file).size + free) / statements.pageBytes)
     statements.exec(`PRAGMA max_page_count = ${Math.min(pages + overdraftPages, mostPages)}`)
   }
 

@@ -18,7 +18,7 @@ import { requireNoRestore } from "./restoreMark.ts"
 import { ownerOnly } from "./ownerOnly.ts"
 import type { Statements } from "./Statements.ts"
 import { takeLock } from "./takeLock.ts"
-import { keepWal, reuseWal } from "./walSpace.ts"
+import { exclusiveMode, keepWal, lacksSharedMemory, reuseWal } from "./walSpace.ts"
 
 /**
  * A checkpoint is due when SQLite's write-ahead log has this many pages, which is 4 MiB. It is then overwritten, and that
@@ -37,7 +37,10 @@ export class StoreFile {
   private readonly options: OpenOptions
   private readonly notice: Notice
   private readonly lock: DatabaseSync
-  private readonly guard: GuardedDatabase
+  private readonly onLoss: (loss: Loss) => void
+  private guard: GuardedDatabase
+  /** True if the disk had no room for shared memory. Backups cannot open the database meanwhile. */
+  private isExclusive = false
   private readonly reserve: Reserve
   /** The LogStore reads them. A fold copies the tail, so the tail has to fit into the reserve. */
   private readonly limits: LogLimits & { tailBytes: number }
@@ -52,6 +55,7 @@ export class StoreFile {
   constructor(options: OpenOptions, notice: Notice, onLoss: (loss: Loss) => void = () => {}) {
     this.options = options
     this.notice = notice
+    this.onLoss = onLoss
     this.limits = { ...options.limits }
     this.space = { limitBytes: options.maxBytes, maxWriteBytes: Infinity, isReserveLow: false }
     this.lock = takeLock(options)
@@ -59,9 +63,8 @@ export class StoreFile {
       requireNoRestore(options)
       ownerOnly(options.file)
       this.reserve = new Reserve(options.file, options.storesOnDisk)
-      reuseWal(this.reserve.file)
-      this.guard = new GuardedDatabase({ ...options, limits: this.limits }, notice, onLoss)
-      this.guard.use(() => {})
+      this.guard = this.connect()
+      this.open()
     } catch (error) {
       this.lock.close()
       throw troubleOf(options.name, error)
@@ -106,14 +109,16 @@ export class StoreFile {
 
   /** Follows the free space, which other programs change too, and completes the reserve. */
   watchDisk(): void {
-    this.maintain((opened) => {
+    const watch = (opened: Opened) => {
       this.measure(opened)
       if (this.isNearLimit) this.foldAll(opened)
       while (this.reserve.grow(opened)) {
         this.checkpointNow(opened)
         this.measure(opened)
       }
-    }, false)
+    }
+    this.logFailure(() => this.guard.use(watch))
+    if (this.isExclusive && !this.reserve.isDiskFull) this.logFailure(() => this.reconnect())
   }
 
   read(request: Read): ReadAnswer {
@@ -154,12 +159,41 @@ export class StoreFile {
       const free = opened.statements.pragma("freelist_count")
       if (free <= 4 * vacuumPages && !this.reserve.isDiskFull) this.withRoom(opened, () => this.vacuum(opened, free))
     })
-    if (this.reserve.partBytes + this.reserve.heldBytes > 0) this.maintain(() => keepWal(this.reserve.file))
     try {
-      this.guard.close()
+      this.disconnect()
     } finally {
       this.lock.close()
     }
+  }
+
+  private connect(): GuardedDatabase {
+    reuseWal(this.reserve.file)
+    const guard = new GuardedDatabase({ ...this.options, limits: this.limits }, this.notice, this.onLoss)
+    this.isExclusive = lacksSharedMemory(this.reserve.file)
+    if (this.isExclusive) guard.database.exec(exclusiveMode)
+    return guard
+  }
+
+  private open(): void {
+    try {
+      this.guard.use(() => {})
+    } catch (error) {
+      // Another program may have taken the last space just now.
+      if (this.isExclusive || !lacksSharedMemory(this.reserve.file)) throw error
+      this.reconnect()
+    }
+  }
+
+  private reconnect(): void {
+    this.disconnect()
+    this.guard = this.connect()
+    this.open()
+  }
+
+  private disconnect(): void {
+    const { file, heldBytes, partBytes } = this.reserve
+    if (partBytes + heldBytes > 0) this.logFailure(() => keepWal(file))
+    this.guard.close()
   }
 
   /** Then each commit is folded at once. So the budget acts on a size without finished messages. */
@@ -261,10 +295,16 @@ export class StoreFile {
   }
 
   /** Runs work that can wait if it fails: the log keeps all changes, and the next commit tries again. */
-  private maintain(work: (opened: Opened) => void, endsFailure = true): void {
-    try {
+  private maintain(work: (opened: Opened) => void): void {
+    this.logFailure(() => {
       this.guard.use(work)
-      if (endsFailure) this.isMaintenanceFailing = false
+      this.isMaintenanceFailing = false
+    })
+  }
+
+  private logFailure(work: () => void): void {
+    try {
+      work()
     } catch (error) {
       if (this.isMaintenanceFailing) return
       this.isMaintenanceFailing = true

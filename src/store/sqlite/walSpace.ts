@@ -9,12 +9,19 @@ import { freeBytesAt } from "../Space.ts"
 /** It differs from zeros, which would look like damage. */
 const reusedHeader = new Uint8Array(32).fill(0x52)
 /** A start needs this space for SQLite's shared memory and for some small files. */
-export const startBytes = 64 * 1024
+const startBytes = 64 * 1024
 
 const walOf = (file: string): string => `${file}-wal`
 const keptWalOf = (file: string): string => `${file}.reserve`
 
 export const walBytes = (file: string): number => fs.statSync(walOf(file), { throwIfNoEntry: false })?.size ?? 0
+
+/** True if SQLite cannot create its shared memory. Only a connection with `exclusiveMode` works then. */
+export const lacksSharedMemory = (file: string): boolean =>
+  freeBytesAt(file) < startBytes && (fs.statSync(`${file}-shm`, { throwIfNoEntry: false })?.size ?? 0) < startBytes / 2
+
+/** It has to be the first statement of a connection that may write. No other connection is possible beside it. */
+export const exclusiveMode = "PRAGMA locking_mode = EXCLUSIVE"
 
 /** SQLite has no lock on its log. Closing a handle of the database itself would release its locks. */
 const changeFile = (file: string, change: (handle: number, size: number) => void): void => {

@@ -1,0 +1,40 @@
+// Finds limits that cannot fit into the store or onto its disk. `emqttd check` and the start show these warnings.
+import { Result } from "effect"
+import * as fs from "node:fs"
+import * as path from "node:path"
+import type { Settings } from "../../config/Settings.ts"
+import { bytesText } from "../../platform/bytesText.ts"
+import { freeBytesAt, highWatermarkOf, reservePartOf, reserveParts } from "../../store/Space.ts"
+import { possibleStores } from "../../store/workers/WorkerStore.ts"
+import { keepsNothing } from "../../store/workers/workerStores.ts"
+
+export const spaceWarnings = (settings: Settings): ReadonlyArray<string> => {
+  const { node, store: { engine, maxBytes }, streams } = settings
+  if (keepsNothing(settings) || node.worker > 1 || (maxBytes === 0 && streams.length === 0)) return []
+  if (engine === "postgres") return maxBytes === 0 ? [] : ["store.max_size has no effect with PostgreSQL"]
+  const stores = Math.max(1, node.workers)
+  const share = reachableBytes(settings) / stores
+  const diskBytes = Math.max(0, share - reserveParts * reservePartOf(share))
+  const historyBytes = stores * highWatermarkOf(Math.min(maxBytes || Infinity, diskBytes))
+  const wanted = streams.reduce((sum, stream) => sum + stream.maxBytes, 0)
+  const limit = maxBytes > 0 && maxBytes <= diskBytes ? "store.max_size" : "the disk"
+  return [
+    maxBytes > diskBytes &&
+    `store.max_size is ${bytesText(maxBytes)}, but the disk has room for ${bytesText(diskBytes)}` +
+      `${stores > 1 ? " for each worker" : ""}. The broker will refuse messages earlier`,
+    wanted > historyBytes &&
+    `the streams may keep ${bytesText(wanted)} (max_bytes), but ${limit} has room for ${bytesText(historyBytes)}. ` +
+      "They will delete their oldest messages earlier"
+  ].filter((warning) => warning !== false)
+}
+
+/** The free space, and what the stores have already. Infinity if this user may not see them. */
+const reachableBytes = (settings: Settings): number => {
+  let folder = path.resolve(settings.node.dataDir)
+  while (!fs.existsSync(folder) && folder !== path.dirname(folder)) folder = path.dirname(folder)
+  const files = possibleStores(settings).flatMap(({ file }) => [file, `${file}-wal`, `${file}.reserve`])
+  const taken = Result.try(() =>
+    files.reduce((sum, file) => sum + (fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0), 0)
+  )
+  return freeBytesAt(folder) + Result.getOrElse(taken, () => Infinity)
+}
