@@ -20,7 +20,7 @@ class Kept implements LocalRetainer {
   get(topic: string): Message | undefined {
     return this.messages.get(topic)
   }
-  store(message: Message): boolean {
+  storeAccepted(message: Message): boolean {
     this.replica?.taken(message)
     if (message.payloadLength === 0) this.messages.delete(message.topic)
     else this.messages.set(message.topic, message)
@@ -84,7 +84,7 @@ class Node {
   readonly flushJournal: () => void
 
   publish(topic: string, payload: string): void {
-    this.kept.store(Message.make({
+    this.kept.storeAccepted(Message.make({
       topic,
       payload: Buffer.from(payload),
       qos: 1,

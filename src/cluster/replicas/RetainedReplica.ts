@@ -15,7 +15,7 @@ export const retainedStampKind = "cluster_retained"
 export interface LocalRetainer {
   get(topic: string): Message | undefined
   /** Returns false if it cannot retain messages now. */
-  store(message: Message): boolean
+  storeAccepted(message: Message): boolean
 }
 
 export type RetainedReplicaOptions =

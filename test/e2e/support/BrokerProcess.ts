@@ -22,7 +22,7 @@ export class BrokerProcess {
   private errors = ""
   private looks: () => void = () => {}
 
-  private constructor(port: number, folder: string, args: ReadonlyArray<string> | undefined) {
+  private constructor(port: number, folder: string, args: ReadonlyArray<string> | undefined, environment = {}) {
     this.port = port
     this.folder = folder
     if (args === undefined) {
@@ -31,6 +31,7 @@ export class BrokerProcess {
     }
     const child = spawn(brokerProgram.command, [...brokerProgram.args, ...args], {
       cwd: folder,
+      env: { ...process.env, ...environment },
       stdio: ["ignore", "pipe", "pipe"]
     })
     this.child = child
@@ -50,18 +51,21 @@ export class BrokerProcess {
     return new BrokerProcess(0, fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-e2e-")), args)
   }
 
-  static async start(settings: string = ""): Promise<BrokerProcess> {
+  static async start(
+    settings: string = "",
+    { data, environment }: { readonly data?: string; readonly environment?: NodeJS.ProcessEnv } = {}
+  ): Promise<BrokerProcess> {
     const given = process.env["E2E_PORT"]
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-e2e-"))
     if (given !== undefined) return new BrokerProcess(Number(given), folder, undefined)
     const port = await freePort()
-    const args = ["--host", "127.0.0.1", "--port", String(port), "--data", path.join(folder, "data")]
+    const args = ["--host", "127.0.0.1", "--port", String(port), "--data", data ?? path.join(folder, "data")]
     if (settings !== "") {
       const file = path.join(folder, "emqttd.toml")
       fs.writeFileSync(file, settings)
       args.push("--config", file)
     }
-    const broker = new BrokerProcess(port, folder, args)
+    const broker = new BrokerProcess(port, folder, args, environment)
     let end: Ended | undefined
     void broker.ended.then((ended) => (end = ended), () => (end = { code: null, signal: null }))
     const deadline = Date.now() + 100_000
