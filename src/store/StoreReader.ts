@@ -2,6 +2,7 @@
 // and perhaps newer changes.
 import type { Effect, Scope } from "effect"
 import type { Engine, StoreFailure } from "./Engine.ts"
+import type { Loss } from "./Loss.ts"
 
 export interface StoreReader extends
   Pick<
@@ -17,6 +18,8 @@ export interface StoreReader extends
   > {
   /** Rows with a wrong checksum found so far, by table and key. They are not changed. */
   readonly damaged: ReadonlySet<string>
+  /** What these rows cost. The store has no records of these losses yet, so a copy of it has to add them. */
+  readonly newLosses: ReadonlyArray<Loss>
   /** Faults that the engine itself finds in its file, one line each. */
   readonly faults: Effect.Effect<ReadonlyArray<string>, StoreFailure>
 }

@@ -11,7 +11,7 @@ import type { LogRecord } from "./LogRecord.ts"
 import type { Delivery, PendingQueue } from "./PendingQueue.ts"
 import { addTo, countUser, headsAtOnce, type Queues } from "./Queues.ts"
 import { Recount } from "./Recount.ts"
-import type { Chunk, ChunkHead, QueueRange, Step, Tables, Writes } from "./Tables.ts"
+import type { Chunk, ChunkHead, FoldedTables, QueueRange, Step, Writes } from "./Tables.ts"
 import { PendingSession, type Tail } from "./Tail.ts"
 
 /** The work for one row of a table counts like this many bytes. */
@@ -76,7 +76,7 @@ interface Pass extends QueueRange {
 }
 
 export class Fold<Wait> {
-  private readonly tables: Tables<Wait>
+  private readonly tables: FoldedTables<Wait>
   private readonly queues: Queues<Wait>
   private readonly tail: Tail
   private readonly limits: LogLimits
@@ -93,7 +93,7 @@ export class Fold<Wait> {
    * `through` is the last row of the log that the tail has. `queues` gives the shared messages that neither the tail
    * nor `tables` have, which happens only in a migration.
    */
-  constructor(tables: Tables<Wait>, queues: Queues<Wait>, tail: Tail, limits: LogLimits, through: number) {
+  constructor(tables: FoldedTables<Wait>, queues: Queues<Wait>, tail: Tail, limits: LogLimits, through: number) {
     this.tables = tables
     this.queues = queues
     this.tail = tail

@@ -5,14 +5,17 @@
 // Invariant: the log never has much more than twice `tailBytes`. So memory and the replay at a start are bounded.
 import { invariant } from "../../otp/invariant.ts"
 import type { PageWanted, StoredHighest, StoreStats } from "../Engine.ts"
+import { lossKind } from "../Loss.ts"
 import { Fold } from "./Fold.ts"
 import { defaultLimits, type LogLimits } from "./limits.ts"
 import { recordsIn, seal } from "./checksums.ts"
+import type { Losses } from "./Losses.ts"
+import { lostInLog } from "./lostInLog.ts"
 import { Queues } from "./Queues.ts"
 import { joinBodies, readNamedRows, readSessions, sessionPage } from "./readRows.ts"
 import { compareText } from "./SortedMap.ts"
 import { splitBatch } from "./splitBatch.ts"
-import { type KeyedRow, lastSequence, type OnDamage, type Step, type Tables } from "./Tables.ts"
+import { type KeyedRow, lastSequence, type Step, type Tables, type Writes } from "./Tables.ts"
 import { Tail } from "./Tail.ts"
 
 /** Memory for a row of the log and for each of its records, beside their bytes. */
@@ -35,6 +38,7 @@ export type Read =
 export type ReadAnswer = Uint8Array<ArrayBuffer> | number | ReadonlyArray<string> | StoreStats
 
 export class LogStore<Wait> {
+  readonly losses: Losses
   private readonly tables: Tables<Wait>
   private readonly limits: LogLimits
   private readonly tail: Tail
@@ -48,29 +52,32 @@ export class LogStore<Wait> {
   /** The running fold, and the part of `logBytes` that it will delete. */
   private running: { readonly fold: Fold<Wait>; readonly logBytes: number } | undefined
 
-  constructor(tables: Tables<Wait>, highest: StoredHighest, onDamage: OnDamage, limits = defaultLimits) {
+  constructor(tables: Tables<Wait>, highest: StoredHighest, losses: Losses, limits = defaultLimits) {
+    this.losses = losses
     this.tables = tables
     this.limits = limits
     this.tail = new Tail(highest)
-    this.queues = new Queues(tables.queues, this.tail, onDamage)
+    this.queues = new Queues(tables.queues, this.tail, losses.onDamage)
   }
 
   /** Replays the log. It writes nothing. */
-  static *open<Wait>(tables: Tables<Wait>, onDamage: OnDamage, limits?: LogLimits): Step<Wait, LogStore<Wait>> {
-    const store = new LogStore(tables, yield* tables.readHighest(), onDamage, limits)
+  static *open<Wait>(tables: Tables<Wait>, losses: Losses, limits?: LogLimits): Step<Wait, LogStore<Wait>> {
+    const store = new LogStore(tables, yield* tables.readHighest(), losses, limits)
     let isDamaged = false
     while (true) {
       const rows = yield* tables.readLog(store.lastRow, logRowsAtOnce)
       if (rows.length === 0) break
       for (const { body, key } of rows) {
         store.lastRow = key
-        store.apply(body, (bytes) => {
-          isDamaged = true
-          onDamage({ table: "log", key: [key], bytes })
-        })
+        const places: Array<Uint8Array> = []
+        store.apply(body, (bytes) => places.push(bytes))
+        if (places.length === 0) continue
+        isDamaged = true
+        losses.onDamage({ table: "log", key: [key], bytes: Buffer.concat(places), lost: places.flatMap(lostInLog) })
       }
     }
     if (isDamaged) yield* store.dropOrphans()
+    yield* store.reportLosses()
     return store
   }
 
@@ -127,7 +134,13 @@ export class LogStore<Wait> {
   *foldStep(mostWork = Infinity): Step<Wait, boolean> {
     const tail = this.catchUp()
     const { fold, logBytes } = this.running ??= {
-      fold: new Fold(this.tables, this.queues, tail, this.limits, this.lastRow),
+      fold: new Fold(
+        { queues: this.tables.queues, write: (writes) => this.write(writes) },
+        this.queues,
+        tail,
+        this.limits,
+        this.lastRow
+      ),
       logBytes: this.logBytes
     }
     if (!(yield* fold.step(Math.min(this.workDue, mostWork)))) return false
@@ -148,13 +161,33 @@ export class LogStore<Wait> {
     yield* this.foldAll()
   }
 
+  /** Each write also removes the damaged rows that were found so far, and stores their losses. */
+  *write(writes?: Writes): Step<Wait> {
+    yield* this.reportLosses()
+    yield* this.losses.write(this.tables, writes)
+  }
+
+  /** Unless `losses.isSaved` afterwards, an engine calls `write`. If that fails, the next fold stores them. */
+  *read(request: Read): Step<Wait, ReadAnswer> {
+    const response = yield* this.respond(request)
+    yield* this.reportLosses()
+    return response
+  }
+
+  private *reportLosses(): Step<Wait> {
+    if (!this.losses.hasUnreported) return
+    this.losses.report(yield* this.readRecords(lossKind, "", countedAtOnce))
+    for (const session of this.losses.sessions) this.dropQueue(session)
+    this.tail.frees = true
+  }
+
   /** Ends the deliveries of a session whose own row was damaged. */
-  dropQueue(session: number): void {
+  private dropQueue(session: number): void {
     this.catchUp().queueOf(session).finish(0, lastSequence)
     this.tail.frees = true
   }
 
-  *read(request: Read): Step<Wait, ReadAnswer> {
+  private *respond(request: Read): Step<Wait, ReadAnswer> {
     this.catchUp()
     switch (request._tag) {
       case "ReadSessions":

@@ -123,7 +123,8 @@ export class Queues<Wait> {
   recordsOf({ first, last, session }: ChunkHead, body: Uint8Array): ReadonlyArray<LogRecord> {
     const places: Array<readonly [bytes: Uint8Array, index: number]> = []
     const records = recordsIn(body, (bytes, index) => places.push([bytes, index]))
-    if (records.some(({ a }) => a !== session)) {
+    // A damaged pointer of the database may lead to intact records of another chunk.
+    if (records.some(({ a, b }, index) => a !== session || b > last || b <= (records[index - 1]?.b ?? first - 1))) {
       this.lose(session, first, last, body)
       return []
     }

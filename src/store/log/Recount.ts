@@ -2,7 +2,15 @@
 // would stay for ever. Part of a Fold, which runs it in steps after it has written its last chunk.
 // Invariant: a step that fails can be done again.
 import { countUser, type Queues } from "./Queues.ts"
-import { type ChunkHead, lastSequence, type QueueSums, ready, type Step, type Tables } from "./Tables.ts"
+import {
+  type ChunkHead,
+  type FoldedTables,
+  lastSequence,
+  noWrites,
+  type QueueSums,
+  ready,
+  type Step
+} from "./Tables.ts"
 
 const chunksAtOnce = 32
 const messagesAtOnce = 4_096
@@ -14,13 +22,13 @@ interface Uncounted {
 }
 
 export class Recount<Wait> {
-  private readonly tables: Tables<Wait>
+  private readonly tables: FoldedTables<Wait>
   private readonly queues: Queues<Wait>
   private readonly users = new Map<number, number>()
   private uncounted: Array<Uncounted> | undefined
   private correctedUpTo = 0
 
-  constructor(tables: Tables<Wait>, queues: Queues<Wait>) {
+  constructor(tables: FoldedTables<Wait>, queues: Queues<Wait>) {
     this.tables = tables
     this.queues = queues
   }
@@ -37,10 +45,7 @@ export class Recount<Wait> {
       return counted === users ? [] : { message, users: counted }
     })
     yield* this.tables.write({
-      rows: [],
-      removedChunks: [],
-      addedChunks: [],
-      addedMessages: [],
+      ...noWrites,
       changedMessages: wrong.filter(({ users }) => users > 0),
       removedMessages: wrong.filter(({ users }) => users === 0).map(({ message }) => message)
     })

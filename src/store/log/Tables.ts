@@ -1,6 +1,7 @@
 // The tables of a database, as the LogStore needs them. SQLite and PostgreSQL implement only this; all decisions are
 // made above it, once for both. docs/store.md describes the layout.
 import type { StoredHighest } from "../Engine.ts"
+import type { Loss } from "../Loss.ts"
 import type { LogRecord } from "./LogRecord.ts"
 
 /**
@@ -55,6 +56,8 @@ export interface MessageUsers {
 
 /** The changes of one transaction. Chunks are removed before others are added. */
 export interface Writes {
+  /** These rows are removed first. Chunks, shared messages and commits among them are left to the fold. */
+  readonly damaged?: ReadonlyArray<Damaged>
   /** Each list has records of one operation, for the tables other than the queue. Each row occurs once. */
   readonly rows: ReadonlyArray<readonly [operation: number, records: ReadonlyArray<LogRecord>]>
   readonly removedChunks: ReadonlyArray<ChunkHead>
@@ -64,6 +67,15 @@ export interface Writes {
   readonly removedMessages: ReadonlyArray<number>
   /** The tables now have all changes of the log up to this row. These rows are deleted. */
   readonly folded?: { readonly through: number; readonly highest: StoredHighest } | undefined
+}
+
+export const noWrites: Writes = {
+  rows: [],
+  removedChunks: [],
+  addedChunks: [],
+  addedMessages: [],
+  changedMessages: [],
+  removedMessages: []
 }
 
 /** A row of a table with its key. `body` is encoded as in records/rows.ts, and its checksum was right. */
@@ -114,16 +126,31 @@ export interface Tables<Wait> {
   readSize(): Step<Wait, number>
 }
 
+export type FoldedTables<Wait> = Pick<Tables<Wait>, "queues" | "write">
+
+export type Lost = Pick<Loss, "key" | "table">
+
 /** Bytes with a wrong checksum. The store goes on without them. `table` and `key` name them for the operator. */
 export interface Damaged {
   readonly table: string
   readonly key: ReadonlyArray<number | string>
   readonly bytes: Uint8Array
+  /** What is lost with them, if `table` and `key` do not say that for certain. */
+  readonly lost?: ReadonlyArray<Lost>
 }
 
 export type OnDamage = (damaged: Damaged) => void
 
 type Row = { readonly [column: string]: unknown }
+
+/** The tables whose damaged rows `write` removes. */
+export const keyColumns: ReadonlyMap<string, ReadonlyArray<string>> = new Map([
+  ["session", ["session"]],
+  ["subscription", ["session", "topic_filter"]],
+  ["awaiting_pubrel", ["session", "packet_identifier"]],
+  ["retained", ["topic"]],
+  ["record", ["kind", "key"]]
+])
 
 /** Both databases give these columns the same names. */
 export const sumsIn = (row: Row): QueueSums => ({

@@ -41,3 +41,23 @@ export const recordsIn = (
   if (intactUntil < bytes.length) onDamage?.(bytes.subarray(intactUntil), records.length)
   return records
 }
+
+/** Returns a copy. */
+export const withFlippedBit = (bytes: Uint8Array, bit: number): Uint8Array => {
+  const copy = new Uint8Array(bytes)
+  copy[bit >>> 3] = (copy[bit >>> 3] ?? 0) ^ (1 << (bit & 7))
+  return copy
+}
+
+const polynomial = 0xedb8_8320
+
+/** `bytes` end with their checksum. Returns their original if at most one flipped bit explains the `found` CRC-32. */
+export const flipBack = (bytes: Uint8Array, found = crc32(bytes)): Uint8Array | undefined => {
+  const syndrome = found ^ intactChecksum
+  if (syndrome === 0) return bytes
+  for (let bit = bytes.length * 8 - 1, effect = 1; bit >= 0; bit--) {
+    effect = (effect >>> 1) ^ (effect & 1 ? polynomial : 0)
+    if (effect === syndrome) return withFlippedBit(bytes, bit)
+  }
+  return undefined
+}

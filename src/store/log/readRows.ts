@@ -110,9 +110,10 @@ export function* readSessions<Wait>(
     after,
     limit
   )
-  if (rows.length === 0) return []
   const numbers = rows.map(({ key }) => key)
-  const stored = yield* tables.readSessionRows(numbers[0] ?? 0, numbers.at(-1) ?? 0)
+  // The pages leave no number out, so they also meet a row whose number is damaged.
+  const stored = yield* tables.readSessionRows(after + 1, numbers.at(-1) ?? Number.MAX_SAFE_INTEGER)
+  if (rows.length === 0) return []
   const subscriptions = Map.groupBy(stored.subscriptions, ({ session }) => session)
   const awaitingPubrel = Map.groupBy(stored.awaitingPubrel, ({ session }) => session)
   const sums = yield* queues.readSums(numbers)

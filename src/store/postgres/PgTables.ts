@@ -1,9 +1,10 @@
 // The tables of the LogStore in PostgreSQL. The caller says how statements and transactions run.
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
-import type { KeyedRow, Tables, Writes } from "../log/Tables.ts"
-import { RecordReader } from "../records/RecordReader.ts"
+import type { KeyedRow, Lost, OnDamage, Tables, Writes } from "../log/Tables.ts"
+import { readSession, readSubscription } from "../records/rows.ts"
 import { aroundUnreadable } from "./aroundUnreadable.ts"
+import { type Decode, decoded, lostWith, recordKey, removeDamaged, retainedTopic } from "./damagedRows.ts"
 import { leaseKind } from "./Lease.ts"
 import { oldQueueTables, type PgQueueTables, queueTables } from "./queueTables.ts"
 import { storeVersion } from "./schema.ts"
@@ -13,6 +14,7 @@ import { writeRows } from "./writeRows.ts"
 export interface PgStatements {
   readonly query: Query
   readonly isInTransaction: () => boolean
+  readonly onDamage: OnDamage
   /** Adds a row to the log. It is missing where the tables have no log, or are only read. */
   readonly append?: (row: number, batch: Uint8Array) => PgStep
   /** Ends the transaction after each `write`. It is missing where the caller makes one transaction of many writes. */
@@ -20,13 +22,6 @@ export interface PgStatements {
 }
 
 const numbered = (row: Row): KeyedRow<number> => ({ key: Number(row["name"]), body: bytesIn(row["body"]) })
-
-/** The body begins with the key, after `skipped` other texts. The key's column may differ from it (`recordKeyText`). */
-const named = (skipped: 0 | 1) => (row: Row): KeyedRow<string> => {
-  const from = new RecordReader(bytesIn(row["body"]))
-  if (skipped === 1) from.text()
-  return { key: from.text(), body: from.bytes }
-}
 
 export class PgTables implements Tables<PgStep<unknown>> {
   readonly queues: PgQueueTables
@@ -60,6 +55,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
   write(writes: Writes) {
     const { queues, schema, statements: { commit = Effect.void, query }, version } = this
     return Effect.gen(function* () {
+      for (const damaged of writes.damaged ?? []) yield* removeDamaged(query, schema, damaged)
       for (const [operation, records] of writes.rows) yield* writeRows(query, schema, operation, records)
       yield* queues.write(writes)
       if (writes.folded !== undefined) {
@@ -91,37 +87,60 @@ export class PgTables implements Tables<PgStep<unknown>> {
 
   readSessions(after: number, limit: number) {
     const select = `SELECT session::float8 AS name, body FROM ${this.schema}.session WHERE session > ${bigint(1)}`
-    return this.list(`${select} ORDER BY session LIMIT ${bigint(2)}`, [number(after), number(limit)], numbered)
+    return this.readIntact(
+      after,
+      (last) => this.statements.query(`${select} ORDER BY session LIMIT ${bigint(2)}`, number(last), number(limit)),
+      Number,
+      (session, row) => this.checked("session", [session], row, (from) => readSession(from, session).session)
+    )
   }
 
   readSessionRows(first: number, last: number) {
-    const rowsOf = <Key>(table: string, key: string, keyOf: (name: unknown) => Key) =>
-      this.list(
-        `SELECT session::float8, ${key} AS name, body FROM ${this.schema}.${table} ` +
-          `WHERE session BETWEEN ${bigint(1)} AND ${bigint(2)} ORDER BY 1, 2`,
-        [number(first), number(last)],
-        (row) => ({ session: Number(row["session"]), key: keyOf(row["name"]), body: bytesIn(row["body"]) })
+    const rowsOf = <Key extends number | string>(
+      table: string,
+      column: string,
+      keyOf: (name: unknown) => Key,
+      decode: Decode<unknown>
+    ) =>
+      Effect.map(
+        this.statements.query(
+          `SELECT session::float8, ${column} AS name, body FROM ${this.schema}.${table} ` +
+            `WHERE session BETWEEN ${bigint(1)} AND ${bigint(2)} ORDER BY 1, 2`,
+          number(first),
+          number(last)
+        ),
+        (rows) =>
+          rows.flatMap((row) => {
+            const [session, key] = [Number(row["session"]), keyOf(row["name"])]
+            const intact = this.checked(table, [session, key], row, decode)
+            return intact === undefined ? [] : { session, key, body: intact.body }
+          })
       )
     return Effect.all({
-      subscriptions: rowsOf("subscription", `topic_filter COLLATE "C"`, String),
-      awaitingPubrel: rowsOf("awaiting_pubrel", "packet_identifier", Number)
+      subscriptions: rowsOf("subscription", `topic_filter COLLATE "C"`, String, (from) => readSubscription(from, 0)),
+      awaitingPubrel: rowsOf("awaiting_pubrel", "packet_identifier", Number, (from) => from.float64())
     })
   }
 
   readRetained(after: string, limit: number) {
-    return this.list(
-      `SELECT body FROM ${this.schema}.retained WHERE ${this.ascending("topic")} LIMIT ${bigint(2)}`,
-      [PgTypes.text(after), number(limit)],
-      named(0)
+    const select = `SELECT topic AS name, body FROM ${this.schema}.retained WHERE ${this.ascending("topic")}`
+    return this.readIntact(
+      after,
+      (last) => this.statements.query(`${select} LIMIT ${bigint(2)}`, PgTypes.text(last), number(limit)),
+      String,
+      (topic, row) => this.checked("retained", [topic], row, retainedTopic(topic))
     )
   }
 
   readRecords(kind: string, after: string, limit: number) {
     if (this.version < 2) return Effect.succeed([])
-    return this.list(
-      `SELECT body FROM ${this.schema}.record WHERE kind = $3 AND ${this.ascending("key")} LIMIT ${bigint(2)}`,
-      [PgTypes.text(recordKeyText(after)), number(limit), PgTypes.text(kind)],
-      named(1)
+    const select = `SELECT key AS name, body FROM ${this.schema}.record WHERE kind = $3 AND ${this.ascending("key")}`
+    return this.readIntact(
+      recordKeyText(after),
+      (last) =>
+        this.statements.query(`${select} LIMIT ${bigint(2)}`, PgTypes.text(last), number(limit), PgTypes.text(kind)),
+      String,
+      (key, row) => this.checked("record", [kind, key], row, recordKey(kind, key))
     )
   }
 
@@ -151,6 +170,29 @@ export class PgTables implements Tables<PgStep<unknown>> {
     return ["UTF8", "SQL_ASCII", "LATIN1"].includes(this.encoding)
       ? `left(${column}, 600) >= left($1 COLLATE "C", 600) AND ${column} > $1 ORDER BY left(${column}, 600), ${column}`
       : `convert_to(${column}, 'UTF8') > convert_to($1, 'UTF8') ORDER BY convert_to(${column}, 'UTF8')`
+  }
+
+  private checked<Key>(table: string, columns: Lost["key"], row: Row, decode: Decode<Key>): KeyedRow<Key> | undefined {
+    const body = bytesIn(row["body"])
+    const key = decoded(body, decode)
+    if (key !== undefined) return { key, body }
+    this.statements.onDamage({ table, key: columns, bytes: body, lost: lostWith(table, columns, body) })
+    return undefined
+  }
+
+  /** If all selected rows are damaged, this selects the next ones, because an empty list would mean the end. */
+  private readIntact<Key>(
+    after: Key,
+    select: (after: Key) => PgStep<ReadonlyArray<Row>>,
+    keyOf: (name: unknown) => Key,
+    check: (key: Key, row: Row) => KeyedRow<Key> | undefined
+  ): PgStep<ReadonlyArray<KeyedRow<Key>>> {
+    return Effect.flatMap(select(after), (rows) => {
+      const intact = rows.map((row) => check(keyOf(row["name"]), row)).filter((row) => row !== undefined)
+      return intact.length > 0 || rows.length === 0
+        ? Effect.succeed(intact)
+        : this.readIntact(keyOf(rows.at(-1)?.["name"]), select, keyOf, check)
+    })
   }
 
   private list<A>(select: string, parameters: ReadonlyArray<PgTypes.Parameter>, itemOf: (row: Row) => A) {

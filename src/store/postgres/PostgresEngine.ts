@@ -16,9 +16,11 @@ import {
 } from "../Engine.ts"
 import type { LogLimits } from "../log/limits.ts"
 import { LogStore } from "../log/LogStore.ts"
+import { Losses, nameOf } from "../log/Losses.ts"
 import { packBatch } from "../log/packBatch.ts"
 import { PageReader } from "../log/PageReader.ts"
-import { type Damaged, lastSequence, type OnDamage } from "../log/Tables.ts"
+import { type Damaged, lastSequence } from "../log/Tables.ts"
+import { LossFeed } from "../Loss.ts"
 import type { OpenReader } from "../StoreReader.ts"
 import { parseAddress } from "./address.ts"
 import { beatSeconds, Lease, type MemberLease } from "./Lease.ts"
@@ -59,24 +61,39 @@ interface Parts {
   readonly access: PgAccess
   readonly tables: PgTables
   readonly store: LogStore<PgStep<unknown>>
-  readonly onDamage: OnDamage
+  readonly feed: LossFeed
   /** False for an adopted store of the format 2. */
   readonly hasLog: boolean
   /** False if the database's encoding lacks some characters. */
   readonly takesAllTexts: boolean
 }
 
+/** Reads go on if this fails. The next fold stores the losses, or reports its failure. */
+const saveLosses = ({ access, hasLog, name, store }: Parts): Effect.Effect<void> => {
+  const steps = [access.requireLease, runSteps(name, () => store.write()), hasLog ? Effect.void : access.commit]
+  return Effect.ignore(access.transaction(Effect.all(steps)))
+}
+
 class PostgresEngine extends PageReader implements Engine {
   readonly description: string
   readonly highest: StoredHighest
   readonly whenLost: Effect.Effect<never, StoreFailure>
+  readonly losses: LossFeed
   private readonly parts: Parts
   /** Commits and maintenance take turns. */
-  private readonly turn = Semaphore.makeUnsafe(1)
+  private readonly turn: Semaphore.Semaphore
 
   constructor(parts: Parts) {
     const { access, name, store } = parts
-    super((request) => access.reading(runSteps(name, () => store.read(request))))
+    const turn = Semaphore.makeUnsafe(1)
+    super((request) =>
+      Effect.tap(
+        access.reading(runSteps(name, () => store.read(request))),
+        () => store.losses.isSaved ? Effect.void : turn.withPermits(1)(saveLosses(parts))
+      )
+    )
+    this.turn = turn
+    this.losses = parts.feed
     this.description = `postgres ${name}`
     this.highest = store.highest
     this.whenLost = access.whenLost
@@ -138,9 +155,9 @@ class PostgresEngine extends PageReader implements Engine {
   }
 
   private commitWithoutLog(batch: Uint8Array): Effect.Effect<void, StoreFailure> {
-    const { access, name, onDamage, tables } = this.parts
+    const { access, name, store, tables } = this.parts
     const write = runSteps(name, function* () {
-      yield* (yield* LogStore.open(tables, onDamage)).writeDirectly(batch)
+      yield* (yield* LogStore.open(tables, store.losses)).writeDirectly(batch)
     })
     return access.transaction(Effect.all([access.requireLease, write, access.commit], { discard: true }))
   }
@@ -176,12 +193,15 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     yield* Effect.forkScoped(beating(writer, reader, lease))
 
     const access = new PgAccess({ writer, reader, lease, progress: new Progress(schema, name), durability })
-    const onDamage = ({ key, table }: Damaged) =>
+    const onFound = ({ key, table }: Damaged) =>
       log("error", `store ${name}: a row is damaged, and the broker continues without it`, {
         table,
         key: key.join(" ")
       })
-    if (found < storeVersion && !adopts) yield* migrate(access, address, log, onDamage)
+    const feed = new LossFeed()
+    const losses = new Losses(onFound, (loss) => feed.report(loss))
+    const { onDamage } = losses
+    if (found < storeVersion && !adopts) yield* migrate(access, address, log, losses)
     // From this first transaction on, the broker notices if the database goes back in time.
     yield* access.transaction(Effect.andThen(access.requireLease, access.commit))
     const hasLog = found === storeVersion || !adopts
@@ -189,11 +209,11 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const append = (row: number, batch: Uint8Array) => access.append(schema, row, batch)
     const encoding = yield* runSteps(name, () => encodingOf(query))
     const tables = hasLog
-      ? new PgTables({ query, isInTransaction, commit, append }, schema, storeVersion, encoding)
-      : new PgTables({ query, isInTransaction }, schema, found, encoding)
-    const store = yield* runSteps(name, () => LogStore.open(tables, onDamage, limits))
+      ? new PgTables({ query, isInTransaction, onDamage, commit, append }, schema, storeVersion, encoding)
+      : new PgTables({ query, isInTransaction, onDamage }, schema, found, encoding)
+    const store = yield* runSteps(name, () => LogStore.open(tables, losses, limits))
     const takesAllTexts = encoding === "UTF8" || encoding === "SQL_ASCII"
-    const engine = new PostgresEngine({ name, access, tables, store, onDamage, hasLog, takesAllTexts })
+    const engine = new PostgresEngine({ name, access, tables, store, feed, hasLog, takesAllTexts })
     // The sessions are read next, which is quicker without a tail. If a fold fails, maintenance reports it.
     if (!store.isEmpty) yield* Effect.ignore(Effect.repeat(engine.foldStep, { until: (isFinished) => isFinished }))
     return engine
@@ -239,17 +259,23 @@ export const openPostgresReader = (url: string, ca = "", snapshot = ""): OpenRea
     yield* Effect.addFinalizer(() => reader.drop())
     const version = yield* reader.use((connection) => versionOf(connection, schema, name))
     const damaged = new Set<string>()
-    const onDamage = ({ key, table }: Damaged) => void damaged.add(`${table} ${key.join(" ")}`)
+    const losses = new Losses((row) => damaged.add(nameOf(row)))
     // A statement that fails keeps the connection, because a new one would see a later state of the store.
     const query: Query = (...statement) =>
       Effect.flatten(reader.use((connection) => Effect.exit(queryOn(connection)(...statement))))
     const encoding = yield* runSteps(name, () => encodingOf(query))
-    const tables = new PgTables({ query, isInTransaction: () => true }, schema, version, encoding)
-    const store = yield* runSteps(name, () => LogStore.open(tables, onDamage))
+    const tables = new PgTables(
+      { query, isInTransaction: () => true, onDamage: losses.onDamage },
+      schema,
+      version,
+      encoding
+    )
+    const store = yield* runSteps(name, () => LogStore.open(tables, losses))
     return Object.assign(new PageReader((request) => runSteps(name, () => store.read(request))), {
       description: `postgres ${name}`,
       highest: store.highest,
       damaged,
+      newLosses: losses.unsaved,
       faults: Effect.succeed([])
     })
   })

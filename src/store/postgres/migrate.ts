@@ -6,7 +6,8 @@ import { Effect } from "effect"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import { migrateQueues } from "../log/format2.ts"
-import type { Damaged, OnDamage } from "../log/Tables.ts"
+import type { Losses } from "../log/Losses.ts"
+import type { Damaged } from "../log/Tables.ts"
 import type { PgAddress } from "./address.ts"
 import { type PgAccess, runSteps } from "./PgAccess.ts"
 import { PgTables } from "./PgTables.ts"
@@ -17,10 +18,15 @@ export const migrate = (
   access: PgAccess,
   { name, schema }: PgAddress,
   log: LogSink,
-  onDamage: OnDamage
+  losses: Losses
 ): Effect.Effect<void, StoreFailure> => {
   const { isInTransaction, query } = access
   const damaged: Array<Damaged> = []
+  const onDamage = (one: Damaged) => {
+    damaged.push(one)
+    losses.onDamage(one)
+  }
+  const tablesOf = (version: number) => new PgTables({ query, isInTransaction, onDamage }, schema, version)
   const fields = { store: name, from_version: 2, to_version: storeVersion }
   const ask = (question: string, table: string) =>
     Effect.map(
@@ -46,14 +52,12 @@ export const migrate = (
     for (const table of ["log", "queue", "shared_message"]) yield* query(`DELETE FROM ${schema}.${table}`)
     const messages = yield* runSteps(name, () =>
       migrateQueues({
-        from: new PgTables({ query, isInTransaction }, schema, 2).queues,
-        to: new PgTables({ query, isInTransaction }, schema, storeVersion),
-        onDamage: (one) => {
-          damaged.push(one)
-          onDamage(one)
-        },
+        from: tablesOf(2).queues,
+        to: tablesOf(storeVersion),
+        onDamage,
         onProgress: ({ done, total }) => log("info", "store: migrating", { ...fields, messages: done, of: total })
       }))
+    yield* runSteps(name, () => losses.write(tablesOf(storeVersion)))
     yield* removeOld("delivery", ["session", "sequence"])
     yield* removeOld("message", ["message"])
     yield* query(`UPDATE ${schema}.highest SET version = ${storeVersion}`)

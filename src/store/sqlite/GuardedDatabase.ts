@@ -3,14 +3,14 @@
 import type { DatabaseSync } from "node:sqlite"
 import { newDatabase } from "../../platform/sqlite.ts"
 import { LogStore } from "../log/LogStore.ts"
-import { type Damaged, runNow } from "../log/Tables.ts"
-import { type Loss, newLoss } from "../Loss.ts"
+import { Losses } from "../log/Losses.ts"
+import { runNow } from "../log/Tables.ts"
+import type { Loss } from "../Loss.ts"
 import { StoreTrouble, troubleOf } from "./failures.ts"
 import { migrate } from "./migrate.ts"
 import type { Notice, OpenOptions } from "./protocol.ts"
 import { salvage } from "./salvage.ts"
 import { prepareSchema, storeVersion } from "./schema.ts"
-import { setAside } from "./setAside.ts"
 import { SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
 
@@ -28,7 +28,6 @@ export class GuardedDatabase {
   private readonly onLoss: (loss: Loss) => void
   /** Undefined until the file has been read, and again after it was replaced because of damage. */
   private opened: Opened | undefined
-  private readonly damaged: Array<Damaged> = []
 
   /** The caller holds the lock of the file. */
   constructor(options: OpenOptions, notice: Notice, onLoss: (loss: Loss) => void) {
@@ -46,14 +45,13 @@ export class GuardedDatabase {
     const { notice, options } = this
     const version = prepareSchema(this.database, options.name, options.sync)
     const statements = new Statements(this.database)
-    const onDamage = (damaged: Damaged) => void this.damaged.push(damaged)
-    if (version < storeVersion) {
-      migrate(statements, version, options, { notice, onDamage, settle: () => this.settle(statements, undefined) })
-    }
-    const tables = new SqliteTables(statements, storeVersion, options.name, onDamage)
+    const message = `store ${options.name}: a damaged row was moved to the table "damaged"`
+    const losses = new Losses(({ key, table }) => notice("error", message, { table, key: key.join(" ") }), this.onLoss)
+    if (version < storeVersion) migrate(statements, version, options, { notice, losses })
+    const tables = new SqliteTables(statements, storeVersion, options.name, losses.onDamage)
     // The former process or the migration may have left a long write-ahead log.
     tables.pagesWritten = 1
-    return { statements, tables, store: runNow(LogStore.open(tables, onDamage, options.limits)) }
+    return { statements, tables, store: runNow(LogStore.open(tables, losses, options.limits)) }
   }
 
   /** Runs `work`. If the file is damaged, saves the readable rows into a new file and runs `work` again. */
@@ -64,7 +62,6 @@ export class GuardedDatabase {
       if (error instanceof StoreTrouble || troubleOf("", error).kind !== "damaged") throw error
     }
     this.opened = undefined
-    this.damaged.length = 0
     this.database.close()
     try {
       const { damaged, gaps, kept, rows } = salvage(this.options, new Date().toISOString().replaceAll(":", "-"))
@@ -83,18 +80,12 @@ export class GuardedDatabase {
   private settled<A>(work: (opened: Opened) => A): A {
     const opened = this.opened ??= this.open()
     const result = work(opened)
-    if (this.damaged.length > 0) this.settle(opened.statements, opened.store)
-    return result
-  }
-
-  private settle(statements: Statements, store: LogStore<never> | undefined): void {
-    const damaged = this.damaged.splice(0)
-    // The log names the rows even if the disk has no room for their copies.
-    for (const { key, table } of damaged) {
-      const message = `store ${this.options.name}: a damaged row was moved to the table "damaged"`
-      this.notice("error", message, { table, key: key.join(" ") })
-      this.onLoss(newLoss(table, key))
+    try {
+      if (!opened.store.losses.isSaved) runNow(opened.store.write())
+    } catch (error) {
+      // Reads go on while the disk is full. The next fold stores the losses, or reports its failure.
+      if (troubleOf("", error).kind === "damaged") throw error
     }
-    for (const session of setAside(statements, damaged)) store?.dropQueue(session)
+    return result
   }
 }

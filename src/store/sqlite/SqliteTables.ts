@@ -9,8 +9,10 @@ import { type KeyedRow, type OnDamage, type QueueTables, ready, type Tables, typ
 import { RecordReader } from "../records/RecordReader.ts"
 import { checksumOf, contentOf } from "./checksum.ts"
 import { StoreTrouble } from "./failures.ts"
+import { provenKey } from "./provenKey.ts"
 import { oldQueueTables, queueTables } from "./queueTables.ts"
 import { storeVersion } from "./schema.ts"
+import { setAside } from "./setAside.ts"
 import { bytesIn, type Row, type Statements } from "./Statements.ts"
 import { asBytes, wholeText } from "./wholeText.ts"
 
@@ -59,6 +61,7 @@ export class SqliteTables implements Tables<never> {
     const { statements } = this
     this.pagesWritten += pagesOfACommit + removedChunks.length + changedMessages.length / 8 + removedMessages.length / 8
     statements.transaction(() => {
+      for (const damaged of writes.damaged ?? []) setAside(statements, damaged)
       for (const [operation, records] of rows) this.writeRows(operation, records)
       for (const { first, session } of removedChunks) {
         statements.run("DELETE FROM queue WHERE session = ? AND first = ?", session, first)
@@ -212,7 +215,9 @@ export class SqliteTables implements Tables<never> {
   ): Uint8Array | undefined {
     const content = contentOf(a, b, row["body"])
     if (content !== undefined && isOfKey(new RecordReader(content))) return content
-    this.onDamage({ table, key, bytes: bytesIn(row["body"]) })
+    const bytes = bytesIn(row["body"])
+    const isIndexed = table === "record" || table === "retained"
+    this.onDamage({ table, key, bytes, lost: [{ table, key: provenKey(table, key, bytes) ?? (isIndexed ? key : []) }] })
     return undefined
   }
 

@@ -12,6 +12,12 @@ export class StoreTrouble extends Error {
   }
 }
 
+/** Damage to the structure of the file that SQLite has not noticed. A salvage removes it. */
+export class BrokenStructure extends Error {
+  /** SQLITE_CORRUPT */
+  readonly errcode = 11
+}
+
 type Trouble = readonly [kind: StoreFailureKind, reason: string]
 
 /** Primary result codes of SQLite. All other codes concern the change itself. */

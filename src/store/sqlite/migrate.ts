@@ -4,9 +4,11 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { migrateQueues } from "../log/format2.ts"
+import type { Losses } from "../log/Losses.ts"
 import { type OnDamage, runNow } from "../log/Tables.ts"
 import { StoreTrouble } from "./failures.ts"
 import type { Notice, OpenOptions } from "./protocol.ts"
+import { provenKey } from "./provenKey.ts"
 import { oldQueueTables } from "./queueTables.ts"
 import { namedTables, queueTables, storeVersion } from "./schema.ts"
 import { SqliteTables } from "./SqliteTables.ts"
@@ -48,17 +50,19 @@ const reportWrongKeys = (
   onDamage: OnDamage
 ): void => {
   for (const { body, ...keys } of statements.all(`SELECT ${key}, body FROM old_${table} WHERE NOT (${hasItsKey})`)) {
-    onDamage({ table, key: Object.values(keys).map(String), bytes: bytesIn(body) })
+    const [found, bytes] = [Object.values(keys).map(String), bytesIn(body)]
+    onDamage({ table, key: found, bytes, lost: [{ table, key: provenKey(table, found, bytes) ?? [] }] })
   }
 }
 
-/** `settle` sets the damaged rows aside, so that the same transaction keeps them. */
 export const migrate = (
   statements: Statements,
   from: number,
   options: OpenOptions,
-  { notice, onDamage, settle }: { readonly notice: Notice; readonly onDamage: OnDamage; readonly settle: () => void }
+  { losses, notice }: { readonly notice: Notice; readonly losses: Losses }
 ): void => {
+  const { onDamage } = losses
+  const to = new SqliteTables(statements, storeVersion, options.name, onDamage)
   requireRoom(statements, options)
   const began = performance.now()
   const fields = { store: options.name, from_version: from, to_version: storeVersion }
@@ -66,7 +70,7 @@ export const migrate = (
     statements.exec(queueTables)
     const count = runNow(migrateQueues({
       from: oldQueueTables(statements, onDamage),
-      to: new SqliteTables(statements, storeVersion, options.name, onDamage),
+      to,
       onDamage,
       onProgress: ({ done, total }) => notice("info", "store: migrating", { ...fields, messages: done, of: total })
     }))
@@ -75,7 +79,7 @@ export const migrate = (
     for (const { table } of named) statements.exec(`ALTER TABLE ${table} RENAME TO old_${table}`)
     statements.exec(namedTables)
     for (const one of named) reportWrongKeys(statements, one, onDamage)
-    settle()
+    runNow(losses.write(to))
     for (const { hasItsKey, key, table } of named) {
       statements.exec(`INSERT INTO ${table}(${key}, body) SELECT ${key}, body FROM old_${table} WHERE ${hasItsKey}`)
       statements.exec(`DROP TABLE old_${table}`)

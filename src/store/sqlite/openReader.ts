@@ -6,8 +6,9 @@ import { newDatabase } from "../../platform/sqlite.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import type { OpenReader } from "../StoreReader.ts"
 import { LogStore } from "../log/LogStore.ts"
+import { Losses, nameOf } from "../log/Losses.ts"
 import { PageReader } from "../log/PageReader.ts"
-import { type Damaged, runNow } from "../log/Tables.ts"
+import { runNow } from "../log/Tables.ts"
 import { troubleOf } from "./failures.ts"
 import { requireStore } from "./schema.ts"
 import { beginSnapshot, holdCommits } from "./snapshots.ts"
@@ -70,19 +71,20 @@ export const openSqliteReader = (file: string): OpenReader =>
 const readSnapshot = (database: DatabaseSync, file: string): OpenReader =>
   Effect.gen(function* () {
     const damaged = new Set<string>()
-    const onDamage = ({ key, table }: Damaged) => void damaged.add(`${table} ${key.join(" ")}`)
+    const losses = new Losses((row) => damaged.add(nameOf(row)))
     const { statements, store } = yield* attempt(file, () => {
       const version = requireStore(database, file)
       const statements = new Statements(database)
       return {
         statements,
-        store: runNow(LogStore.open(new SqliteTables(statements, version, file, onDamage), onDamage))
+        store: runNow(LogStore.open(new SqliteTables(statements, version, file, losses.onDamage), losses))
       }
     })
     return Object.assign(new PageReader((request) => attempt(file, () => runNow(store.read(request)))), {
       description: `sqlite ${file}`,
       highest: store.highest,
       damaged,
+      newLosses: losses.unsaved,
       faults: attempt(file, () =>
         statements.all(`PRAGMA integrity_check(${faultsAtMost})`)
           .map((row) => String(Object.values(row)[0]))

@@ -1,0 +1,95 @@
+// Turns the damage that reads and folds find into losses, reports them and stores them. Part of the LogStore.
+// Invariant: each write to the tables also stores the losses so far. So no evidence is removed without its loss.
+import { noChanges } from "../Engine.ts"
+import { type Loss, lossKind, newLoss, readLoss, writeLoss } from "../Loss.ts"
+import { RecordReader } from "../records/RecordReader.ts"
+import { readRecord } from "../records/rows.ts"
+import { recordsIn } from "./checksums.ts"
+import { Operation } from "./LogRecord.ts"
+import { packBatch } from "./packBatch.ts"
+import { type Damaged, type KeyedRow, type Lost, noWrites, type Step, type Tables, type Writes } from "./Tables.ts"
+
+/** If this many losses share the beginning of their key, further ones get only that beginning. */
+const mostAlike = 32
+
+export const anything: Lost = { table: "log", key: [] }
+
+const covers = (wide: Lost, { key, table }: Lost): boolean =>
+  wide.table === table && wide.key.every((part, index) => part === key[index])
+
+/** Returns the loss that stands for `lost`, and adds it to `known` if it is new. */
+export const mergeLoss = (known: Array<Loss>, lost: Lost): Loss => {
+  const { key, table } = lost
+  if (table === "record" && key[0] === lossKind) return mergeLoss(known, anything)
+  const covering = known.find((loss) => covers(loss, lost))
+  if (covering !== undefined) return covering
+  const countAlike = (length: number) =>
+    known.filter((loss) => covers({ table, key: key.slice(0, length) }, loss)).length
+  // A record keeps its kind, because a loss of any kind locks clients out.
+  let length = table === "record" ? 1 : 0
+  while (length < key.length && countAlike(length) < mostAlike * (key.length - length)) length++
+  const loss = newLoss(table, key.slice(0, length))
+  known.push(loss)
+  return loss
+}
+
+export const lossRows = (losses: ReadonlyArray<Loss>): Writes["rows"] => {
+  const [, ...records] = recordsIn(packBatch({ ...noChanges, records: losses.map(writeLoss) }, 0))
+  return records.length === 0 ? [] : [[Operation.PutRecord, records]]
+}
+
+export const nameOf = ({ key, table }: Lost): string => [table, ...key].join(" ")
+
+export class Losses {
+  /** The losses that the tables do not have yet. A reader never stores them. */
+  readonly unsaved: Array<Loss> = []
+  /** By name. Each read finds a damaged row again until a write has removed it. */
+  private readonly damaged = new Map<string, Damaged>()
+  private readonly unreported: Array<Lost> = []
+  private readonly onFound: (damaged: Damaged) => void
+  private readonly onLoss: (loss: Loss) => void
+
+  constructor(onFound: (damaged: Damaged) => void, onLoss: (loss: Loss) => void = () => {}) {
+    this.onFound = onFound
+    this.onLoss = onLoss
+  }
+
+  readonly onDamage = (damaged: Damaged): void => {
+    if (this.damaged.has(nameOf(damaged))) return
+    this.damaged.set(nameOf(damaged), damaged)
+    for (const lost of damaged.lost ?? [damaged]) this.unreported.push(lost)
+    this.onFound(damaged)
+  }
+
+  get isSaved(): boolean {
+    return this.damaged.size === 0
+  }
+
+  get hasUnreported(): boolean {
+    return this.unreported.length > 0
+  }
+
+  /** The sessions whose own row the next write removes. */
+  get sessions(): ReadonlyArray<number> {
+    return [...this.damaged.values()].flatMap(({ key, table }) => table === "session" ? Number(key[0]) : [])
+  }
+
+  /** `stored` has the records of `lossKind`. A loss that covers new damage is reported again, with the same id. */
+  report(stored: ReadonlyArray<KeyedRow<string>>): void {
+    const known = [...stored.map(({ body }) => readLoss(readRecord(new RecordReader(body)))), ...this.unsaved]
+    const before = known.length
+    const losses = new Set(this.unreported.splice(0).map((lost) => mergeLoss(known, lost)))
+    this.unsaved.push(...known.slice(before))
+    for (const loss of losses) this.onLoss(loss)
+  }
+
+  /** One transaction removes the damaged rows, stores their losses and does `writes`. */
+  *write<Wait>(tables: Tables<Wait>, writes = noWrites): Step<Wait> {
+    if (this.isSaved) return yield* tables.write(writes)
+    this.report([])
+    const rows = [...lossRows(this.unsaved), ...writes.rows]
+    yield* tables.write({ ...writes, damaged: [...this.damaged.values()], rows })
+    this.damaged.clear()
+    this.unsaved.length = 0
+  }
+}
