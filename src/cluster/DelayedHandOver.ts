@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
-import { DelayedMessage } from "../publish/delayed/DelayedMessage.ts"
+import { decodeDelayed, type DelayedMessage } from "../publish/delayed/DelayedMessage.ts"
 import type { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
 import type { Journal } from "../store/Journal.ts"
 import { whenCommitted } from "../store/whenCommitted.ts"
@@ -44,8 +44,7 @@ interface Parcel {
   sentAt: number
 }
 
-const parcelBytes = 256 * 1024
-const parcelMessages = 500
+const parcelSize = { messages: 500, bytes: 256 * 1024 }
 /** A parcel without an answer is sent again after the first time, and taken back after the second one, in ms. */
 const repeatMillis = 2_000
 const patienceMillis = 60_000
@@ -112,14 +111,8 @@ export class DelayedHandOver implements BusPart {
     const { delayed, journal, now, post } = this.options
     const heir = this.candidates?.().find((name) => this.takers.has(name))
     if (heir === undefined || delayed.first === undefined) return undefined
-    const messages: Array<DelayedMessage> = []
-    let room = parcelBytes
-    for (let next: DelayedMessage | undefined = delayed.first; next !== undefined; next = delayed.first) {
-      room -= next.bytes
-      if (messages.length === parcelMessages || (room < 0 && messages.length > 0)) break
-      messages.push(next)
-      this.setAside(next)
-    }
+    const messages = delayed.next(parcelSize)
+    for (const message of messages) this.setAside(message)
     const id = randomUUID()
     const batch = journal.putRecord(promiseKind, heir, Buffer.from([id, ...messages.map((one) => one.id)].join(" ")))
     whenCommitted(journal, batch, () => post(() => this.tick()))
@@ -132,9 +125,13 @@ export class DelayedHandOver implements BusPart {
   }
 
   private send(parcel: Parcel): void {
-    const { bus, delayed, now } = this.options
+    const { bus, delayed, now, post } = this.options
     const writer = new BodyWriter().text(parcel.id).float64(now())
-    for (const message of parcel.messages) if (delayed.has(message)) writer.text(message.id).data(message.toRecord())
+    const messages = parcel.messages.filter((message) => delayed.has(message))
+    for (const { id, record } of messages) {
+      if (record === undefined) return delayed.load(messages, () => post(() => this.tick()))
+      writer.text(id).data(record)
+    }
     if (bus.send(parcel.heir, FrameKind.DelayedParcel, writer.written())) parcel.sentAt = now()
   }
 
@@ -177,6 +174,6 @@ export class DelayedHandOver implements BusPart {
     const sentAt = reader.float64()
     const shift = this.shifts.get(sender) ?? now() - sentAt
     this.shifts.set(sender, shift)
-    while (!reader.atEnd) delayed.inherit(DelayedMessage.read(reader.text(), reader.data(), topics, shift))
+    while (!reader.atEnd) delayed.inherit(reader.text(), decodeDelayed(reader.data(), topics, shift))
   }
 }

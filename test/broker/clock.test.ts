@@ -54,6 +54,21 @@ describe("the system's clock is set", () => {
     assert.isTrue(awake.connack.sessionPresent)
   })
 
+  it.each([3 * hour, -240 * hour, -400_000 * hour])(
+    "by %i ms just before a stop: the next starts end no session",
+    async (step) => {
+      broker = await new DurableBroker().start()
+      await (await broker.durable(5, "asleep")).disconnect()
+      await broker.restart()
+      const { now } = Date
+      for (const error of [step, step, 0]) {
+        vi.spyOn(Date, "now").mockImplementation(() => now() + error)
+        await broker.restart()
+        assert.isDefined(broker.broker.sessions.get("asleep"))
+      }
+    }
+  )
+
   it("back: [MQTT-3.1.2-24] a silent client is still noticed", async () => {
     broker = await new DurableBroker().start()
     const silent = await broker.connect(4, { clientId: "silent", keepalive: 1 })

@@ -44,6 +44,7 @@ describe("delayed messages", () => {
     const packet = { cmd: "publish", payload: "", qos: 0, dup: false, retain: false } as const
     source.send(...topics.map((topic) => ({ ...packet, topic: `$delayed/600/${topic}` })))
     await source.ping()
+    await until("only the store has the records", () => a.broker.services.delayed.first?.record === undefined)
     await Effect.runPromise(leave(a))
     assert.deepStrictEqual([waiting(a), waiting(b)], [0, 1_201])
     await reader.expectNothing()

@@ -1,11 +1,13 @@
 // `$delayed/SECONDS/TOPIC` on one node: the time, the guards, the store, the limits, and what operators can do.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
+import { vi } from "vitest"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { Ranking } from "../../src/platform/Ranking.ts"
 import { isDueBefore } from "../../src/publish/delayed/DelayedMessage.ts"
 import { splitDelay } from "../../src/publish/delayed/splitDelay.ts"
+import { awaitBatch } from "../../src/store/awaitBatch.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { TestServer } from "../access/http/TestServer.ts"
@@ -266,6 +268,26 @@ describe.concurrent("a delayed message", () => {
       assert.strictEqual((await call("DELETE", delayed[1].id)).status, 204)
       assert.strictEqual((await call("DELETE", delayed[1].id)).status, 404)
       assert.isEmpty(await Effect.runPromise(at.broker.engine?.readRecords("delayed", "", 1) ?? Effect.die("no store")))
+    }))
+
+  it("waits without its payload in memory, outlasts a failed read, and is dropped alone if its record is lost", () =>
+    usingBroker({}, async (at) => {
+      const { counters, engine, services: { delayed, journal } } = at.broker
+      assert(engine !== undefined)
+      const [reader, source] = [await at.connect(5), await at.connect(5)]
+      await reader.subscribe("#")
+      const payloads = ["first", "", "x".repeat(100_000), "lost", "last"]
+      for (const [n, payload] of payloads.entries()) await answerTo(source, `$delayed/${600 - n}/${n}`, payload)
+      const all = [...delayed.values()]
+      await eventually("memory has no record", () => all.every(({ record }) => record === undefined))
+      assert.deepInclude((await adminCall(at, "GET", `/api/v1/delayed/${all[0]?.id}`)).body, { payload: "first" })
+      await Effect.runPromise(awaitBatch(journal, journal.deleteRecord("delayed", all[3]!.id)))
+      vi.spyOn(engine, "readRecords").mockReturnValueOnce(Effect.fail(storeFailure("unreachable", "no connection")))
+      passTime(at.broker, 600)
+      for (const n of [4, 2, 1, 0]) await reader.receive("publish", { topic: `${n}`, payload: payloads[n] })
+      assert.match(logged(at, "store: delayed messages cannot be read"), /no connection/)
+      assert.match(logged(at, "delayed message dropped"), /the store has lost it/)
+      assert.strictEqual(counters.delayed_dropped_total, 1)
     }))
 
   it("survives a crash right after its PUBREC, and arrives once with QoS 2", async () => {

@@ -61,7 +61,7 @@ export const DelayedApi = group("delayed", {
       `The next one that is due comes first by default. filter is a topic filter. The name of a message is its topic. ${paging}`,
     combining: mergedPages
   }),
-  endpoint(HttpApiEndpoint.get("show", "/:id", { params, success: ShownDelayed, error: NotFound }), {
+  endpoint(HttpApiEndpoint.get("show", "/:id", { params, success: ShownDelayed, error: [NotFound, Refused] }), {
     summary: "Show a delayed message",
     description: "Answers with the payload as text, or in base64 if it is not valid UTF-8.",
     showsPayloads: true,

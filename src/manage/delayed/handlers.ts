@@ -22,18 +22,22 @@ export const handlers: Handlers<typeof DelayedApi> = (node) => {
       return yield* answerPage(node, "delayed", query, () => ({
         entries: atMost(delayed.size, delayed.values()),
         nameOf: ({ id }) => id,
-        searchedOf: ({ message }) => message.topic,
-        keyOf: (one) => query.sort === "topic" ? one.message.topic : systemTime(node, one.dueAt),
+        searchedOf: ({ topic }) => topic,
+        keyOf: (one) => query.sort === "topic" ? one.topic : systemTime(node, one.dueAt),
         matches,
         rowOf: (one) => rowOf(node, one)
       }))
     }),
-    show: ({ params: { id } }) =>
-      Effect.map(find(id), (one) => ({ ...rowOf(node, one), ...shownPayload(one.message.payload) })),
+    show: Effect.fnUntraced(function* ({ params: { id } }) {
+      const found = yield* find(id)
+      const content = yield* Effect.mapError(delayed.read(found), ({ message }) => new Refused({ message }))
+      const { message } = yield* orNotFound(content, `the store does not have the delayed message ${id}`)
+      return { ...rowOf(node, found), ...shownPayload(message.payload) }
+    }),
     cancel: Effect.fnUntraced(function* ({ params: { id } }) {
       const found = yield* find(id)
       if (!delayed.cancel(found)) return yield* new Refused({ message: "the message is on its way to another node" })
-      yield* logChange(node, "delayed message cancelled", { id, topic: found.message.topic })
+      yield* logChange(node, "delayed message cancelled", { id, topic: found.topic })
       yield* awaitDisk(node)
     }),
     cancelAll: Effect.fnUntraced(function* ({ query }) {
@@ -55,10 +59,10 @@ type Matcher = (one: DelayedMessage) => boolean
 const matcherOf = ({ filter, publisher, user_name }: DelayedFilter): Effect.Effect<Matcher, Invalid> =>
   filter !== undefined && !validateTopicFilter(filter)
     ? new Invalid({ message: `filter: expected a topic filter, not ${JSON.stringify(filter)}` })
-    : Effect.succeed(({ message, userName }) =>
+    : Effect.succeed((message) =>
       (filter === undefined || matchesName(filter, message.topic)) &&
       (publisher === undefined || publisher === shownId(message.publisher)) &&
-      (user_name === undefined || user_name === userName)
+      (user_name === undefined || user_name === message.userName)
     )
 
 /** The costs of one step (otp/inSlices.ts). */
@@ -77,14 +81,14 @@ function* cancelling({ services: { delayed } }: ManagedNode, matches: Matcher): 
 
 const systemTime = ({ services }: ManagedNode, at: number): number => services.scheduler.clock.toSystemTime(at)
 
-const rowOf = (node: ManagedNode, { dueAt, id, message, userName }: DelayedMessage): ListedDelayed => ({
-  id,
+const rowOf = (node: ManagedNode, message: DelayedMessage): ListedDelayed => ({
+  id: message.id,
   topic: message.topic,
   qos: message.qos,
   retain: message.retain,
   payload_bytes: message.payloadLength,
   publisher: shownId(message.publisher),
-  user_name: userName ?? null,
+  user_name: message.userName ?? null,
   received_at: systemTime(node, message.receivedAt),
-  due_at: systemTime(node, dueAt)
+  due_at: systemTime(node, message.dueAt)
 })

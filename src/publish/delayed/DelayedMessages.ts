@@ -1,9 +1,10 @@
-// The messages of this node that wait for their time, in memory and in the store. Plain state: publishers add to it, and
-// DelayedPublisher.ts takes the messages that are due. Operators cancel them, and a node that leaves hands them over.
+// The messages of this node that wait for their time. Memory has an index of all, and the records of those that are due
+// next or not committed yet. Publishers add messages, and DelayedPublisher.ts takes those that are due. Operators cancel
+// them, and a node that leaves hands them over.
 // Invariants: a message and its record come and go in the same turn. The limits refuse only new messages, never those
 // that were acknowledged before, here or on another node.
 import { randomInt } from "node:crypto"
-import type { Effect } from "effect"
+import { Cause, Effect } from "effect"
 import { nobodyKnown } from "../../access/rules/Rule.ts"
 import type { DelayedSettings } from "../../config/sections/delayed.ts"
 import { shownId } from "../../config/sessionIds.ts"
@@ -20,7 +21,15 @@ import type { Journal } from "../../store/Journal.ts"
 import { type PublishResult, refusedWith, unstorable } from "../publish.ts"
 import type { Source } from "../Source.ts"
 import { subjectText } from "../storedSubject.ts"
-import { delayedKind, DelayedMessage, isDueBefore } from "./DelayedMessage.ts"
+import {
+  decodeDelayed,
+  type DelayedContent,
+  delayedKind,
+  DelayedMessage,
+  encodeDelayed,
+  isDueBefore
+} from "./DelayedMessage.ts"
+import { readDelayedRecords } from "./readDelayedRecords.ts"
 
 export interface DelayedMessagesParts {
   readonly journal: Journal
@@ -34,12 +43,23 @@ interface Usage {
   readonly bytes: number
 }
 
+interface Uncommitted {
+  readonly delayed: DelayedMessage
+  /** The publisher may still be refused, if the store fails. */
+  readonly recorded: Recorded
+}
+
+/** A message that is due within this time may have its record in memory, in ms. */
+export const soonMillis = 2_000
+/** The pause after a failed read, in ms. */
+const retryMillis = 1_000
+
 const unused: Usage = { messages: 0, bytes: 0 }
 const accepted = refusedWith(ReasonCode.Success)
 
 /** A client can choose any number of client ids, so its checked user name counts if it has one. */
-const shareOf = ({ message, userName }: DelayedMessage): string =>
-  userName === undefined ? `client ${message.publisher}` : `user ${userName}`
+const shareOf = ({ publisher, userName }: DelayedMessage): string =>
+  userName === undefined ? `client ${publisher}` : `user ${userName}`
 
 /** Writes a number so that the order of the texts is that of the numbers. */
 const digits = (value: number, length: number): string => (value % 36 ** length).toString(36).padStart(length, "0")
@@ -53,11 +73,14 @@ export class DelayedMessages {
   private readonly byId = new Map<string, DelayedMessage>()
   private readonly order = new Ranking<DelayedMessage>(isDueBefore)
   private readonly shares = new Map<string, Usage>()
-  /** The publishers of these messages may still be refused, if the store fails. */
-  private unconfirmed: Array<{ readonly delayed: DelayedMessage; readonly recorded: Recorded }> = []
+  private uncommitted: Array<Uncommitted> = []
   /** Makes the ids of this process differ from those of other nodes. */
   private readonly idEnding = digits(randomInt(36 ** 6), 6)
   private serial = 0
+  private arrivals = 0
+  /** Undefined without a store. All records stay in memory then. */
+  private engine: Engine | undefined
+  private isLoading = false
 
   constructor(parts: DelayedMessagesParts, settings: DelayedSettings) {
     this.parts = parts
@@ -89,50 +112,83 @@ export class DelayedMessages {
 
   /** The last step of `publish` for a delayed message. */
   keep(message: Message, { mountpoint, permissions }: Source, dueAt: number): PublishResult {
-    const { counters, journal } = this.parts
+    const { counters } = this.parts
     const subject = permissions === null ? undefined : permissions.subject ?? nobodyKnown(shownId(message.publisher))
     const by = subject && subjectText(subject, mountpoint, message)
     const id = digits(Math.floor(message.receivedAt), 9) + digits(++this.serial, 5) + this.idEnding
-    const delayed = new DelayedMessage(id, dueAt, message, by)
+    const delayed = new DelayedMessage(id, { dueAt, message, by })
     const limit = this.limitFor(delayed)
     if (limit !== undefined) return this.refuse(delayed, limit)
     counters.messages_delayed_total++
-    this.add(delayed)
-    if (message.qos === 0) {
-      journal.putRecordLazily(delayedKind, id, delayed.toRecord())
-      return accepted
-    }
-    const batch = delayed.batch = journal.putRecord(delayedKind, id, delayed.toRecord())
-    const recorded = { batch, number: 0, users: 1, withdrawn: false }
-    this.unconfirmed.push({ delayed, recorded })
-    return { ...accepted, batch, recorded }
+    const recorded = this.store(delayed, encodeDelayed({ dueAt, message, by }), message.qos > 0)
+    return message.qos === 0 ? accepted : { ...accepted, batch: recorded.batch, recorded }
   }
 
-  /** Takes a record of the own store. A damaged one stays there. */
-  restore(engine: Engine, onUnreadable: (row: RecordRow) => void): Effect.Effect<void, StoreFailure>
-  restore(id: string, record: Uint8Array): void
-  restore(
-    id: string | Engine,
-    record: Uint8Array | ((row: RecordRow) => void)
-  ): Effect.Effect<void, StoreFailure> | void {
-    if (typeof id !== "string") return eachRecord(id, delayedKind, ({ key, value }) => this.restore(key, value))
-    if (typeof record === "function") return
+  /** Builds the index from the own store. */
+  restore(engine: Engine, onUnreadable: (row: RecordRow) => void): Effect.Effect<void, StoreFailure> {
     const { log, topics } = this.parts
-    try {
-      this.add(DelayedMessage.read(id, record, topics))
-    } catch (error) {
-      log.error("store: a delayed message cannot be read and will not be published", {
-        id,
-        reason: errorMessage(error)
-      })
-    }
+    this.engine = engine
+    return eachRecord(engine, delayedKind, (row) => {
+      try {
+        this.add(new DelayedMessage(row.key, decodeDelayed(row.value, topics)))
+      } catch (error) {
+        const fields = { id: row.key, reason: errorMessage(error) }
+        log.error("store: a delayed message cannot be read and will not be published", fields)
+        onUnreadable(row)
+      }
+    })
   }
 
   /** Takes a message of a node that leaves. */
-  inherit(delayed: DelayedMessage): void {
-    if (this.byId.has(delayed.id)) return
-    this.add(delayed)
-    delayed.batch = this.parts.journal.putRecord(delayedKind, delayed.id, delayed.toRecord())
+  inherit(id: string, content: DelayedContent): void {
+    if (!this.byId.has(id)) this.store(new DelayedMessage(id, content), encodeDelayed(content), true)
+  }
+
+  /** Returns undefined if the store does not have the message any more. */
+  read(delayed: DelayedMessage): Effect.Effect<DelayedContent | undefined, StoreFailure> {
+    const { id, record: kept } = delayed
+    return Effect.map(this.readRecords(kept === undefined ? [delayed] : []), (records) => {
+      const record = kept ?? records.get(id)
+      return record && decodeDelayed(record, this.parts.topics)
+    })
+  }
+
+  /**
+   * Brings the records into memory, and drops the messages whose records are lost. During another read or after a
+   * failure it does not call `done`, so ask again at the next tick.
+   */
+  load(messages: ReadonlyArray<DelayedMessage>, done: () => void): void {
+    if (this.isLoading) return
+    this.isLoading = true
+    const wanted = messages.filter(({ record }) => record === undefined)
+    const onSuccess = (records: ReadonlyMap<string, Uint8Array>) =>
+      Effect.sync(() => {
+        for (const delayed of wanted) {
+          delayed.record = records.get(delayed.id)
+          if (delayed.record === undefined && this.has(delayed)) this.drop(delayed, "the store has lost it")
+        }
+        done()
+      })
+    const onFailure = (cause: Cause.Cause<StoreFailure>) => {
+      this.parts.log.warning("store: delayed messages cannot be read and wait", { reason: Cause.pretty(cause) })
+      return Effect.sleep(retryMillis)
+    }
+    Effect.runFork(Effect.matchCauseEffect(this.readRecords(wanted), { onSuccess, onFailure }))
+      .addObserver(() => this.isLoading = false)
+  }
+
+  /** The next messages in their order, within these limits. The first one may be larger. */
+  next(most: Usage, dueBy = Infinity): ReadonlyArray<DelayedMessage> {
+    const messages: Array<DelayedMessage> = []
+    let room = most.bytes
+    for (let next = this.first; next !== undefined && next.dueAt <= dueBy; next = this.first) {
+      room -= next.bytes
+      if (messages.length === most.messages || (room < 0 && messages.length > 0)) break
+      messages.push(next)
+      this.order.delete(next)
+    }
+    for (const message of messages) this.order.update(message)
+    return messages
   }
 
   /** The message stays here and in the store, but it is not `first` any more. */
@@ -165,16 +221,50 @@ export class DelayedMessages {
     this.parts.journal.deleteRecord(delayedKind, delayed.id)
   }
 
-  /** Removes the messages whose publishers were refused because the store failed. They will send them again. */
-  removeWithdrawn(): void {
+  drop(delayed: DelayedMessage, reason: string): void {
+    const { counters, log } = this.parts
+    counters.delayed_dropped_total++
+    this.report("delayed message dropped", delayed, reason)
+    log.history.droppedFrom(delayed.publisher, delayed.topic, `after its delay: ${reason}`)
+    this.remove(delayed)
+  }
+
+  report(event: string, { publisher, topic, userName }: DelayedMessage, reason: string): void {
+    this.parts.log.about(publisher, "warning", event, { client_id: publisher, user_name: userName, topic, reason })
+  }
+
+  /**
+   * Frees the records that the store has now. Removes the messages whose publishers were refused because the store
+   * failed. They will send them again.
+   */
+  followCommits(now: number): void {
     const { committed } = this.parts.journal
-    this.unconfirmed = this.unconfirmed.filter(({ delayed, recorded }) => {
+    this.uncommitted = this.uncommitted.filter(({ delayed, recorded }) => {
       if (recorded.withdrawn) this.remove(delayed)
-      return !recorded.withdrawn && recorded.batch > committed
+      else if (recorded.batch > committed) return true
+      else if (this.engine !== undefined && delayed.dueAt > now + soonMillis) delayed.record = undefined
+      return false
     })
   }
 
+  private readRecords(messages: ReadonlyArray<DelayedMessage>) {
+    const { engine } = this
+    return engine === undefined ? Effect.succeed(new Map<string, Uint8Array>()) : readDelayedRecords(engine, messages)
+  }
+
+  private store(delayed: DelayedMessage, record: Uint8Array, isAwaited: boolean): Recorded {
+    const { journal } = this.parts
+    const batch = journal[isAwaited ? "putRecord" : "putRecordLazily"](delayedKind, delayed.id, record)
+    const recorded = { batch, number: 0, users: 1, withdrawn: false }
+    delayed.record = record
+    if (isAwaited) delayed.batch = batch
+    this.uncommitted.push({ delayed, recorded })
+    this.add(delayed)
+    return recorded
+  }
+
   private add(delayed: DelayedMessage): void {
+    delayed.arrival = ++this.arrivals
     this.byId.set(delayed.id, delayed)
     this.order.update(delayed)
     this.count(delayed, 1)
@@ -197,11 +287,11 @@ export class DelayedMessages {
     if (own.bytes + delayed.bytes > settings.maxBytesPerPublisher) return "delayed.max_bytes_per_publisher"
     if (this.size >= settings.maxMessages) return "delayed.max_messages"
     if (this.bytes + delayed.bytes > settings.maxBytes) return "delayed.max_bytes"
-    if (journal.isOverQuota) return "store.max_size"
+    if (journal.isOverQuota) return "the store is full"
     return journal.failing === null ? undefined : "the store takes no changes"
   }
 
-  private refuse({ message: { publisher, topic }, userName }: DelayedMessage, limit: string): PublishResult {
+  private refuse({ publisher, topic, userName }: DelayedMessage, limit: string): PublishResult {
     const { counters, log } = this.parts
     counters.delayed_refused_total++
     counters.messages_refused_total++

@@ -8,10 +8,11 @@ import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Counters } from "../../metrics/Counters.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
+import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { Actor } from "../../otp/Actor.ts"
+import { invariant } from "../../otp/invariant.ts"
 import type { Scheduler } from "../../otp/Scheduler.ts"
 import type { Timed, Timer, TimerWheel } from "../../otp/TimerWheel.ts"
 import type { Forward } from "../../router/Forward.ts"
@@ -21,8 +22,8 @@ import { originOf } from "../originOf.ts"
 import { later, type Publish, whenAnswered } from "../publish.ts"
 import { brokerSource, type Source } from "../Source.ts"
 import { storedSubject } from "../storedSubject.ts"
-import type { DelayedMessage } from "./DelayedMessage.ts"
-import type { DelayedMessages } from "./DelayedMessages.ts"
+import { decodeDelayed, type DelayedMessage } from "./DelayedMessage.ts"
+import { type DelayedMessages, soonMillis } from "./DelayedMessages.ts"
 
 export interface DelayedPublisherParts {
   readonly delayed: DelayedMessages
@@ -36,7 +37,7 @@ export interface DelayedPublisherParts {
   readonly scheduler: Scheduler
   readonly wheel: TimerWheel<Timed>
   readonly counters: Counters
-  readonly log: EventLog
+  readonly topics: TopicTable
   /** True while subscribers would miss the messages, because the node stops or has left its cluster. */
   readonly isClosed: () => boolean
 }
@@ -63,6 +64,7 @@ const returnMillis = 3_000
  * overflow the queues of their subscribers. So a tick publishes this many, and as many as have just arrived.
  */
 const messagesPerTick = 500
+const loadedAtOnce = { messages: messagesPerTick, bytes: 4 * 1024 * 1024 }
 /** The pause after a source of access rules has not answered, or the store of another node has failed, in ms. */
 const retryMillis = 2_000
 /** Limits of the publishers that wait for an answer, and of the messages that other nodes have not confirmed. */
@@ -102,13 +104,16 @@ export class DelayedPublisher extends Actor implements Timed {
   protected receive(): void {
     const { delayed, journal } = this.parts
     if (delayed.size > 0) this.lookAgain()
-    delayed.removeWithdrawn()
+    delayed.followCommits(this.scheduler.now)
     for (const [publisher, line] of this.lines) this.goOn(publisher, line)
     for (let next = delayed.first; next !== undefined && this.lines.size < mostLines; next = delayed.first) {
       if (next.dueAt > this.scheduler.now || next.batch > journal.committed || !this.mayGoOn()) return
+      if (next.record === undefined) {
+        return delayed.load(delayed.next(loadedAtOnce, this.scheduler.now + soonMillis), () => this.wake())
+      }
       if (this.allowance-- <= 0) return
       delayed.take(next)
-      const { publisher } = next.message
+      const { publisher } = next
       const line = this.lines.get(publisher) ?? { due: new Set(), attempt: undefined, notBefore: 0 }
       this.lines.set(publisher, line)
       line.due.add(next)
@@ -161,8 +166,10 @@ export class DelayedPublisher extends Actor implements Timed {
   }
 
   private attemptOf(delayed: DelayedMessage): Attempt {
-    const { by, message: { mark, payload, properties, publisher, qos, retain, topicName: topic } } = delayed
-    const { isStillSuperuser, rules } = this.parts
+    const { isStillSuperuser, rules, topics } = this.parts
+    invariant(delayed.record !== undefined, "a message is taken only with its record")
+    const { by, message: kept } = decodeDelayed(delayed.record, topics)
+    const { mark, payload, properties, publisher, qos, retain, topicName: topic } = kept
     const { mountpoint, subject: before } = storedSubject(by ?? "", shownId(publisher))
     const subject = { ...before, superuser: isStillSuperuser(before) }
     const permissions = by === undefined ? null : new Permissions(rules, subject, 0)
@@ -185,9 +192,10 @@ export class DelayedPublisher extends Actor implements Timed {
     const { bans, counters, publish, router } = this.parts
     const { origin } = message
     // Only clients and callers over HTTP have an address. No ban concerns bridges, rules, plugins and `emqttd ctl`.
-    const ban = typeof origin === "string" || origin.address === undefined
-      ? undefined
-      : bans.list.find({ ...origin, clientId: shownId(origin.clientId) }, Date.now())
+    const ban = typeof origin === "string" || origin.address === undefined ? undefined : bans.list.find(
+      { ...origin, clientId: shownId(origin.clientId) },
+      this.scheduler.clock.toSystemTime(this.scheduler.now)
+    )
     if (ban !== undefined) return this.drop(delayed, `banned: ${ban.kind} ${ban.value}`)
     if (message.qos > 0 && router.remote.cannotKeep(message)) {
       return this.postpone(delayed, "the store of another node fails")
@@ -217,21 +225,12 @@ export class DelayedPublisher extends Actor implements Timed {
   }
 
   private postpone(delayed: DelayedMessage, reason: string): "postponed" {
-    this.report("delayed message postponed", delayed, reason)
+    this.parts.delayed.report("delayed message postponed", delayed, reason)
     return "postponed"
   }
 
   private drop(delayed: DelayedMessage, reason: string): "done" {
-    const { counters, log } = this.parts
-    const { publisher, topic } = delayed.message
-    counters.delayed_dropped_total++
-    this.report("delayed message dropped", delayed, reason)
-    log.history.droppedFrom(publisher, topic, `after its delay: ${reason}`)
-    this.parts.delayed.remove(delayed)
+    this.parts.delayed.drop(delayed, reason)
     return "done"
-  }
-
-  private report(event: string, { message: { publisher, topic }, userName }: DelayedMessage, reason: string): void {
-    this.parts.log.about(publisher, "warning", event, { client_id: publisher, user_name: userName, topic, reason })
   }
 }
