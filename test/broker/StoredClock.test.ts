@@ -15,7 +15,7 @@ import { engineWith } from "../support/engineWith.ts"
 
 const hour = 3_600_000
 const today = Date.UTC(2031, 0, 1)
-const errors = { right: 0, unset: -today, behind: -240 * hour, ahead: 9_000 * hour }
+const errors = { right: 0, unset: hour - today, behind: -240 * hour, ahead: 9_000 * hour }
 
 let elapsed: number, error: number, engine: Engine
 beforeEach(() => {

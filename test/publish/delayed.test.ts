@@ -290,6 +290,22 @@ describe.concurrent("a delayed message", () => {
       assert.strictEqual(counters.delayed_dropped_total, 1)
     }))
 
+  it("is retained and queued on a store that delayed messages have filled", () =>
+    usingBroker({ change: (all) => ({ ...all, store: { ...all.store, maxBytes: 1024 * 1024 } }) }, async (at) => {
+      const { services: { delayed, retainer }, sessions } = at.broker
+      const reader = await at.connect(4, { clientId: "reader", clean: false })
+      await reader.subscribe("#", 1)
+      await reader.disconnect()
+      const source = await at.connect(5)
+      await source.publish("$delayed/600/state", "on", { qos: 1, retain: true })
+      let accepted = 1
+      while (await answerTo(source, "$delayed/600/bulk", "x".repeat(100_000)) === 0) accepted++
+      assert.isTrue(at.broker.services.journal.isOverQuota)
+      passTime(at.broker, 600)
+      await eventually("all are queued", () => delayed.size === 0 && sessions.get("reader")?.owed === accepted)
+      assert.isDefined(retainer.get("state"))
+    }))
+
   it("survives a crash right after its PUBREC, and arrives once with QoS 2", async () => {
     const node = await new DurableBroker().start()
     try {

@@ -1,12 +1,14 @@
 // What one engine exports another imports: everything, with the numbers that it had.
 import { assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { NewerContent } from "../../src/app/store/NewerContent.ts"
 import { DeliveryState, type OpenEngine } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
 import type { OpenReader } from "../../src/store/StoreReader.ts"
 import { exportStore } from "../../src/store/transfer/exportStore.ts"
+import { deliveryLine, recordLine, sessionLine } from "../../src/store/transfer/lines.ts"
 import { importStore } from "../support/importStore.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { bytes, changes, delivery, message, session, subscription } from "./rows.ts"
@@ -70,6 +72,20 @@ const linesOf = (open: OpenReader) =>
     return lines
   }))
 
+it("an export counts what earlier releases cannot use", () => {
+  const newer = new NewerContent()
+  for (const zone of ["rule:$group", "", "bridge:cloud"]) {
+    newer.count([sessionLine(session(1, { zone, clientId: "rule:$group 1 $share/g/jobs" }))])
+    newer.count([1, 2].map((n) => deliveryLine(delivery(1, n, n), message(n))))
+  }
+  newer.count(["user", "delayed"].map((kind) => recordLine({ kind, key: "a", value: bytes("") })))
+  assert.deepStrictEqual(newer.warnings, [
+    "release 0.1.0 cannot use messages for bridges and message rules: 2 in this export",
+    "release 0.2.0 and earlier cannot use delayed messages: 1 in this export",
+    "release 0.2.0 and earlier cannot use messages in the queues of shared groups: 2 in this export"
+  ])
+})
+
 describe("export and import", () => {
   const sqlite = Effect.map(sqliteFolder, (folder) => ({ open: folder.open(), read: openSqliteReader(folder.file) }))
   const postgres = (schema: string) => {
@@ -90,7 +106,7 @@ describe("export and import", () => {
           const lines = yield* linesOf(source.read)
           assert.lengthOf(lines, 1 + 2 + 2 + 1 + 3 + 2 + 2)
           const read = yield* Effect.scoped(
-            Effect.flatMap(target.open, (engine) => importStore(engine, lines, 1_700_000_000_001))
+            Effect.flatMap(target.open, (engine) => importStore(engine, lines, 1_800_000_000_000))
           )
           assert.strictEqual(read, lines.length)
           assert.deepStrictEqual(yield* linesOf(target.read), lines)

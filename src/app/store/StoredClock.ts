@@ -26,7 +26,7 @@ interface Offsets {
 /** What a start finds. */
 interface Start {
   readonly stored: Offsets
-  /** The broker's time at the last commit. */
+  /** The broker's time at the last commit. 0 if there was none. */
   readonly stoppedAt: number
   /** In ms. Undefined if the system clock cannot tell. */
   readonly downtime: number | undefined
@@ -55,7 +55,7 @@ export class StoredClock {
 
   /** The former process may have run until its next commit was due. Its clients count as connected until then. */
   get livedUntil(): number {
-    return Math.min(this.start.stoppedAt + beatMillis, this.clock.now())
+    return Math.min((this.start.stoppedAt || Infinity) + beatMillis, this.clock.now())
   }
 
   /** Commits the changes with the present time. */
@@ -73,7 +73,7 @@ export class StoredClock {
     const offsets = this.measure()
     if (offsets === this.ticked) return
     this.ticked = offsets
-    for (const { key, value } of recordsOf(offsets)) this.journal.putRecord(kind, key, value)
+    this.journal.beat()
     const millis = offsets.behind - this.reportedBehind
     this.reportedBehind = offsets.behind
     if (Math.abs(millis) < reportedFromMillis) return
@@ -141,8 +141,10 @@ export const restoreClock = Effect.fnUntraced(function* (
 ): Effect.fn.Return<StoredClock, StoreFailure> {
   const stored = yield* readOffsets(engine)
   const committedAt = engine?.highest.committedAt ?? 0
-  const stoppedAt = committedAt - stored.behind
+  const stoppedAt = committedAt === 0 ? 0 : committedAt - stored.behind
   const downtime = downtimeOf(stored, committedAt, aliveAt)
-  if (stoppedAt !== 0) clock.start(stoppedAt + (downtime ?? 0))
+  if (committedAt !== 0) clock.start(stoppedAt + (downtime ?? 0))
+  // Damage has taken the time of the last commit, or the store is new.
+  else if (downtime !== undefined) clock.start(Date.now() - stored.mostBehind)
   return new StoredClock(clock, journal, { stored, stoppedAt, downtime })
 })

@@ -9,6 +9,8 @@ export const commitLastBatches = (
   { journal, scheduler }: Pick<SessionServices, "journal" | "scheduler">
 ): Effect.Effect<unknown> =>
   Effect.whileLoop({ while: () => scheduler.busy, body: () => Effect.sleep(0), step: () => {} }).pipe(
+    // The next start would take a step of the system clock since the last commit for downtime.
+    Effect.andThen(Effect.sync(() => scheduler.clock.behind > 0 && journal.beat())),
     Effect.andThen(Effect.callback<void>((resume) => journal.whenIdle(() => resume(Effect.void)))),
     Effect.timeoutOption(longestMillis)
   )

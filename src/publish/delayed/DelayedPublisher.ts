@@ -16,6 +16,7 @@ import { invariant } from "../../otp/invariant.ts"
 import type { Scheduler } from "../../otp/Scheduler.ts"
 import type { Timed, Timer, TimerWheel } from "../../otp/TimerWheel.ts"
 import type { Forward } from "../../router/Forward.ts"
+import { hasDurableSubscriber } from "../../router/hasDurableSubscriber.ts"
 import type { Router } from "../../router/Router.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { originOf } from "../originOf.ts"
@@ -32,7 +33,7 @@ export interface DelayedPublisherParts {
   readonly bans: Pick<Bans, "list">
   readonly rules: InForce
   readonly isStillSuperuser: (subject: Subject) => boolean
-  readonly router: Pick<Router, "remote">
+  readonly router: Pick<Router, "match" | "remote">
   readonly journal: Journal
   readonly scheduler: Scheduler
   readonly wheel: TimerWheel<Timed>
@@ -109,6 +110,8 @@ export class DelayedPublisher extends Actor implements Timed {
     for (let next = delayed.first; next !== undefined && this.lines.size < mostLines; next = delayed.first) {
       if (next.dueAt > this.scheduler.now || next.batch > journal.committed || !this.mayGoOn()) return
       if (next.record === undefined) {
+        // Otherwise all messages that wait for the disk would come into memory.
+        if (journal.isReserveLow && this.lines.size > 0) return
         return delayed.load(delayed.next(loadedAtOnce, this.scheduler.now + soonMillis), () => this.wake())
       }
       if (this.allowance-- <= 0) return
@@ -189,7 +192,7 @@ export class DelayedPublisher extends Actor implements Timed {
   }
 
   private publish({ delayed, message, source }: Attempt): "done" | "awaited" | "postponed" {
-    const { bans, counters, publish, router } = this.parts
+    const { bans, counters, journal, publish, router } = this.parts
     const { origin } = message
     // Only clients and callers over HTTP have an address. No ban concerns bridges, rules, plugins and `emqttd ctl`.
     const ban = typeof origin === "string" || origin.address === undefined ? undefined : bans.list.find(
@@ -200,7 +203,11 @@ export class DelayedPublisher extends Actor implements Timed {
     if (message.qos > 0 && router.remote.cannotKeep(message)) {
       return this.postpone(delayed, "the store of another node fails")
     }
-    const result = publish(message, source)
+    if (journal.isReserveLow && (message.retain || hasDurableSubscriber(router.match(message.topicName)))) {
+      return this.postpone(delayed, "the disk is full")
+    }
+    // The message was acknowledged, and its record makes room. Waiting would block a store full of delayed messages.
+    const result = journal.withoutQuota(() => publish(message, source))
     if (result === later) return "awaited"
     const { denied, forward, reasonCode } = result
     if (denied?.unanswered === true) return this.postpone(delayed, denied.by)
