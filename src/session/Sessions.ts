@@ -306,7 +306,10 @@ export class Sessions extends MailboxActor<SessionsMessage>
 
   refused({ clientId, expiryMillis, connection }: OpenRequest): boolean {
     const { counters, journal, log, nodeLimits } = this.services
-    if (journal.failing !== null && expiryMillis > 0) {
+    const present = this.byClientId.get(clientId)
+    // A flood of new client ids must not use up the reserve of a full disk.
+    const lacksRoom = journal.isReserveLow && present === undefined && isOfClient(clientId)
+    if ((journal.failing !== null || lacksRoom) && expiryMillis > 0) {
       counters.sessions_refused_total++
       connection.post({
         _tag: "Refused",
@@ -315,7 +318,6 @@ export class Sessions extends MailboxActor<SessionsMessage>
       })
       return true
     }
-    const present = this.byClientId.get(clientId)
     if (present !== undefined && !present.isFinished && !mayTakeOver(connection, present.userName)) {
       refuseOtherUser(connection)
       return true
