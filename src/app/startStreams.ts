@@ -7,7 +7,7 @@ import type { DurableStore } from "./store/openStore.ts"
 
 /** The work of readers ends with the scope. */
 export const startStreams = Effect.fnUntraced(function* (
-  { log, settings }: Foundation,
+  { clock, log, settings }: Foundation,
   { engine, journal }: DurableStore,
   router: Router
 ) {
@@ -20,7 +20,8 @@ export const startStreams = Effect.fnUntraced(function* (
     const fiber = run(Effect.catchCause(work, reportDefect))
     return () => fiber.interruptUnsafe()
   }
-  return new Streams({ node: settings.node.name, router, journal, engine, log, fork })
+  const clocks = { now: () => Date.now(), steadyNow: () => clock.now() }
+  return new Streams({ ...clocks, node: settings.node.name, router, journal, engine, log, fork })
 })
 
 /** Deletes old messages, and lets readers look for nodes that have come back. */

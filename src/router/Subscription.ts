@@ -23,7 +23,8 @@ export interface Subscription {
 }
 
 export interface StreamPlace {
-  readonly name: string
+  /** It changes if another stream takes the topics of a `$s/` filter over. */
+  name: string
   /** The start, and perhaps the end, as the client wrote them. */
   readonly range: string
   /** The end in ms since 1970. */

@@ -7,11 +7,11 @@ import type { StreamSettings } from "../config/Settings.ts"
 import { Shares } from "../http/Shares.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Message } from "../mqtt/Message.ts"
+import { overlaps } from "../mqtt/topicRelations.ts"
 import type { Subscriber } from "../router/Subscriber.ts"
 import { TopicTrie } from "../router/TopicTrie.ts"
-import type { Journal } from "../store/Journal.ts"
-import type { BlockStore } from "./log/BlockStore.ts"
-import { StreamLog } from "./log/StreamLog.ts"
+import { newLogRow } from "./log/records.ts"
+import { keptAt, type LogParts, StreamLog } from "./log/StreamLog.ts"
 
 /** The head stays within a buffer of 4 MiB. */
 const mostSegmentBytes = 4 * 1024 * 1024 - 64 * 1024
@@ -25,12 +25,8 @@ const deletionsAtOnce = 16
 /** A log without messages stays, so that a reader that was behind in it is told. */
 const mostSpentLogs = 64
 
-export interface StreamParts {
-  readonly journal: Journal
-  readonly blocks: BlockStore
+export interface StreamParts extends LogParts {
   readonly log: EventLog
-  /** The system's time in ms since 1970. */
-  readonly now: () => number
 }
 
 /** Gets the offset of the first matching message. That message may not be committed yet. */
@@ -84,9 +80,14 @@ export class Stream implements Subscriber {
     return [...this.logs.values()].reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  /** Readers that begin get no message from before this time. */
+  /** Readers that begin get no message from before this time of the broker's clock. */
   get oldestAllowed(): number {
-    return Math.max(0, this.parts.now() - this.limits.maxAgeMillis)
+    return this.parts.steadyNow() - this.limits.maxAgeMillis
+  }
+
+  /** True if the stream gets new messages of some of these topics. */
+  keeps(filter: string): boolean {
+    return this.settings?.filters.some((one) => overlaps(one, filter)) === true
   }
 
   /** `maxBytes` is the part of this worker. */
@@ -95,7 +96,7 @@ export class Stream implements Subscriber {
     this.settings = settings
     this.limits = { maxAgeMillis, maxBytes }
     this.sizeSegments()
-    this.own ??= this.newLog()
+    this.ownLog()
     for (const log of this.logs.values()) {
       if (log.row.maxAgeMillis !== maxAgeMillis || log.row.maxBytes !== maxBytes) log.change(this.limits)
     }
@@ -109,6 +110,7 @@ export class Stream implements Subscriber {
 
   /** The own log gets no more messages. A later one begins a new log. */
   closeOwnLog(): void {
+    this.own?.extendGap()
     this.own?.seal()
     this.own?.change({ state: "closed" })
     this.own = undefined
@@ -119,12 +121,15 @@ export class Stream implements Subscriber {
     this.segmentBytes = Math.min(mostSegmentBytes, this.limits.maxBytes / segmentsAtLeast, grown)
   }
 
+  ownLog(): StreamLog {
+    return this.own ??= this.newLog()
+  }
+
   private newLog(): StreamLog {
-    const { blocks, journal, now } = this.parts
-    const row = { ...this.limits, stream: this.name, state: "open", expiredBefore: 0 } as const
-    const log = new StreamLog(randomBytes(6).toString("hex"), row, journal, blocks)
-    log.change({})
-    log.begin(now())
+    const row = newLogRow({ ...this.limits, stream: this.name, state: "open" })
+    const log = new StreamLog(randomBytes(6).toString("hex"), row, this.parts)
+    log.recordName()
+    log.begin()
     this.logs.set(log.id, log)
     return log
   }
@@ -135,11 +140,11 @@ export class Stream implements Subscriber {
     const { journal, now } = this.parts
     // `publish` has refused QoS 1 and 2 in this case, unless the publisher cannot be told.
     if (message.qos === 0 && this.isStoreFull) return this.drop(message)
-    const log = this.own ??= this.newLog()
+    const log = this.ownLog()
     const offset = log.append(message, now())
     this.totals.kept++
     if (this.watchers.size > 0) this.tellWatchers(message.topic, offset, log)
-    if (log.head.isFull(this.segmentBytes)) {
+    if (log.head.isFull(Math.min(this.segmentBytes, journal.maxWriteBytes))) {
       log.seal()
       this.deleteExcess()
     }
@@ -154,6 +159,7 @@ export class Stream implements Subscriber {
 
   private drop({ topic }: Message): void {
     this.totals.notKept++
+    this.ownLog().skip(this.parts.now())
     const reason = this.parts.journal.failing?.message ?? "the store is full"
     this.parts.log.warning("stream: message with QoS 0 not kept", { stream: this.name, topic, reason })
   }
@@ -185,14 +191,21 @@ export class Stream implements Subscriber {
     if (this.isMoving) return
     const { oldestAllowed, own } = this
     if (own !== undefined) {
+      own.extendGap()
       own.rest(this.parts.now())
-      const isOld = own.head.firstTime < this.parts.now() - this.limits.maxAgeMillis / segmentsAtLeast
+      const isOld =
+        own.head.firstTime - own.row.behind < this.parts.steadyNow() - this.limits.maxAgeMillis / segmentsAtLeast
       // A new segment needs space, unless the same batch deletes it.
-      if (this.isStoreFull ? own.head.lastTime < oldestAllowed : isOld) own.seal()
+      if (this.isStoreFull ? keptAt(own.headSpan) < oldestAllowed : isOld) own.seal()
     }
     for (const log of this.logs.values()) {
-      for (let left = deletionsAtOnce; left > 0 && (log.segments[0]?.lastTime ?? Infinity) < oldestAllowed; left--) {
+      for (
+        let left = deletionsAtOnce;
+        left > 0 && log.segments.length > 0 && keptAt(log.oldest) < oldestAllowed;
+        left--
+      ) {
         this.totals.deletedByAge += log.deleteOldest()
+        if (log.row.droppedUntil > 0) log.change({ droppedUntil: 0 })
       }
     }
     if (this.settings === undefined) this.closeOwnLog()
@@ -210,6 +223,7 @@ export class Stream implements Subscriber {
     const log = this.oldestLog(({ bytes }) => bytes > 0)
     if (this.isMoving || log === undefined || !mayGo(log.oldest.bytes)) return false
     if (log.segments.length === 0) log.seal()
+    log.change({ droppedUntil: Math.min(this.parts.now(), Math.max(log.row.droppedUntil, log.oldest.lastTime)) })
     this.totals.deletedForSpace += log.deleteOldest()
     this.sizeSegments()
     this.parts.log.about(this.name, "warning", "stream: the store is short of space, the oldest messages are deleted", {
@@ -221,7 +235,7 @@ export class Stream implements Subscriber {
 
   private oldestLog(isCandidate: (log: StreamLog) => boolean): StreamLog | undefined {
     return [...this.logs.values()].filter(isCandidate).sort((one, other) =>
-      one.oldest.lastTime - other.oldest.lastTime
+      keptAt(one.oldest) - keptAt(other.oldest)
     )[0]
   }
 

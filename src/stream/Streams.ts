@@ -8,21 +8,22 @@ import { covers, overlaps } from "../mqtt/topicRelations.ts"
 import type { Router } from "../router/Router.ts"
 import type { Subscription } from "../router/Subscription.ts"
 import { awaitBatch } from "../store/awaitBatch.ts"
-import { eachRecord } from "../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
+import { freeOrphans } from "./freeOrphans.ts"
 import { BlockStore } from "./log/BlockStore.ts"
-import { logKind, parseKey, readLog, readSegment, runKind, segmentKind } from "./log/records.ts"
+import { readLogRecords, restoreLogs } from "./log/restoreLogs.ts"
 import { SegmentReader } from "./log/SegmentReader.ts"
-import { StreamLog } from "./log/StreamLog.ts"
+import type { StreamLog } from "./log/StreamLog.ts"
 import { LocalSource } from "./reading/LocalSource.ts"
 import { Position } from "./reading/Position.ts"
 import { Sources } from "./reading/Sources.ts"
 import { type CursorOptions, StreamCursor } from "./reading/StreamCursor.ts"
 import { Stream, type StreamParts } from "./Stream.ts"
-import type { Start } from "./streamFilter.ts"
+import { forever, type Start } from "./streamFilter.ts"
+import { markLosses, readNewLosses } from "./unplacedLosses.ts"
 
-export interface StreamsOptions {
+export interface StreamsOptions extends Pick<StreamParts, "now" | "steadyNow"> {
   readonly node: string
   readonly router: Pick<Router, "others" | "subscribe" | "unsubscribe">
   readonly journal: Journal
@@ -38,15 +39,20 @@ export class Streams {
   readonly parts: StreamParts
   readonly local: LocalSource
   readonly sources: Sources
+  /** The logs that are being copied into this store, by their ids. */
+  readonly arriving = new Map<string, StreamLog>()
   private readonly options: StreamsOptions
   private readonly byName = new Map<string, Stream>()
   private readonly cursors = new Set<StreamCursor>()
+  /** The rest of `restore`, which needs the declared streams. */
+  private markLosses: (() => void) | undefined = undefined
+  private mayHaveOrphans = false
 
   constructor(options: StreamsOptions) {
-    const { engine, fork, journal, log, node } = options
+    const { engine, fork, journal, log, node, now, steadyNow } = options
     const blocks = new BlockStore(journal, engine)
     this.options = options
-    this.parts = { journal, blocks, log, now: () => Date.now() }
+    this.parts = { journal, blocks, log, now, steadyNow }
     const segments = new SegmentReader(journal, blocks)
     this.local = new LocalSource({ ...this.parts, segments, streamOf: (name) => this.byName.get(name) })
     this.sources = new Sources(node, this.local, fork)
@@ -94,54 +100,43 @@ export class Streams {
     return this.declared.filter(({ filters }) => filters.some((wide) => covers(wide, filter)))
   }
 
-  /** The streams that keep some messages of a topic filter. */
-  overlapping(filter: string): ReadonlyArray<StreamSettings> {
-    return this.declared.filter(({ filters }) => filters.some((one) => overlaps(one, filter)))
+  /** The streams that `$s/` may mean with this topic filter. A reader needs exactly one. */
+  candidatesFor(filter: string): ReadonlyArray<StreamSettings> {
+    const [whole] = this.covering(filter)
+    return whole !== undefined
+      ? [whole]
+      : this.declared.filter(({ filters }) => filters.some((one) => overlaps(one, filter)))
   }
 
   // --- the start, and new settings ---------------------------------------------------------------------------------
 
   readonly restore = Effect.fnUntraced({ self: this }, function* (this: Streams): Effect.fn.Return<void, StoreFailure> {
     const { engine } = this.options
-    const { blocks, journal, log, now } = this.parts
     if (engine === undefined) return
-    const logs = new Map<string, StreamLog>()
-    yield* eachRecord(engine, logKind, ({ key, value }) => {
-      logs.set(key, new StreamLog(key, readLog(value), journal, blocks))
-    })
-    const logOf = (id: string): StreamLog | undefined => {
-      if (!logs.has(id)) log.about(id, "warning", "stream: messages belong to no stream, the store is damaged", { id })
-      return logs.get(id)
-    }
-    yield* eachRecord(engine, segmentKind, ({ key, value }) => {
-      const { first, log: id } = parseKey(key)
-      logOf(id)?.addSegment(readSegment(first, value))
-    })
-    yield* eachRecord(engine, runKind, ({ key, value }) => {
-      const { first, log: id } = parseKey(key)
-      logOf(id)?.restoreRun(key, first, value)
-    })
-    for (const found of logs.values()) {
-      found.begin(now())
-      if (found.row.state === "partial") found.delete()
-      else this.streamOf(found.row.stream).add(found)
-    }
+    const records = yield* readLogRecords(engine, this.parts)
+    const losses = yield* readNewLosses(engine, this.parts)
+    const restored = restoreLogs(records, this.parts)
+    for (const log of restored.logs) this.streamOf(log.row.stream).add(log)
+    this.markLosses = () => markLosses(this.all(), restored, losses, this.parts)
+    this.mayHaveOrphans = true
   })
 
   /** Takes the settings of the start or of a reload. When it returns, the streams get all matching messages. */
   readonly apply = Effect.fnUntraced({ self: this }, function* (this: Streams, { node, streams }: Settings) {
     this.declared = streams
     for (const settings of streams) {
-      const stream = this.streamOf(settings.name)
-      stream.declare(settings, Math.floor(settings.maxBytes / Math.max(1, node.workers)))
-      yield* this.route(stream, settings.filters)
+      this.streamOf(settings.name).declare(settings, Math.floor(settings.maxBytes / Math.max(1, node.workers)))
     }
+    this.markLosses?.()
+    this.markLosses = undefined
+    for (const { filters, name } of streams) yield* this.route(this.streamOf(name), filters)
     for (const stream of this.all()) {
       if (stream.settings === undefined || streams.includes(stream.settings)) continue
       stream.settings = undefined
       yield* this.route(stream, [])
       this.parts.log.answer("info", "stream: removed, its messages stay until they expire", { stream: stream.name })
     }
+    for (const cursor of this.cursors) cursor.seekSoon()
   })
 
   /** Adds the new filters before it removes the old ones, so that a changed filter loses no message. */
@@ -171,6 +166,18 @@ export class Streams {
       if (stream.settings === undefined && stream.logs.size + stream.readers === 0) this.byName.delete(stream.name)
     }
     for (const cursor of this.cursors) cursor.onSecond()
+    const { engine, fork, journal, log } = this.options
+    if (!this.mayHaveOrphans || engine === undefined || journal.failing !== null) return
+    this.mayHaveOrphans = false
+    fork(
+      Effect.catch(
+        freeOrphans(this, engine),
+        ({ message: reason }) =>
+          Effect.sync(() =>
+            log.warning("stream: the search for orphaned blocks failed, the next start repeats it", { reason })
+          )
+      )
+    )
   }
 
   /** Deletes the messages of a stream on this node. Returns their number. Readers that are behind are told. */
@@ -178,6 +185,8 @@ export class Streams {
     const { journal } = this.parts
     let deleted = 0
     for (const log of [...this.byName.get(name)?.logs.values() ?? []]) {
+      log.extendGap()
+      if (log.row.droppedUntil > 0) log.change({ droppedUntil: 0 })
       for (const { end } = log.head; log.bytes > 0 && log.oldest.first < end;) {
         // One batch makes and deletes this segment, so it needs no space.
         if (log.segments.length === 0) log.seal()
@@ -190,10 +199,11 @@ export class Streams {
 
   // --- readers -----------------------------------------------------------------------------------------------------
 
-  positionAt(name: string, start: Start): Position {
-    const position = Position.at(start, this.parts.now())
+  positionAt(name: string, start: Start, until = forever): Position {
+    const position = Position.at(start, this.parts.now(), until)
     // The time cannot tell messages of this millisecond apart.
     for (const log of start._tag === "Latest" ? this.byName.get(name)?.logs.values() ?? [] : []) {
+      log.extendGap()
       position.move(log.id, log.head.end)
     }
     return position
@@ -221,7 +231,8 @@ export class Streams {
       this.cursors.delete(closed)
       stream.readers--
     }
-    const cursor = new StreamCursor(options, { sources: this.sources, stream, now: this.parts.now, onClose })
+    const { now, steadyNow } = this.parts
+    const cursor = new StreamCursor(options, { sources: this.sources, stream, now, steadyNow, onClose })
     this.cursors.add(cursor)
     stream.readers++
     return cursor

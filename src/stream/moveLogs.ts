@@ -3,7 +3,6 @@
 // Invariant: a log is closed before it is copied, and deleted only after the copy is complete and committed.
 import { Effect } from "effect"
 import { awaitBatch } from "../store/awaitBatch.ts"
-import { segmentKey, segmentKind, writeSegment } from "./log/records.ts"
 import { StreamLog } from "./log/StreamLog.ts"
 import type { Stream, StreamParts } from "./Stream.ts"
 import type { Streams } from "./Streams.ts"
@@ -25,11 +24,16 @@ const moveStream = Effect.fnUntraced(function* (stream: Stream, from: StreamPart
   const logs = [...stream.logs.values()]
   yield* committed(from)
   for (const log of logs) {
-    if (heir.find(stream.name)?.logs.has(log.id) !== true) yield* copy(log, from, heir)
+    if (heir.find(stream.name)?.logs.has(log.id) !== true) {
+      yield* Effect.ensuring(copy(log, from, heir), Effect.sync(() => heir.arriving.delete(log.id)))
+    }
     // A reader that found this log half deleted would skip messages that the heir has.
     stream.logs.delete(log.id)
     log.change({ state: "partial" })
-    while (log.deleteOldest() > 0) yield* committed(from)
+    while (log.segments.length > 0) {
+      log.deleteOldest()
+      yield* committed(from)
+    }
     log.delete()
   }
   yield* committed(from)
@@ -37,13 +41,15 @@ const moveStream = Effect.fnUntraced(function* (stream: Stream, from: StreamPart
 
 /** If the process ends meanwhile, the next start of the heir deletes the incomplete copy. */
 const copy = Effect.fnUntraced(function* (log: StreamLog, from: StreamParts, heir: Streams) {
-  const { blocks, journal, now } = heir.parts
-  const arriving = new StreamLog(log.id, log.row, journal, blocks)
+  const { blocks, steadyNow } = heir.parts
+  // Each store has its own clock, and the messages keep their age.
+  const ahead = steadyNow() - from.steadyNow()
+  const arriving = new StreamLog(log.id, log.row, heir.parts)
+  heir.arriving.set(log.id, arriving)
   arriving.change({ state: "partial" })
   const copySegments = Effect.gen(function* () {
     for (const segment of log.segments) {
-      journal.putRecord(segmentKind, segmentKey(log.id, segment.first), writeSegment(segment))
-      arriving.addSegment(segment)
+      arriving.putSegment({ ...segment, behind: segment.behind - ahead })
       for (let block = 0; block <= segment.blocks; block += blocksAtOnce) {
         const count = Math.min(blocksAtOnce, segment.blocks + 1 - block)
         for (const [nth, bytes] of (yield* from.blocks.read(log.id, segment.first, block, count)).entries()) {
@@ -56,7 +62,8 @@ const copy = Effect.fnUntraced(function* (log: StreamLog, from: StreamParts, hei
   })
   yield* Effect.onError(copySegments, () => Effect.sync(() => arriving.delete()))
   arriving.change({ state: "closed" })
-  arriving.begin(now())
+  arriving.recordName()
+  arriving.begin()
   heir.streamOf(log.row.stream).add(arriving)
   yield* committed(heir.parts)
 })

@@ -39,9 +39,11 @@ describe("a reader of a stream", () => {
   })
 
   it("has each message judged by its own topic, if the access rules allow a wider filter", async () => {
-    await keep(withRules("mosquitto", "user ann\ntopic read open/#\n"), "secret", "open/1")
+    await keep(withRules("mosquitto", "user ann\ntopic read open/#\n"), "secret", "open/1", "secret")
     const client = await overListener(site, "reader")
     for (const filter of ["", "/#"]) assert.deepStrictEqual(await replay(client, filter), ["open/1"])
+    await client.subscribe("$stream/all@last1..now")
+    assert.deepStrictEqual(await readToTheEnd(client), ["open/1"])
   })
 
   it("gets only the topics below its mount point", async () => {

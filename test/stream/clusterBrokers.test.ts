@@ -1,5 +1,6 @@
 // Readers get the messages of all nodes, and logs move to the heir of their store.
 import { afterEach, assert, describe, it } from "@effect/vitest"
+import { Effect } from "effect"
 import { NodeFarm } from "../cluster/ClusterNode.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { connectDevice, StoredNode } from "../cluster/StoredNode.ts"
@@ -27,6 +28,20 @@ describe("a stream in a cluster", () => {
     assert.deepStrictEqual(await payloads(live, 60), numbers(0, 60))
     for (const { broker } of nodes) assert.deepStrictEqual((await readAll(broker, "t/a")).payloads, numbers(0, 60))
     assert.deepStrictEqual((await readAll(nodes[1].broker, "#", { _tag: "Last", count: 7 })).payloads, numbers(53, 7))
+  })
+
+  it("loses no message while the nodes rename it one after the other", async () => {
+    const [a, b] = await (cluster = new BrokerCluster(withStream())).start("a", "b")
+    const rename = ({ broker }) => Effect.runPromise(broker.reload(withStream({ name: "new" })(broker.currentSettings)))
+    const reader = await a.connect(4)
+    await reader.subscribe("$s/latest/t/#", 1)
+    await rename(a)
+    assert.deepInclude(JSON.parse((await payloads(reader, 1))[0]), { event: "removed", kept_by: ["b"] })
+    await publishAll(await a.connect(5), "t/a", ["a"])
+    await publishAll(await b.connect(5), "t/a", ["b"])
+    await rename(b)
+    const [old, moved, next] = await payloads(reader, 3)
+    assert.deepStrictEqual([old, JSON.parse(moved).event, next], ["b", "moved", "a"])
   })
 
   it("names an absent node, and its messages follow later", async () => {

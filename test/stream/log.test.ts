@@ -35,7 +35,7 @@ describe("the log of a stream", () => {
         ...withStream({ maxBytes: 4 * mebibyte })(settings),
         store: { ...settings.store, durability }
       }))
-      const now = { time: Date.now() }
+      const now = { time: Date.now() - 60_000 }
       const list: Array<{ topic: string; payload: string; time: number }> = []
       for (let round = 0; round < 6; round++) {
         Object.assign(node.broker.services.streams.parts, { now: () => now.time })

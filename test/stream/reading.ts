@@ -43,7 +43,7 @@ export const readAll = async (
   start: Start | Position = { _tag: "Since", since: 0 },
   { limit = 5_000, until = forever } = {}
 ) => {
-  const position = "_tag" in start ? streams.positionAt("s", start) : start
+  const position = "_tag" in start ? streams.positionAt("s", start, until) : start
   const pages = []
   do {
     const cursor = streams.open({ subject: { stream: "s", filter }, position, until, caller: "test" })
@@ -54,7 +54,7 @@ export const readAll = async (
   return {
     messages,
     payloads: messages.map(({ payload }) => String(payload)),
-    losses: pages.flatMap(({ losses }) => losses.map(({ reason }) => reason)),
+    losses: pages.flatMap(({ losses }) => losses.map(({ cause, reason }) => cause ?? reason)),
     missing: pages.at(-1)?.missing.map(({ node }) => node),
     position
   }

@@ -93,6 +93,16 @@ describe("a reader of a stream", () => {
     assert.deepStrictEqual(await payloads(reader, 2), ["lasts", ""])
   })
 
+  it("counts for lastN only the messages that it gets", async () => {
+    const publisher = await start()
+    const reader = await node.connect(5, { clientId: "reader", properties: { maximumPacketSize: 200 } })
+    await publishAll(publisher, "t/a", ["0", "1", "2", "large".repeat(50)])
+    await publisher.publish("t/a", "expired", { qos: 1, properties: { messageExpiryInterval: 0 } })
+    await publishAll(reader, "t/a", numbers(10, 5))
+    await reader.subscribe("$s/last2/t/a", 1, { nl: true })
+    assert.deepStrictEqual(await payloads(reader, 2), ["1", "2"])
+  })
+
   it("is told when its range is over, while other topics have traffic", async () => {
     const publisher = await start()
     await publishAll(publisher, "t/a", ["0"])
@@ -211,6 +221,50 @@ describe("a durable reader", () => {
     const [notice = "", kept] = await payloads(await node.durable(version, "reader"), 2)
     assert.deepInclude(JSON.parse(notice), { event: "expired", stream: "s", subscription: "$stream/s" })
     assert.strictEqual(kept, "kept")
+  })
+})
+
+describe("a reader of a stream that is renamed", () => {
+  const reload = async (change) => {
+    await Effect.runPromise(node.broker.reload(change(node.broker.currentSettings)))
+    node.broker.services.streams.onSecond()
+  }
+  const notice = async (reader) => JSON.parse((await payloads(reader, 1))[0])
+
+  it("goes on with $s/, and is told if it has named the stream or if none is left", async () => {
+    const publisher = await start()
+    const [reader, named] = [await node.connect(4), await node.connect(4)]
+    await reader.subscribe("$s/latest/t/#", 1)
+    await named.subscribe("$stream/s", 1)
+    await reload(withStream({ name: "new" }))
+    await publishAll(publisher, "t/a", ["0"])
+    assert.deepInclude(await notice(reader), { event: "moved", stream: "s", to: "new" })
+    assert.deepStrictEqual(await payloads(reader, 1), ["0"])
+    assert.deepInclude(await notice(named), { event: "removed", stream: "s", kept_by: [] })
+    await reload((settings) => ({ ...settings, streams: [] }))
+    assert.deepInclude(await notice(reader), { event: "removed", stream: "new" })
+  })
+
+  it("gets the rest of the former stream first, also after a restart and the same SUBSCRIBE", async () => {
+    let name = "s"
+    const publisher = await start((settings) => withStream({ name })(settings))
+    let reader = await node.durable(5, "reader")
+    await reader.subscribe("$s/latest/t/#", 1)
+    await reader.disconnect()
+    await publishAll(publisher, "t/a", ["0", "1"])
+    name = "new"
+    await node.crash()
+    publishInside(node.broker, "t/a", "2")
+    reader = await node.durable(5, "reader", { properties: { receiveMaximum: 1 } })
+    const first = await reader.receive("publish", { payload: "0" })
+    await reader.subscribe("$s/latest/t/#", 1)
+    await reader.acknowledge(first)
+    const [rest, moved, next] = await payloads(reader, 3)
+    assert.deepStrictEqual([rest, JSON.parse(moved).event, next], ["1", "moved", "2"])
+    await reader.disconnect()
+    await node.restart()
+    publishInside(node.broker, "t/a", "3")
+    assert.deepStrictEqual(await payloads(await node.durable(5, "reader"), 1), ["3"])
   })
 })
 

@@ -6,6 +6,7 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { parseSharedFilter } from "../../mqtt/Topic.ts"
 import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
 import { isNotice } from "../../session/streams/notices.ts"
+import { lossText } from "../../stream/reading/lossText.ts"
 import { isStreamFilter, parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
 import type { BrokerClient } from "../../bridge/client/BrokerClient.ts"
 import { reasonText } from "../../bridge/client/BrokerFailed.ts"
@@ -56,7 +57,8 @@ export class Replay {
   /** The subscriptions whose range has not ended. */
   private readonly open: Set<string>
   private hasHeard = false
-  private isComplete = true
+  /** False once the broker has reported a gap. */
+  isComplete = true
 
   /** Throws a UsageFault. */
   constructor(topics: ReadonlyArray<string>, since: string, until: string | undefined, warn: Warn) {
@@ -93,13 +95,17 @@ export class Replay {
   takeNotice(topic: string, payload: Buffer): boolean {
     this.hasHeard = true
     if (!isNotice(topic)) return false
-    const { event, missing = [], node, stream, subscription } = Object(readRoundedJson(payload.toString()))
-    const gaps: ReadonlyArray<string> = event === "end"
+    const { cause, event, kept_by = [], missing = [], node, stream, subscription } = Object(
+      readRoundedJson(payload.toString())
+    )
+    const gaps: ReadonlyArray<string> = event === "end" || event === "moved"
       ? missing.map((absent: string) => `the messages of ${absent} are missing, because this node does not answer`)
-      : [`some messages of stream ${stream} on ${node} are ${event}, and are missing here`]
+      : event === "removed"
+      ? [`stream ${stream} does not keep the topics of ${subscription} any more`]
+      : [`some messages of stream ${stream} on ${node} ${lossText({ cause, reason: event })}, and are missing here`]
     for (const gap of gaps) this.warn(gap)
     if (gaps.length > 0) this.isComplete = false
-    if (event === "end") this.open.delete(subscription)
+    if (event === "end" || (event === "removed" && kept_by.length === 0)) this.open.delete(subscription)
     return true
   }
 }

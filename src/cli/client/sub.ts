@@ -159,7 +159,8 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
         interrupt(timedOut)
       }, request.timeoutSeconds * 1000)
     }
-    return await ended
+    const code = await ended
+    return code === 0 && replay?.isComplete === false ? 1 : code
   } finally {
     clearTimeout(timer)
     offSignals()

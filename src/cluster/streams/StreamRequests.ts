@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
+import type { LocalSource } from "../../stream/reading/LocalSource.ts"
 import type { Absence, Answers, LogSource, Question, Questions } from "../../stream/reading/LogSource.ts"
 import { FrameKind } from "../Bus.ts"
 import { PeerRequests, type PeerRequestsOptions } from "../requests/PeerRequests.ts"
@@ -11,6 +12,8 @@ import { mostRequestBytes } from "../requests/requestFrames.ts"
 interface Asked {
   readonly kind: Question
   readonly question: Questions[Question]
+  /** The system time of the node that asks. */
+  readonly now?: number | undefined
 }
 
 type Answered = { readonly answer: Answers[Question] } | { readonly absence: Absence }
@@ -37,6 +40,8 @@ const readAnswer = (bytes: Uint8Array): Answered => {
 }
 
 export class StreamRequests extends PeerRequests<Asked, Answered> {
+  private local: LocalSource | undefined = undefined
+
   constructor(options: PeerRequestsOptions) {
     super(options, {
       frames: { request: FrameKind.StreamRequest, answer: FrameKind.StreamAnswer, cancel: FrameKind.StreamCancel },
@@ -53,10 +58,13 @@ export class StreamRequests extends PeerRequests<Asked, Answered> {
     })
   }
 
-  serve(local: LogSource): void {
-    this.answer = ({ kind, question }, _, signal) =>
+  serve(local: LocalSource): void {
+    this.local = local
+    // A smaller difference may be the time that the question was on its way.
+    const skewOf = (now = local.now()) => Math.abs(now - local.now()) < answerMillis ? 0 : now - local.now()
+    this.answer = ({ kind, now, question }, _, signal) =>
       Effect.runPromise(
-        Effect.match(local.ask(kind, question), {
+        Effect.match(local.ask(kind, { ...question, skew: skewOf(now) }), {
           onSuccess: (answer) => ({ answer }),
           onFailure: (absence) => ({ absence })
         }),
@@ -69,7 +77,7 @@ export class StreamRequests extends PeerRequests<Asked, Answered> {
       ask: <Kind extends Question>(kind: Kind, question: Questions[Kind]) => {
         const limitMillis = answerMillis + ("millis" in question ? question.millis : 0)
         return Effect.flatMap(
-          Effect.promise((signal) => this.ask(node, { kind, question }, limitMillis, signal)),
+          Effect.promise((signal) => this.ask(node, { kind, question, now: this.local?.now() }, limitMillis, signal)),
           (result) =>
             "answer" in result
               ? Effect.succeed(result.answer as Answers[Kind]) // The other node answers the kind that was asked.

@@ -71,7 +71,7 @@ export const topicTexts = {
     range: "Range",
     rangeName: (range: string) => range === "all" ? "All" : range.replace(/\D/, " $&").replace("m", "min"),
     damaged: (nodes: ReadonlyArray<string>) =>
-      `Values are missing, because the store of ${nodes.join(", ")} is damaged.`,
+      `Values are missing, because the store of ${nodes.join(", ")} was full or is damaged.`,
     rightAxis: "right axis",
     noValues: "No value in this range.",
     between: (min: string, max: string) => `${min} to ${max}`,

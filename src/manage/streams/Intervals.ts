@@ -19,6 +19,10 @@ export class Intervals {
     this.points = Array.from({ length: Math.max(1, Math.ceil((until - this.since) / this.millis)) })
   }
 
+  has(time: number): boolean {
+    return time >= this.since && time <= this.until
+  }
+
   /** A value outside the range counts for the nearest interval, because the clocks of nodes differ. */
   add(time: number, value: number | undefined): void {
     if (value === undefined) return void this.skipped++

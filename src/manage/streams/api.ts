@@ -49,8 +49,14 @@ export const KeptMessage = Schema.Struct({
 })
 
 const gaps = {
-  /** Messages of these nodes have expired before they were read, or the store has lost them. */
-  lost: Schema.Array(Schema.Struct({ node: Schema.String, reason: Schema.Literals(["expired", "damaged"]) })),
+  /** Messages of these nodes have expired before they were read, or the store has lost them. The cause "not_kept": it was full. */
+  lost: Schema.Array(
+    Schema.Struct({
+      node: Schema.String,
+      reason: Schema.Literals(["expired", "damaged"]),
+      cause: Schema.optional(Schema.String)
+    })
+  ),
   /** The nodes that have not answered. Their messages can be read when they are back. */
   missing: Schema.Array(Missing)
 }
@@ -209,7 +215,7 @@ export const StreamsApi = group("streams", {
     {
       summary: "Export a range of messages",
       description:
-        `Answers with one line for each message. The header emqttd-missing names the nodes that do not answer. If further messages become unreadable meanwhile, the answer breaks off. format is jsonl, which is the default, or csv. filter is a topic filter. ${aboutRange}`,
+        `Answers with one line for each message. The header emqttd-missing names the nodes that do not answer. If the range has any other gap, the answer breaks off after the last readable message. format is jsonl, which is the default, or csv. filter is a topic filter. ${aboutRange}`,
       showsPayloads: true,
       combining: gathered
     }

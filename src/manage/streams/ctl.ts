@@ -7,6 +7,7 @@ import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/ren
 import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../cli/Exit.ts"
 import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
+import { lossText } from "../../stream/reading/lossText.ts"
 import type { Missing } from "../combining.ts"
 import type { Chart, KeptMessage, ListedStream, MessagesPage, StreamPart, StreamsList } from "./api.ts"
 
@@ -67,7 +68,7 @@ const missingLines = (missing: ReadonlyArray<Missing>): ReadonlyArray<string> =>
 
 const warnOfGaps = ({ lost, missing }: Pick<MessagesPage, "lost" | "missing">) =>
   Effect.forEach([
-    ...lost.map(({ node, reason }) => `emqttd: some messages of ${plain(node)} in this range are ${reason}`),
+    ...lost.map((loss) => `emqttd: some messages of ${plain(loss.node)} in this range ${lossText(loss)}`),
     ...missingLines(missing)
   ], (line) => Console.error(line))
 
@@ -118,7 +119,9 @@ const exportRange = Command.make("export", {
     yield* Effect.catch(Stream.runForEach(bytes, writeOut), (error) =>
       error === "output"
         ? exitWith(ExitCode.InputOutput, ["emqttd: the export is incomplete, because its output cannot be written"])
-        : exitWith(ExitCode.Unavailable, ["emqttd: the export has broken off. The log of the node says why."]))
+        : exitWith(ExitCode.Unavailable, [
+          "emqttd: the export is incomplete or has broken off. The log of the node says why."
+        ]))
     const named = readRoundedJson(headers["emqttd-missing"] ?? "[]")
     const missing: ReadonlyArray<Missing> = Array.isArray(named) ? named : []
     if (missing.length > 0) {

@@ -1,8 +1,9 @@
 // Answers with all messages of a range as a file. The next messages are read when the client has taken the former ones.
 // Invariant: an incomplete export never looks complete. A header names the nodes that are absent at its start. After
-// any later loss the answer breaks off, and the log says why.
+// any other gap the response has all readable messages, but breaks off at its end, and the log says why.
 import { Effect, Stream } from "effect"
 import { HttpServerResponse } from "effect/http"
+import { lossText } from "../../stream/reading/lossText.ts"
 import type { CursorPage } from "../../stream/reading/StreamCursor.ts"
 import { Caller } from "../Caller.ts"
 import { missingHeaders } from "../server/jointAnswer.ts"
@@ -16,7 +17,7 @@ const messagesAtOnce = 1_000
 
 /** Says what the page lacks that the header has not named. */
 const gapOf = ({ losses: [loss], missing }: CursorPage, first: CursorPage): string | undefined => {
-  if (loss !== undefined) return `messages of ${loss.node} are ${loss.reason}`
+  if (loss !== undefined) return `messages of ${loss.node} ${lossText(loss)}`
   const absent = missing.find(({ node }) => !first.missing.some((known) => known.node === node))
   return absent && `${absent.node} does not answer: ${absent.reason}`
 }
@@ -28,9 +29,13 @@ export const exportRange = Effect.fnUntraced(function* (node: ManagedNode, name:
   const caller = yield* Caller
   const cursor = yield* openRange(node, name, query)
   const first = yield* cursor.next(messagesAtOnce)
-  const write = Effect.fnUntraced(function* (page: CursorPage) {
-    const reason = gapOf(page, first)
-    if (reason === undefined) return yield* runInSlices(node, () => writeMessages(page.messages, line))
+  let reason: string | undefined
+  const write = (page: CursorPage) => {
+    reason ??= gapOf(page, first)
+    return runInSlices(node, () => writeMessages(page.messages, line))
+  }
+  const finish = Effect.gen(function* () {
+    if (reason === undefined) return
     node.services.log.warning("stream: export broken off", { stream: name, caller: caller.name, reason })
     return yield* Effect.fail(reason)
   })
@@ -39,6 +44,9 @@ export const exportRange = Effect.fnUntraced(function* (node: ManagedNode, name:
     Stream.takeUntil(({ isAtEnd }) => isAtEnd),
     Stream.mapEffect(write),
     Stream.flattenIterable,
+    // An error discards the parts that wait in the response. This part is taken only after all others.
+    Stream.concat(Stream.make(new Uint8Array(0))),
+    Stream.concat(Stream.fromEffectDrain(finish)),
     Stream.prepend<Uint8Array>([Buffer.from(head)])
   )
   return HttpServerResponse.stream(body, {

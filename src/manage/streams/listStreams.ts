@@ -5,15 +5,16 @@ import type { ListedStream, StreamPart } from "./api.ts"
 
 export const contentOf = ({ bytes, logs, readers }: Stream): Omit<StreamPart, "node"> => {
   const filled = [...logs.values()].filter(({ messages }) => messages > 0)
-  const times = filled.flatMap(({ head, segments }) => [
-    (segments[0] ?? head).firstTime,
-    (head.count > 0 ? head : segments.at(-1) ?? head).lastTime
-  ])
+  const spans = filled.flatMap((
+    { head, segments }
+  ) => [...segments.filter(({ blocks }) => blocks > 0), ...head.count > 0 ? [head] : []])
+  // A segment that has lost its first messages may not know its first time.
+  const times = spans.flatMap(({ firstTime, lastTime }) => [firstTime || lastTime, lastTime])
   return {
     messages: sum(filled.map(({ messages }) => messages)),
     bytes,
-    oldest_at: times.length === 0 ? null : Math.min(...times),
-    newest_at: times.length === 0 ? null : Math.max(...times),
+    oldest_at: times.length === 0 ? null : times.reduce((one, other) => Math.min(one, other)),
+    newest_at: times.length === 0 ? null : times.reduce((one, other) => Math.max(one, other)),
     readers
   }
 }

@@ -36,12 +36,14 @@ const rangeOf = Effect.fnUntraced(
       const [, text = "", fixedEnd = until] = /^([^_]+)(?:_(\d{1,16}))?$/.exec(cursor) ?? []
       const position = Position.parse(text)
       if (position === undefined) return yield* invalid("cursor", cursor, "next or cursor of an earlier answer")
+      // Without a fixed end, the caller asks for all that has come since.
+      if (!cursor.includes("_")) position.floor = 0
       return { position, until: Number(fixedEnd) }
     }
     if (query.until !== undefined && start._tag === "Since" && start.since > until) {
       return yield* new Invalid({ message: `since is later than until: ${since} comes after ${end}` })
     }
-    return { position: streams.positionAt(name, start), until }
+    return { position: streams.positionAt(name, start, until), until }
   }
 )
 

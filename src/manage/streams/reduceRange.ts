@@ -48,8 +48,11 @@ const valueReaders = Effect.fnUntraced(function* (node: ManagedNode, name: strin
 function* add(intervals: Intervals, messages: ReadonlyArray<StreamMessage>, from: number, reader: ValueReader) {
   let index = from
   for (let next = messages[index]; next !== undefined && next.time < reader.validBefore; next = messages[++index]) {
-    const { payload, time } = next
-    intervals.add(time, payload.length > mostPayloadBytes ? undefined : reader.valueOf(payload))
+    const { correctedTime, payload, time } = next
+    intervals.add(
+      intervals.has(correctedTime) ? correctedTime : time,
+      payload.length > mostPayloadBytes ? undefined : reader.valueOf(payload)
+    )
     yield costOfMessage + payload.length / bytesPerStep
   }
   return index
@@ -70,7 +73,7 @@ export const reduceRange = Effect.fnUntraced(function* (node: ManagedNode, name:
     const { isAtEnd, losses, messages, missing } = yield* cursor.next(messagesAtOnce)
     // A range from the earliest message on begins with that message, and not in 1970.
     const filling = intervals ??= new Intervals(
-      cursor.position.since || (messages[0]?.time ?? Infinity),
+      cursor.position.since || (messages[0]?.correctedTime ?? Infinity),
       cursor.until,
       most
     )

@@ -59,8 +59,8 @@ function* retainedMessages({ services }: ManagedNode, filter: string): Work<Read
 
 /** Reads the streams of all nodes. A stream whose last messages are hard to find gives none. */
 const streamMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, filter: string) {
-  const { scheduler, streams } = services
-  const stream = (streams.covering(filter)[0] ?? streams.overlapping(filter)[0])?.name
+  const { streams } = services
+  const stream = streams.candidatesFor(filter)[0]?.name
   if (stream === undefined) return []
   const position = streams.positionAt(stream, { _tag: "Last", count: mostTriedMessages })
   const options = { subject: { stream, filter }, position, until: Date.now(), caller: yield* Author }
@@ -69,10 +69,9 @@ const streamMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, f
     (cursor) => Effect.map(cursor.next(mostTriedMessages), (page) => page.messages),
     (cursor) => Effect.sync(() => cursor.close())
   ).pipe(Effect.timeoutOrElse({ duration: streamMillis, orElse: () => Effect.succeed([]) }))
-  const clockOffset = scheduler.now - scheduler.clock.toSystemTime(scheduler.now)
   return messages.toReversed().map((one): RecentMessage => ({
     source: "stream",
-    message: one.toMessage(clockOffset, false)
+    message: one.toMessage(false)
   }))
 })
 

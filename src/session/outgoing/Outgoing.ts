@@ -217,7 +217,7 @@ export class Outgoing implements MemoryHolder {
     const { connection, durable, services, session } = this
     if (connection === null || subscription.stream === undefined) return
     this.streams ??= new StreamReaders(services, session, connection, durable)
-    this.streams.start(subscription, subscription.stream)
+    this.streams.start(subscription, subscription.stream, () => this.judge)
   }
 
   /** The subscription has ended or was replaced, so the client gets no more of its retained or kept messages. */

@@ -1,12 +1,17 @@
 // The subscriptions of one session that read streams, while its client is connected. Their messages are read as the
 // client takes them, so the limits of the queue never drop them. Plain state of one Outgoing.
 // Invariant: a durable session records its position in the batch of the deliveries that have moved it.
+import { Effect } from "effect"
 import { Message } from "../../mqtt/Message.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { StreamPlace, Subscription } from "../../router/Subscription.ts"
 import type { Waiter } from "../../store/Journal.ts"
+import { findSuccessor } from "../../stream/reading/findSuccessor.ts"
+import { lossText } from "../../stream/reading/lossText.ts"
 import { Position } from "../../stream/reading/Position.ts"
 import type { Loss, StreamCursor } from "../../stream/reading/StreamCursor.ts"
+import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
+import type { ReadJudge } from "../access/ReadJudge.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import type { DurableState } from "../DurableState.ts"
 import { unmountedFilter } from "../mountpoint.ts"
@@ -26,6 +31,10 @@ interface Reader {
   noted: number
   /** True once the client has been told that its range is over. */
   hasEnded: boolean
+  /** The number of nodes that still had the stream when the client was told of its removal. */
+  toldKeepers?: number | undefined
+  /** Set from the search for the position in another stream until the reader goes on there. */
+  move?: { readonly to: string; readonly cancel: () => void; position?: Position }
 }
 
 export class StreamReaders {
@@ -47,28 +56,38 @@ export class StreamReaders {
     this.durable = durable
   }
 
-  start(subscription: Subscription, place: StreamPlace, _access?: () => unknown): void {
-    const { connection: { subject }, services: { log, streams }, session } = this
+  start(subscription: Subscription, place: StreamPlace, access?: () => ReadJudge | null): void {
+    const { connection: { subject }, services: { streams }, session } = this
     const { filter, topicFilter } = subscription
     this.stop(topicFilter)
     const position = Position.parse(place.position) ?? new Position(0)
+    const route = Route.of(session, subscription, undefined)
     const cursor = streams.open({
       subject: { stream: place.name, filter },
       position,
       until: place.until,
       caller: callerOf(subject),
+      delivers: (message) => this.delivers(message, route, access?.()),
       wake: () => session.wake()
     })
-    const route = Route.of(session, subscription, undefined)
     this.byFilter.set(topicFilter, { subscription, place, route, cursor, noted: position.changes, hasEnded: false })
-    if (streams.find(place.name)?.settings !== undefined) return
-    log.about(session.clientId, "warning", "stream: a session reads a stream that the settings do not have", {
-      client_id: session.clientId,
-      stream: place.name
-    })
+  }
+
+  private delivers(kept: StreamMessage, route: Route, access: ReadJudge | null | undefined): boolean {
+    const { connection: { maximumPacketSize, version }, services: { scheduler } } = this
+    const message = kept.toMessage(version === 5)
+    const { end, start } = message.frame(version)
+    return !this.isOwn(message, route) && !message.isExpired(scheduler.refresh()) && end - start <= maximumPacketSize &&
+      access?.allows(message, Math.min(message.qos, route.qos)) !== false
+  }
+
+  /** [MQTT5-3.8.3-3] */
+  private isOwn({ publisher }: Message, { noLocal }: Route): boolean {
+    return noLocal && publisher === this.session.clientId
   }
 
   stop(topicFilter: string): void {
+    this.byFilter.get(topicFilter)?.move?.cancel()
     this.byFilter.get(topicFilter)?.cursor.close()
     this.byFilter.delete(topicFilter)
   }
@@ -79,47 +98,100 @@ export class StreamReaders {
 
   /** Sends messages as long as the client can take them at once. Returns true if there is more for the next turn. */
   pump(mayDraw: (route: Route) => boolean, send: (message: Message, route: Route) => void): boolean {
-    const clockOffset = this.services.scheduler.clock.fromSystemTime(0)
     let left = messagesPerTurn
     for (const [topicFilter, reader] of [...this.byFilter]) {
       const before = left
       for (; left > 0 && mayDraw(reader.route); left--) {
-        const message = this.nextOf(reader, clockOffset)
+        const message = this.nextOf(reader)
         if (message === undefined) break
-        // [MQTT5-3.8.3-3]
-        if (!reader.route.noLocal || message.publisher !== this.session.clientId) send(message, reader.route)
+        if (!this.isOwn(message, reader.route)) send(message, reader.route)
       }
       this.notePosition(reader)
       // The others come first the next time.
       if (left < before && this.byFilter.delete(topicFilter)) this.byFilter.set(topicFilter, reader)
+      if (reader.move?.position !== undefined && mayDraw(reader.route)) {
+        send(this.moveOn(reader, reader.move.to, reader.move.position), reader.route)
+      }
     }
     return left === 0
   }
 
-  private nextOf(reader: Reader, clockOffset: number): Message | undefined {
+  private nextOf(reader: Reader): Message | undefined {
     const { cursor } = reader
+    if (reader.move !== undefined) return undefined
     const loss = cursor.takeLoss()
     if (loss !== undefined) return this.lossNotice(reader, loss)
     const message = cursor.take()
     if (message !== undefined) {
-      return message.toMessage(clockOffset, this.connection.version === 5)
+      return message.toMessage(this.connection.version === 5)
     }
-    if (reader.hasEnded || !cursor.isFinished) return undefined
+    if (reader.hasEnded) return undefined
+    if (!cursor.isRemovedHere) reader.toldKeepers = undefined
+    const keepers = cursor.checkRemoval()
+    if (keepers?.length === 0 && this.beginMove(reader)) return undefined
+    if (!cursor.isFinished) return keepers && this.removalNotice(reader, keepers)
     reader.hasEnded = true
     return this.notice(reader, "end", { missing: cursor.missing.map(({ node }) => node) })
   }
 
-  private lossNotice(reader: Reader, { node, reason }: Loss): Message {
+  /** Returns false if the subscription names its stream, or if no other one keeps its topics. */
+  private beginMove(reader: Reader): boolean {
+    const { connection, services: { streams }, session } = this
+    const { cursor: { position, sources, subject, until }, place, subscription } = reader
+    const [successor, other] = streams.candidatesFor(subject.filter)
+    if (successor === undefined || other !== undefined || successor.name === place.name) return false
+    if (unmountedFilter(connection.mountpoint, subscription.topicFilter)?.startsWith("$s/") !== true) return false
+    const search = { ...streams.parts, caller: callerOf(connection.subject), position, sources, subject, until }
+    const cancel = sources.fork(Effect.map(findSuccessor(search, successor.name), (found) => {
+      if (reader.move !== undefined) reader.move.position = found
+      session.wake()
+    }))
+    reader.move = { to: successor.name, cancel }
+    return true
+  }
+
+  /** Returns the notice. */
+  private moveOn(reader: Reader, to: string, position: Position): Message {
+    const { cursor, place, subscription } = reader
+    const notice = this.notice(reader, "moved", { to, missing: cursor.missing.map(({ node }) => node) })
+    this.services.log.info("stream: a reader goes on in another stream", {
+      client_id: this.session.clientId,
+      stream: place.name,
+      to
+    })
+    place.name = to
+    place.position = position.toString()
+    this.durable?.advanced(subscription)
+    this.start(subscription, place)
+    return notice
+  }
+
+  private removalNotice(reader: Reader, keepers: ReadonlyArray<string>): Message | undefined {
+    if (reader.toldKeepers === keepers.length) return undefined
+    reader.toldKeepers = keepers.length
+    const { services: { log }, session: { clientId } } = this
+    log.about(clientId, "warning", "stream: a session reads a stream that does not keep its topics any more", {
+      client_id: clientId,
+      stream: reader.place.name
+    })
+    return this.notice(reader, "removed", { kept_by: keepers })
+  }
+
+  private lossNotice(reader: Reader, { cause, node, reason }: Loss): Message {
     const { services: { log }, session: { clientId } } = this
     const { name: stream } = reader.place
     log.about(clientId, "warning", "stream: a reader has missed messages", {
       client_id: clientId,
       stream,
       node,
-      reason
+      reason: cause ?? reason
     })
-    log.history.record(clientId, { event: "messages_dropped", reason: `they are ${reason}`, by: `streams.${stream}` })
-    return this.notice(reader, reason, { node })
+    log.history.record(clientId, {
+      event: "messages_dropped",
+      reason: `they ${lossText({ cause, reason })}`,
+      by: `streams.${stream}`
+    })
+    return this.notice(reader, reason, { node, cause })
   }
 
   private notice({ place, subscription }: Reader, event: string, facts: object): Message {
@@ -136,6 +208,8 @@ export class StreamReaders {
   }
 
   private notePosition(reader: Reader): void {
+    // If the client leaves before it gets the notice, it has to meet the gap again.
+    if (reader.cursor.hasLoss) return
     reader.cursor.notePosition()
     const { position } = reader.cursor
     if (reader.noted === position.changes) return

@@ -13,9 +13,11 @@ export const placeFor = (
   { name, range }: StreamRequest,
   previous: StreamPlace | undefined
 ): StreamPlace => {
-  if (previous?.name === name && previous.range === range) return previous
+  // A reader of a renamed stream reads its rest first (StreamReaders.ts).
+  const isRemoved = !streams.declared.some((stream) => stream.name === previous?.name)
+  if (previous?.range === range && (previous.name === name || isRemoved)) return previous
   const { start, until } = parseRange(range, streams.parts.now()) ?? { start: { _tag: "Latest" }, until: forever }
-  return { name, range, until, position: streams.positionAt(name, start).toString() }
+  return { name, range, until, position: streams.positionAt(name, start, until).toString() }
 }
 
 /** Only the filter may have spaces, so it comes last. */

@@ -64,8 +64,7 @@ const findStream = (streams: Streams, mountpoint: string, written: string, offse
 }
 
 const chosen = (streams: Streams, mountpoint: string, filter: string, range: string): Found => {
-  const covering = streams.covering(mountpoint + filter)
-  const [stream, other] = covering.length > 0 ? covering.slice(0, 1) : streams.overlapping(mountpoint + filter)
+  const [stream, other] = streams.candidatesFor(mountpoint + filter)
   if (stream === undefined) return { fault: "no stream keeps these topics" }
   if (other !== undefined) return { fault: "several streams keep a part of these topics; name one with $stream/NAME" }
   return { name: stream.name, range, filter }

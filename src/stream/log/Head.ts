@@ -79,6 +79,11 @@ export class Head {
     this.topics.push(topic)
   }
 
+  /** True if a run before the first restored one is missing. */
+  get lacksStart(): boolean {
+    return new Items(this.to.written()).index(0) > 0
+  }
+
   /** Infinity at the end. */
   timeAt(offset: number): number {
     const start = this.starts[offset - this.first]

@@ -70,7 +70,7 @@ export class SegmentReader {
   /** The blocks that may have matching messages. If the list of their topics is damaged, these are all blocks. */
   range(log: StreamLog, segment: Segment, choice: TopicChoice): Effect.Effect<BlockRange, StoreFailure> {
     const all = { from: 1, count: segment.blocks }
-    if (choice.prefix === "" || segment.blocks === 1) return Effect.succeed(all)
+    if (choice.prefix === "" || segment.blocks <= 1) return Effect.succeed(all)
     return Effect.map(this.topicsOf(log, segment), (topics) => {
       if (topics === undefined) return all
       const first = firstWhere(topics, (topic) => topic >= choice.prefix)

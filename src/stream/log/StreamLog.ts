@@ -3,18 +3,22 @@
 // path, owned by a Stream.
 // Invariants: readers see only committed messages. An offset is never used twice, not even after a backup was restored,
 // because each start continues at the present time in microseconds.
+// Timestamps ascend within a segment, and a step of the system clock begins a new one.
 import type { Message } from "../../mqtt/Message.ts"
+import { isCalendarSet } from "../../otp/calendar.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { BlockStore } from "./BlockStore.ts"
 import { Head } from "./Head.ts"
 import {
   logKind,
   type LogRow,
+  nameKind,
   partKey,
   runKind,
   type Segment,
   segmentKey,
   segmentKind,
+  type Timing,
   writeLog,
   writeSegment,
   writeTopics
@@ -27,8 +31,32 @@ const gatherMillis = 1_000
 const formerHeadMillis = 2_000
 /** The room that a block takes in the store beside its items. */
 const blockOverhead = 256
-/** Times ascend within a segment. If the system's clock goes back by more than this, a new segment begins. */
-const clockStepMillis = 1_000
+/** A smaller change of the system clock against the broker's is no step. */
+export const clockStepMillis = 250
+/** Offsets stay exact numbers, even after a start with a clock that is centuries ahead. */
+const highestStart = 8e15
+/** Readers may have got messages that the store has lost since. Later offsets lie at least this far behind the rest. */
+const lostOffsets = 2 ** 24
+
+export interface LogParts {
+  readonly journal: Journal
+  readonly blocks: BlockStore
+  /** The system's time in ms since 1970, for timestamps. */
+  readonly now: () => number
+  /** The broker's clock, for retention and expiry. */
+  readonly steadyNow: () => number
+}
+
+/** A segment or the head. */
+export type Span = Pick<Segment, "first" | "end" | "bytes" | "firstTime" | "lastTime"> & Timing
+
+/** The time of the last message on the broker's clock. */
+export const keptAt = ({ behind, lastTime }: Span): number => lastTime - behind
+
+const isSameTiming = (one: Timing, other: Timing): boolean =>
+  Math.abs(one.behind - other.behind) < clockStepMillis && one.isDated === other.isDated
+
+const messagesIn = ({ blocks, end, first }: Segment): number => blocks === 0 ? 0 : end - first
 
 export class StreamLog {
   readonly id: string
@@ -40,6 +68,9 @@ export class StreamLog {
   formerHead: Head | undefined = undefined
   /** The batch that has the newest segment. */
   sealedIn = 0
+  /** Called with the last offset of a new gap. */
+  readonly gapWatchers = new Set<(offset: number) => void>()
+  private readonly parts: LogParts
   private readonly journal: Journal
   private readonly blocks: BlockStore
   private segmentBytes = 0
@@ -52,12 +83,15 @@ export class StreamLog {
   /** The end of the log in each batch that may not be committed yet. */
   private readonly pending: Array<{ readonly batch: number; readonly end: number }> = []
   private committedEnd: number
+  /** The time of the last message that was not kept, until the gap covers it. */
+  private notKeptAt: number | undefined = undefined
 
-  constructor(id: string, row: LogRow, journal: Journal, blocks: BlockStore) {
+  constructor(id: string, row: LogRow, parts: LogParts) {
     this.id = id
     this.row = row
-    this.journal = journal
-    this.blocks = blocks
+    this.parts = parts
+    this.journal = parts.journal
+    this.blocks = parts.blocks
     this.runFrom = this.committedEnd = row.expiredBefore
     this.head = new Head(row.expiredBefore)
   }
@@ -70,8 +104,17 @@ export class StreamLog {
     return this.segmentBytes + this.head.bytes
   }
 
-  get oldest(): Segment | Head {
-    return this.segments[0] ?? this.head
+  get headSpan(): Span {
+    const { head: { bytes, end, first, firstTime, lastTime }, row: { behind, isDated } } = this
+    return { first, end, bytes, firstTime, lastTime, behind, isDated }
+  }
+
+  get oldest(): Span {
+    return this.segments[0] ?? this.headSpan
+  }
+
+  get segmentsEnd(): number {
+    return this.segments.at(-1)?.end ?? this.row.expiredBefore
   }
 
   /** Readers get the messages below this offset. */
@@ -91,14 +134,18 @@ export class StreamLog {
     return readableEnd < head.first ? 0 : head.timeAt(readableEnd)
   }
 
-  /** True if the log has no messages, and gets none any more. */
+  /** True if the log has no messages or gaps, and gets none any more. */
   get isSpent(): boolean {
-    return this.row.state !== "open" && this.messages === 0
+    return this.row.state !== "open" && this.bytes === 0
   }
 
   change(changed: Partial<LogRow>): void {
     this.row = { ...this.row, ...changed }
     this.journal.putRecord(logKind, this.id, writeLog(this.row))
+  }
+
+  recordName(): void {
+    this.journal.putRecordLazily(nameKind, this.id, Buffer.from(this.row.stream))
   }
 
   // --- the start ---------------------------------------------------------------------------------------------------
@@ -107,22 +154,62 @@ export class StreamLog {
   addSegment(segment: Segment): void {
     this.segments.push(segment)
     this.segmentBytes += segment.bytes
-    this.segmentMessages += segment.end - segment.first
+    this.segmentMessages += messagesIn(segment)
     this.head = new Head(segment.end)
   }
 
-  restoreRun(key: string, first: number, items: Uint8Array): void {
-    if (this.head.count === 0) this.head = new Head(first)
-    this.head.restore(items)
-    this.runKeys.add(key)
+  /** Like `addSegment`, for one that the store does not have in this form. */
+  putSegment(segment: Segment): void {
+    this.sealedIn = this.journal.putRecord(segmentKind, segmentKey(this.id, segment.first), writeSegment(segment))
+    this.addSegment(segment)
   }
 
-  /** Called when the log is complete. `now` is in ms since 1970. */
-  begin(now: number): void {
+  /** Adds a gap that ends at this offset. Its messages came after those of the last segment, and before `next`. */
+  putDamage(
+    end: number,
+    next: Timing & { readonly firstTime: number },
+    since = this.segments.at(-1)?.lastTime ?? 0
+  ): void {
+    const lastTime = Math.max(since, next.firstTime)
+    const times = { firstTime: since > next.firstTime ? 0 : since, lastTime }
+    this.putGap(end, {
+      ...times,
+      behind: next.behind + lastTime - next.firstTime,
+      isDated: next.isDated,
+      gap: "damaged"
+    })
+  }
+
+  /** Adds a gap that lasts until now. */
+  appendDamage(since?: number): void {
     this.seal()
+    const now = this.parts.now()
+    this.putDamage(this.head.end + lostOffsets, { ...this.timingAt(now), firstTime: now }, since)
+    this.appended()
+  }
+
+  private putGap(end: number, facts: Pick<Segment, "firstTime" | "lastTime" | "gap"> & Timing): void {
+    this.putSegment({ ...facts, first: end - 1, end, blocks: 0, bytes: blockOverhead, previousEnd: this.segmentsEnd })
+  }
+
+  /** Turns the runs of an earlier head into a segment. */
+  restoreHead(head: Head, runKeys: Iterable<string>, timing: Timing): void {
+    this.head = head
+    this.runKeys = new Set(runKeys)
+    this.row = { ...this.row, ...timing }
+    this.seal()
+  }
+
+  /** Called when the log is complete. */
+  begin(): void {
+    const { now, steadyNow } = this.parts
+    const { row, segmentsEnd } = this
+    if (Number.isNaN(row.behind) || row.segmentsEnd !== segmentsEnd) {
+      this.change({ ...this.timingAt(now()), segmentsEnd })
+    }
     this.formerHead = undefined
     this.pending.length = 0
-    this.head = new Head(Math.max(this.head.end, now * 1000))
+    this.head = new Head(Math.max(this.head.end, Math.min(highestStart, Math.max(now(), steadyNow()) * 1000)))
     this.runFrom = this.committedEnd = this.head.first
   }
 
@@ -130,7 +217,7 @@ export class StreamLog {
 
   /** Returns the offset of the message. `now` is in ms since 1970. */
   append(message: Message, now: number): number {
-    if (now < this.head.lastTime - clockStepMillis) this.seal()
+    if (now !== this.head.lastTime) this.followClock(now)
     const { head } = this
     head.append(message, Math.max(now, head.lastTime))
     if (this.runDueAt === Infinity) {
@@ -141,6 +228,45 @@ export class StreamLog {
     return head.end - 1
   }
 
+  private timingAt(now: number): Timing {
+    return { behind: now - this.parts.steadyNow(), isDated: isCalendarSet(now) }
+  }
+
+  /** Runs for the first message of each head and of each millisecond. */
+  private followClock(now: number): void {
+    this.extendGap()
+    const timing = this.timingAt(now)
+    if (isSameTiming(timing, this.row)) return
+    this.seal()
+    this.change(timing)
+  }
+
+  /** Notes a message that is not kept. A series of them makes one gap. */
+  skip(now: number): void {
+    this.seal()
+    const [last, timing] = [this.segments.at(-1), this.timingAt(now)]
+    if (last?.gap === "not_kept" && last.end === this.head.end && isSameTiming(timing, last)) {
+      if (this.notKeptAt === undefined) this.journal.announce(false)
+      this.notKeptAt = now
+      return
+    }
+    this.extendGap()
+    this.putGap(this.head.end + 1, { ...timing, firstTime: now, lastTime: now, gap: "not_kept" })
+    this.appended()
+  }
+
+  /** Records what `skip` has noted. The gap gets a further offset, so readers that have passed it are told again. */
+  extendGap(): void {
+    const { notKeptAt } = this
+    if (notKeptAt === undefined) return
+    this.notKeptAt = undefined
+    const gap = this.segments.pop()
+    if (gap === undefined) return this.skip(notKeptAt)
+    this.segmentBytes -= gap.bytes
+    this.putSegment({ ...gap, end: gap.end + 1, lastTime: Math.max(gap.lastTime, notKeptAt) })
+    this.appended()
+  }
+
   /** Returns a batch that has all messages so far, and that is committed soon. */
   hurry(): number {
     if (this.runDueAt !== Infinity) this.runDueAt = 0
@@ -149,12 +275,17 @@ export class StreamLog {
 
   /** See `Journal.beforeBatch`. */
   recordRun(needsAll: boolean): boolean {
-    if (this.runDueAt === Infinity) return false
+    if (needsAll) this.extendGap()
+    if (this.runDueAt === Infinity) return this.notKeptAt !== undefined
     if (!needsAll && performance.now() < this.runDueAt) return true
     const { head, runFrom } = this
     const key = partKey(this.id, head.first, runFrom - head.first)
     const items = head.bytesFrom(runFrom)
     this.journal.putRecordLazily(runKind, key, items)
+    if (!this.runKeys.has(key)) {
+      this.row = { ...this.row, runsEnd: head.end }
+      this.journal.putRecordLazily(logKind, this.id, writeLog(this.row))
+    }
     this.runKeys.add(key)
     if (items.length >= shortRunBytes) this.runFrom = head.end
     this.recorded()
@@ -163,32 +294,39 @@ export class StreamLog {
 
   /** Frees the former head if no segment has been made for a while. Called every second. */
   rest(now: number): void {
-    if (now - (this.formerHead?.lastTime ?? 0) > formerHeadMillis) this.formerHead = undefined
+    if (Math.abs(now - (this.formerHead?.lastTime ?? 0)) > formerHeadMillis) this.formerHead = undefined
   }
 
   /** Turns the head into a segment. */
   seal(): void {
     const { head, id, journal } = this
     if (head.count === 0) return
-    const { end, first, firstTime, lastTime } = head
+    const { end, first } = head
     const blocks = head.toBlocks()
     const topics = writeTopics(blocks.map(({ lastTopic }) => lastTopic))
     this.blocks.put(id, first, 0, topics)
     for (const [index, { bytes }] of blocks.entries()) this.blocks.put(id, first, index + 1, bytes)
     const bytes = head.bytes + topics.length + blocks.length * blockOverhead
-    const segment = { first, end, blocks: blocks.length, bytes, firstTime, lastTime }
-    this.sealedIn = journal.putRecord(segmentKind, segmentKey(id, first), writeSegment(segment))
+    const gap = head.count < end - first ? "damaged" : undefined
+    this.putSegment({ ...this.headSpan, blocks: blocks.length, bytes, previousEnd: this.segmentsEnd, gap })
     for (const key of this.runKeys) journal.deleteRecordLazily(runKind, key)
     this.runKeys = new Set()
-    this.runFrom = end
-    this.addSegment(segment)
     this.head = new Head(end, this.formerHead)
     this.formerHead = head
+    this.appended()
+  }
+
+  /** The log ends with a new segment. */
+  private appended(): void {
+    this.runFrom = this.head.end
+    this.change({ segmentsEnd: this.head.end })
     this.recorded()
+    if (this.segments.at(-1)?.gap !== undefined) { for (const watcher of this.gapWatchers) watcher(this.head.end - 1) }
   }
 
   private recorded(): void {
     this.runDueAt = Infinity
+    if (this.pending.at(-1)?.batch === this.journal.batch) this.pending.pop()
     if (this.readableEnd < this.head.end) this.pending.push({ batch: this.journal.batch, end: this.head.end })
   }
 
@@ -204,13 +342,14 @@ export class StreamLog {
     this.change({ expiredBefore: end })
     if (this.formerHead?.first === first) this.formerHead = undefined
     this.segmentBytes -= bytes
-    this.segmentMessages -= end - first
-    return end - first
+    this.segmentMessages -= messagesIn(segment)
+    return messagesIn(segment)
   }
 
   /** Deletes the log with its segments. Its head is empty. */
   delete(): void {
     while (this.segments.length > 0) this.deleteOldest()
+    this.journal.deleteRecordLazily(nameKind, this.id)
     this.journal.deleteRecord(logKind, this.id)
   }
 }

@@ -4,8 +4,11 @@
 //   stream_run       LOG/FIRST/INDEX      items of the head, from one or a few commits
 //   stream_segment   LOG/FIRST            the size and the times of a segment
 //   stream_block     LOG/FIRST/NUMBER     0: the last topic of each block. From 1 on: items, sorted by topic
+//   stream_name      LOG                  the stream again, so that a damaged stream_log costs no message
+//   stream_loss      LOSS                 nothing. The logs have their gaps for this loss of the store
 //
 // FIRST is the offset of the first message of a segment. The numbers have a fixed width, so keys sort like them.
+// Earlier releases ignore the last fields of a log and of a segment, and write these records without them.
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 
@@ -13,11 +16,25 @@ export const logKind = "stream_log"
 export const runKind = "stream_run"
 export const segmentKind = "stream_segment"
 export const blockKind = "stream_block"
+export const nameKind = "stream_name"
+export const seenLossKind = "stream_loss"
 
 /** Only an open log gets messages. A partial one is on its way to another store or from one, and a start deletes it. */
 const states = ["open", "closed", "partial"] as const
 
-export interface LogRow {
+/** Why a segment lacks messages. "not_kept": they had QoS 0, and the store was full or failed. */
+const gaps = [undefined, "damaged", "not_kept"] as const
+
+/** The system clock at the time of some messages. */
+export interface Timing {
+  /** A timestamp minus this is the time on the broker's clock. NaN in the record of an earlier release. */
+  readonly behind: number
+  /** False if the system clock was not set. */
+  readonly isDated: boolean
+}
+
+/** The timing is that of the runs. */
+export interface LogRow extends Timing {
   readonly stream: string
   readonly state: typeof states[number]
   /** The limits that were last declared. They apply when the stream is not in the settings any more. */
@@ -25,9 +42,25 @@ export interface LogRow {
   readonly maxBytes: number
   /** Messages below this offset are deleted. */
   readonly expiredBefore: number
+  /** The timestamp of the last message that was deleted for lack of space. */
+  readonly droppedUntil: number
+  /** The end of the newest segment, and an offset that the runs reach. With these a start detects a missing record. */
+  readonly segmentsEnd: number
+  readonly runsEnd: number
 }
 
-export interface Segment {
+const laterFields = { behind: NaN, isDated: true, droppedUntil: 0, segmentsEnd: 0, runsEnd: 0 }
+
+export const newLogRow = (given: Pick<LogRow, "stream" | "state"> & Partial<LogRow>): LogRow => ({
+  maxAgeMillis: Infinity,
+  maxBytes: Infinity,
+  expiredBefore: 0,
+  ...laterFields,
+  ...given
+})
+
+/** A segment without blocks is only a gap. It takes offsets, so each reader passes it once. */
+export interface Segment extends Timing {
   readonly first: number
   /** The offset behind the last message. */
   readonly end: number
@@ -35,6 +68,9 @@ export interface Segment {
   readonly bytes: number
   readonly firstTime: number
   readonly lastTime: number
+  /** The end of the previous segment. Offsets jump at each start, so `first` cannot show that one is missing. */
+  readonly previousEnd: number
+  readonly gap: typeof gaps[number]
 }
 
 const hex = (value: number, digits: number): string => value.toString(16).padStart(digits, "0")
@@ -54,6 +90,8 @@ export const writeLog = (row: LogRow): Uint8Array => {
   to.text(row.stream)
   to.uint8(states.indexOf(row.state))
   for (const value of [row.maxAgeMillis, row.maxBytes, row.expiredBefore]) to.float64(value)
+  for (const value of [row.behind, row.droppedUntil, row.segmentsEnd, row.runsEnd]) to.float64(value)
+  to.uint8(Number(row.isDated))
   return to.written()
 }
 
@@ -64,13 +102,24 @@ export const readLog = (value: Uint8Array): LogRow => {
     state: states[from.uint8()] ?? "closed",
     maxAgeMillis: from.float64(),
     maxBytes: from.float64(),
-    expiredBefore: from.float64()
+    expiredBefore: from.float64(),
+    ...(from.atEnd ? laterFields : {
+      behind: from.float64(),
+      droppedUntil: from.float64(),
+      segmentsEnd: from.float64(),
+      runsEnd: from.float64(),
+      isDated: from.uint8() === 1
+    })
   }
 }
 
-export const writeSegment = ({ blocks, bytes, end, firstTime, lastTime }: Segment): Uint8Array => {
+export const writeSegment = (segment: Segment): Uint8Array => {
+  const { behind, blocks, bytes, end, firstTime, gap, isDated, lastTime, previousEnd } = segment
   const to = new RecordWriter(64)
-  for (const value of [end, blocks, bytes, firstTime, lastTime]) to.varint(value)
+  for (const value of [end, blocks, bytes, firstTime, lastTime, previousEnd]) to.varint(value)
+  to.float64(behind)
+  to.uint8(Number(isDated))
+  to.uint8(gaps.indexOf(gap))
   return to.written()
 }
 
@@ -82,7 +131,11 @@ export const readSegment = (first: number, value: Uint8Array): Segment => {
     blocks: from.varint(),
     bytes: from.varint(),
     firstTime: from.varint(),
-    lastTime: from.varint()
+    lastTime: from.varint(),
+    previousEnd: from.atEnd ? 0 : from.varint(),
+    behind: from.atEnd ? NaN : from.float64(),
+    isDated: from.atEnd || from.uint8() === 1,
+    gap: from.atEnd ? undefined : gaps[from.uint8()]
   }
 }
 

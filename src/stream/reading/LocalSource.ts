@@ -11,11 +11,13 @@ import type { Head } from "../log/Head.ts"
 import type { Selection } from "../log/items.ts"
 import type { Segment } from "../log/records.ts"
 import type { BlockRange, SegmentReader } from "../log/SegmentReader.ts"
-import type { StreamLog } from "../log/StreamLog.ts"
+import { clockStepMillis, keptAt, type Span, type StreamLog } from "../log/StreamLog.ts"
 import { TopicChoice } from "../log/TopicChoice.ts"
 import type { Stream } from "../Stream.ts"
-import type { Absence, Answers, LogSource, LossReason, Question, Questions, Subject } from "./LogSource.ts"
+import { forever } from "../streamFilter.ts"
+import type { Absence, Answers, LogSource, Question, Questions, Subject } from "./LogSource.ts"
 import { Pacer } from "./Pacer.ts"
+import { TimeRange } from "./TimeRange.ts"
 
 export interface LocalSourceParts {
   readonly streamOf: (name: string) => Stream | undefined
@@ -23,6 +25,7 @@ export interface LocalSourceParts {
   readonly journal: Journal
   readonly log: EventLog
   readonly now: () => number
+  readonly steadyNow: () => number
 }
 
 /** The blocks that one answer reads, unless its first segment needs more. */
@@ -33,13 +36,15 @@ const segmentsPerAnswer = 64
 const leastItemBytes = 20
 const usualItemBytes = 256
 
-/** The matching messages of a segment or the head, whose offsets are from `first` to below `end`. */
+/** The matching messages of a span, below the offset `end`. */
 interface Part {
-  readonly first: number
+  readonly span: Span
   readonly end: number
   readonly selection: Selection
-  readonly isComplete: boolean
+  readonly gap: Segment["gap"]
 }
+
+type PageLoss = Pick<Answers["read"], "loss" | "cause">
 
 type Answering = { readonly [Kind in Question]: (asked: Questions[Kind]) => Effect.Effect<Answers[Kind], Failure> }
 type Failure = Absence | StoreFailure
@@ -58,6 +63,10 @@ export class LocalSource implements LogSource {
     this.parts = parts
   }
 
+  now(): number {
+    return this.parts.now()
+  }
+
   ask<Kind extends Question>(kind: Kind, question: Questions[Kind]): Effect.Effect<Answers[Kind], Absence> {
     return Effect.andThen(this.pacer.turn, this.answering[kind](question)).pipe(
       Effect.catchDefect((defect) => Effect.fail(storeFailure("other", String(defect)))),
@@ -69,93 +78,166 @@ export class LocalSource implements LogSource {
     )
   }
 
-  private *seek({ filter, known, since, stream: name }: Questions["seek"]) {
-    const stream = this.parts.streamOf(name)
+  private rangeOf(
+    log: StreamLog,
+    { since = 0, skew = 0, until = forever }: Subject & { since?: number; until?: number }
+  ) {
+    return new TimeRange(log, { since, until, skew, now: this.parts.now() + skew, steadyNow: this.parts.steadyNow() })
+  }
+
+  private *seek(asked: Questions["seek"]) {
+    const { filter, known } = asked
+    const stream = this.parts.streamOf(asked.stream)
+    if (stream === undefined) return { logs: [], isKept: false }
+    const isKept = stream.keeps(filter)
     // An empty closed log concerns only its former readers. They learn from it whether they have missed messages.
-    const all = [...stream?.logs.values() ?? []].filter((log) => !log.isSpent || known.includes(log.id))
+    const all = [...stream.logs.values()].filter((log) =>
+      !log.isSpent || known.includes(log.id) || isCutShort(log, asked)
+    )
     // A new reader gets everything that was published before it, also with QoS 0.
-    for (const log of all) if (log.readableEnd < log.head.end) yield* this.committed(log)
-    const from = Math.max(since, stream?.oldestAllowed ?? 0)
+    for (const log of all) {
+      if (!known.includes(log.id)) log.extendGap()
+      if (log.readableEnd < log.head.end) yield* this.committed(log)
+    }
     const logs: Array<Answers["seek"]["logs"][number]> = []
     for (const log of all) {
-      logs.push({ log: log.id, start: known.includes(log.id) ? 0 : yield* this.offsetAt(log, filter, from) })
+      logs.push({
+        log: log.id,
+        start: known.includes(log.id) ? 0 : yield* this.startOf(log, asked, stream.oldestAllowed)
+      })
     }
-    return { logs }
+    return { logs, isKept }
   }
 
-  /** Each matching message below the result is older than `time`. */
-  private *offsetAt(log: StreamLog, filter: string, time: number) {
-    const choice = new TopicChoice(filter)
-    const segment = log.segments.find(({ lastTime }) => lastTime >= time)
-    if (segment !== undefined && segment.firstTime >= time) return segment.first
-    if (segment === undefined && log.head.lastTime < time) return log.readableEnd
+  /** No matching message below the result is in the range and within `max_age`. */
+  private *startOf(log: StreamLog, asked: Questions["seek"], oldestAllowed: number) {
+    if (asked.since === forever) return log.readableEnd
+    if (isCutShort(log, asked)) return log.row.expiredBefore - 1
+    const choice = new TopicChoice(asked.filter)
+    const range = this.rangeOf(log, asked)
+    const { end } = range
+    // The reader of an empty range stands before the later messages.
+    const isStart = (span: Span) => keptAt(span) >= oldestAllowed && (span.first >= end || range.overlaps(span))
+    const segment = log.segments.find(isStart)
+    const span = segment ?? log.headSpan
+    if (log.readableEnd <= span.first || !isStart(span)) return log.readableEnd
+    const { has, latest } = range.of(span)
+    const hasBegun = (time: number) =>
+      time - span.behind >= oldestAllowed && (time > latest || has(span.firstTime, time))
+    if (hasBegun(span.firstTime)) return span.first
     const [part] = segment === undefined
-      ? [headPart(log.head, choice, 0, log.readableEnd)]
+      ? [headPart(log.head, span, choice, { before: log.readableEnd })]
       : yield* this.readSegments(log, [segment], choice)
     if (part === undefined) return log.readableEnd
-    const nth = firstIndex(part.selection.count, (one) => part.selection.time(one) >= time)
-    return nth < part.selection.count ? part.selection.offset(nth) : part.end
+    const nth = firstIndex(part.selection.count, (one) => hasBegun(part.selection.time(one)))
+    // The reader stays within a segment that lacks messages, so that it is told.
+    return nth < part.selection.count ? part.selection.offset(nth) : part.end - Number(part.gap !== undefined)
   }
 
-  private *read(asked: Questions["read"]) {
+  private *read(asked: Questions["read"]): Effect.fn.Return<Answers["read"], Failure> {
     const { log } = yield* this.find(asked)
-    const { bytes, until } = asked
-    const { head, readableEnd } = log
-    const isOver = (log.row.state !== "open" || this.parts.now() > until) && log.uncommittedSince > until
-    const choice = new TopicChoice(asked.filter)
-    let loss: LossReason | undefined = asked.from < log.row.expiredBefore ? "expired" : undefined
+    const { bytes, skew = 0, until } = asked
+    const { headSpan, readableEnd } = log
+    const range = this.rangeOf(log, asked)
+    const rangeEnd = range.end
+    const isOver = (log.row.state !== "open" || this.parts.now() + skew > until) &&
+      log.uncommittedSince > range.of(headSpan).latest
+    let lost: PageLoss = { loss: asked.from < log.row.expiredBefore ? "expired" : undefined }
     let next = Math.max(asked.from, log.row.expiredBefore)
-    const start = firstWhere(log.segments, ({ end }) => end > next)
-    const segments = log.segments.slice(start, start + segmentsPerAnswer)
-    const beyond = segments.findIndex(({ firstTime }) => firstTime > until)
-    const most = Math.ceil(bytes / leastItemBytes)
-    const inMemory = segments.length === 0 ? head : segments[0]?.first === log.formerHead?.first && log.formerHead
-    const parts = inMemory
-      ? [headPart(inMemory, choice, next, readableEnd, most)]
-      : yield* this.readSegments(log, beyond < 0 ? segments : segments.slice(0, beyond), choice)
+    let start = firstWhere(log.segments, ({ end }) => end > next)
+    // After a step of the clock, the range may go on behind segments that are outside it.
+    for (let one = log.segments[start]; one !== undefined && !range.overlaps(one); one = log.segments[++start]) {
+      if (one.end > Math.min(rangeEnd, readableEnd)) break
+      next = one.end
+    }
+    const span = log.segments[start] ?? headSpan
+    const isBeyond = span.end > span.first && span.first >= rangeEnd
+    const hasLateGap = log.segments.slice(firstWhere(log.segments, ({ end }) => end > readableEnd))
+      .some((one) => one.gap === "not_kept" && range.overlaps(one))
+    const parts = isBeyond || next >= readableEnd
+      ? []
+      : yield* this.partsOfPage(log, start, range, { ...asked, from: next })
 
     const count = parts.reduce((sum, { selection }) => sum + selection.count, 0)
     const to = new RecordWriter(Math.min(bytes + usualItemBytes, count * usualItemBytes))
-    const page = (isAtEnd: boolean, isFinal: boolean) => ({ items: to.written(), next, isAtEnd, isFinal, loss })
-    for (const { end, first, isComplete, selection } of parts) {
-      if (!isComplete) loss = this.lossOf(log, first)
+    const clock = { now: this.nowOf(span), correction: range.of(span).correction }
+    const page = (isAtEnd: boolean, isFinal: boolean) => {
+      // A store that fails cannot commit its gap, but the range must not look complete.
+      if (isAtEnd && hasLateGap && until !== forever) lost = notKept
+      return { items: to.written(), next, isAtEnd, isFinal, ...lost, ...clock }
+    }
+    for (const part of parts) {
+      const { end, selection } = part
+      const { has, latest } = range.of(part.span)
+      if (part.gap !== undefined && part.span.first < readableEnd) {
+        // The notice comes before the messages of its page.
+        if (to.length > 0 || lost.loss !== undefined) return page(false, false)
+        lost = this.lossOf(log, part)
+      }
       for (
         let nth = firstIndex(selection.count, (one) => selection.offset(one) >= next);
         nth < selection.count;
         nth++
       ) {
         next = selection.offset(nth)
+        const time = selection.time(nth)
         if (next >= readableEnd) return { ...page(true, false), next: Math.max(asked.from, readableEnd) }
-        if (selection.time(nth) > until) return page(true, true)
+        if (time > latest && part.span.end >= rangeEnd) return page(true, true)
+        if (!has(time)) continue
         if (to.length >= bytes) return page(false, false)
         to.float64(next++)
         selection.copy(nth, to)
       }
       next = Math.max(next, Math.min(end, readableEnd))
     }
-    if (!inMemory && parts.length === beyond) return page(true, true)
-    return page(next >= readableEnd, next >= readableEnd && isOver)
+    return isBeyond ? page(true, true) : page(next >= readableEnd, next >= readableEnd && isOver)
+  }
+
+  /** Reads from the segment with the index `start` on. All parts of a page have the same timing. */
+  private *partsOfPage(log: StreamLog, start: number, range: TimeRange, { bytes, filter, from }: Questions["read"]) {
+    const choice = new TopicChoice(filter)
+    const segments = log.segments.slice(start, start + segmentsPerAnswer)
+    const [first] = segments
+    const bounds = { from, before: log.readableEnd, most: Math.ceil(bytes / leastItemBytes) }
+    if (first === undefined) return [headPart(log.head, log.headSpan, choice, bounds)]
+    if (first.first === log.formerHead?.first) return [headPart(log.formerHead, first, choice, bounds)]
+    const { correction } = range.of(first)
+    const isAlike = (one: Segment) =>
+      Math.abs(one.behind - first.behind) < clockStepMillis && range.overlaps(one) &&
+      range.of(one).correction === correction
+    const other = segments.findIndex((one) => one !== first && !isAlike(one))
+    return yield* this.readSegments(log, other < 0 ? segments : segments.slice(0, other), choice)
+  }
+
+  /** The present time on the clock that has stamped the span. */
+  private nowOf({ behind }: Span): number {
+    const [now, continued] = [this.parts.now(), this.parts.steadyNow() + behind]
+    return Math.abs(now - continued) < clockStepMillis ? now : continued
   }
 
   private *last(asked: Questions["last"]) {
-    const { log, stream } = yield* this.find(asked)
-    const { count, until } = asked
+    const { log, stream: { oldestAllowed } } = yield* this.find(asked)
     const choice = new TopicChoice(asked.filter)
+    const range = this.rangeOf(log, asked)
     const before = Math.min(asked.before, log.readableEnd)
-    const earlier = log.segments.filter(({ first, firstTime }) => first < before && firstTime <= until)
+    const earlier = () =>
+      log.segments.filter((one) => one.first < before && keptAt(one) >= oldestAllowed && range.overlaps(one))
     const parts = before > log.head.first
-      ? [headPart(log.head, choice, 0, before)]
-      : yield* this.readSegments(log, earlier.slice(-segmentsPerAnswer).reverse(), choice)
+      ? [headPart(log.head, log.headSpan, choice, { before })]
+      : yield* this.readSegments(log, earlier().slice(-segmentsPerAnswer).reverse(), choice)
     const found: Array<readonly [offset: number, time: number]> = []
-    const { oldestAllowed } = stream
-    for (const { selection } of parts) {
+    const gaps: typeof found = []
+    for (const { end, gap, selection, span } of parts) {
+      const { correction, has } = range.of(span)
+      if (gap !== undefined) gaps.push([end - 1, span.lastTime + correction])
       for (let nth = selection.count - 1; nth >= 0; nth--) {
         const [offset, time] = [selection.offset(nth), selection.time(nth)]
-        if (time < oldestAllowed) return { found, before: 0 }
-        if (offset < before && time <= until && found.push([offset, time]) === count) return { found, before: offset }
+        if (time - span.behind < oldestAllowed) return { found, gaps, before: 0 }
+        if (offset >= before || !has(time)) continue
+        if (found.push([offset, time + correction]) === asked.count) return { found, gaps, before: offset }
       }
     }
-    return { found, before: parts.at(-1)?.first ?? 0 }
+    return { found, gaps, before: parts.at(-1)?.span.first ?? 0 }
   }
 
   private *watch(asked: Questions["watch"]) {
@@ -171,9 +253,11 @@ export class LocalSource implements LogSource {
       }
       const timer = setTimeout(end, millis)
       const unwatch = stream.watch(filter, (found, ofLog) => ofLog === log && end(found))
+      log.gapWatchers.add(end)
       const stop = () => {
         clearTimeout(timer)
         unwatch()
+        log.gapWatchers.delete(end)
       }
       // The reader has to search a segment itself.
       if (from < log.head.first) end(from)
@@ -201,17 +285,23 @@ export class LocalSource implements LogSource {
     return yield* Effect.forEach(chosen, ([segment, range]) =>
       Effect.map(
         reader.select(log, segment, choice, range),
-        (selection): Part => ({ first: segment.first, end: segment.end, selection, isComplete: selection.isComplete })
+        (selection): Part => ({
+          span: segment,
+          end: segment.end,
+          selection,
+          gap: selection.isComplete ? segment.gap : "damaged"
+        })
       ), { concurrency: "unbounded" })
   }
 
-  private lossOf(log: StreamLog, first: number): LossReason {
-    if (first < log.row.expiredBefore) return "expired"
+  private lossOf(log: StreamLog, { gap, span: { first } }: Part): PageLoss {
+    if (first < log.row.expiredBefore) return { loss: "expired" }
+    if (gap === "not_kept") return notKept
     this.parts.log.warning("stream: a block is damaged, and readers go on without its messages", {
       stream: log.row.stream,
       segment: first
     })
-    return "damaged"
+    return { loss: "damaged" }
   }
 
   private find(asked: Subject & { readonly log: string }) {
@@ -230,9 +320,19 @@ export class LocalSource implements LogSource {
   }
 }
 
+const notKept: PageLoss = { loss: "damaged", cause: "not_kept" }
+
+/** True if messages of the range were deleted for lack of space. "earliest" asks only for what is left. */
+const isCutShort = ({ row }: StreamLog, { since }: Questions["seek"]): boolean => since > 0 && since <= row.droppedUntil
+
 /** If `most` messages match, the part ends behind them. */
-const headPart = (head: Head, choice: TopicChoice, from: number, before: number, most = Infinity): Part => {
+const headPart = (
+  head: Head,
+  span: Span,
+  choice: TopicChoice,
+  { before = Infinity, from = 0, most = Infinity }
+): Part => {
   const selection = head.select(choice, from, before, most)
   const end = selection.count === most ? selection.offset(most - 1) + 1 : Math.min(head.end, before)
-  return { first: head.first, end, selection, isComplete: true }
+  return { span, end, selection, gap: undefined }
 }

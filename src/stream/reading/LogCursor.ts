@@ -1,15 +1,15 @@
 // Reads one log for a StreamCursor, a page at a time. At the end of the log it waits for the next matching message.
 // Invariant: `notePosition` notes the offset of the first message that the reader has not taken.
 import { Items } from "../log/items.ts"
-import type { Answers, LossReason, Question, Questions, Subject } from "./LogSource.ts"
+import type { Answers, LossCause, LossReason, Question, Questions, Subject } from "./LogSource.ts"
 import type { Position } from "./Position.ts"
 import type { HeldPage, Sources } from "./Sources.ts"
-import { StreamMessage } from "./StreamMessage.ts"
+import { clockOfPage, type Clocks, type PageClock, StreamMessage } from "./StreamMessage.ts"
 
 /** A reader at the end asks again after this time, so that its position passes the messages of other topics. */
 const watchMillis = 30_000
 
-const offsetBytes = 8
+export const offsetBytes = 8
 
 /** The StreamCursor, as its logs see it. */
 export interface LogOwner {
@@ -17,6 +17,7 @@ export interface LogOwner {
   readonly until: number
   readonly position: Position
   readonly sources: Sources
+  readonly clocks: Clocks
   /** Returns a greater number at each call. It shows whether a question was asked after an answer had come. */
   tick(): number
   /** `done` is not called if the node is absent. The owner closes its logs then. Returns a function that cancels. */
@@ -26,7 +27,7 @@ export interface LogOwner {
     question: Questions[Kind],
     done: (answer: Answers[Kind]) => void
   ): () => void
-  lost(node: string, reason: LossReason): void
+  lost(node: string, reason: LossReason, cause: LossCause | undefined): void
 }
 
 export class LogCursor implements HeldPage {
@@ -40,6 +41,7 @@ export class LogCursor implements HeldPage {
   isFinal = false
   private readonly owner: LogOwner
   private page: Items | undefined = undefined
+  private clock: PageClock = { toSteady: 0, correction: 0 }
   /** The position of the next message in the page. */
   private at = 0
   /** The time of the next message if its page was dropped. So the merge needs only the page that it takes from. */
@@ -62,14 +64,14 @@ export class LogCursor implements HeldPage {
 
   /** The time of the next message. */
   get time(): number {
-    return this.page?.time(this.at + offsetBytes) ?? this.droppedTime
+    return this.page === undefined ? this.droppedTime : this.page.time(this.at + offsetBytes) + this.clock.correction
   }
 
   /** If the page was dropped, this reads it again and returns undefined. */
   take(): StreamMessage | undefined {
     const { page } = this
     if (page === undefined) return void this.read()
-    const message = new StreamMessage(page, this.at + offsetBytes)
+    const message = new StreamMessage(page, this.at + offsetBytes, this.clock)
     this.at = page.end(this.at + offsetBytes)
     if (this.at === page.length) this.release()
     return message
@@ -81,15 +83,17 @@ export class LogCursor implements HeldPage {
     const { log, node, owner } = this
     const { sources, subject, until } = owner
     const askedAt = owner.tick()
-    const question = { ...subject, log, from: this.next, until, bytes: sources.pageBytes }
-    this.cancelRead = owner.ask(node, "read", question, ({ isAtEnd, isFinal, items, loss, next }) => {
+    const question = { ...subject, log, from: this.next, since: owner.position.floor, until, bytes: sources.pageBytes }
+    this.cancelRead = owner.ask(node, "read", question, (response) => {
+      const { cause, isAtEnd, isFinal, items, loss, next } = response
+      this.clock = clockOfPage(response, owner.clocks)
       this.cancelRead = undefined
       this.droppedTime = Infinity
       this.cameAt = owner.tick()
       this.endedAt = isAtEnd ? askedAt : 0
       this.isFinal = isFinal
       this.next = Math.max(this.next, next)
-      if (loss !== undefined) owner.lost(node, loss)
+      if (loss !== undefined) owner.lost(node, loss, cause)
       if (items.length > 0) {
         sources.hold(this, items.length)
         this.page = new Items(items)

@@ -6,16 +6,19 @@ import type { Effect } from "effect"
 export interface Subject {
   readonly stream: string
   readonly filter: string
+  /** How far the system clock of the reader's node is ahead. The cluster adds it if the clocks clearly differ. */
+  readonly skew?: number
 }
 
-/** Times are in ms since 1970. */
+/** Times are in ms since 1970. Earlier releases neither send nor read the optional fields. */
 export interface Questions {
   /** Lists the logs. Those that are not `known` get the offset of their first message from `since` on. */
-  readonly seek: Subject & { readonly since: number; readonly known: ReadonlyArray<string> }
+  readonly seek: Subject & { readonly since: number; readonly until?: number; readonly known: ReadonlyArray<string> }
   /** The messages from the offset `from` on. The page ends with the message that brings it to `bytes`. */
   readonly read: Subject & {
     readonly log: string
     readonly from: number
+    readonly since?: number
     readonly until: number
     readonly bytes: number
   }
@@ -32,8 +35,15 @@ export interface Questions {
 
 export type LossReason = "expired" | "damaged"
 
+/** A detail of "damaged": the store was full or failed when messages with QoS 0 came. */
+export type LossCause = "not_kept"
+
 export interface Answers {
-  readonly seek: { readonly logs: ReadonlyArray<{ readonly log: string; readonly start: number }> }
+  readonly seek: {
+    readonly logs: ReadonlyArray<{ readonly log: string; readonly start: number }>
+    /** False if the stream gets no new messages of the filter on this node. */
+    readonly isKept?: boolean
+  }
   readonly read: {
     /** For each message its offset as a float64, and its item. */
     readonly items: Uint8Array
@@ -43,10 +53,17 @@ export interface Answers {
     readonly isFinal: boolean
     /** Messages before or between those of this page are lost. */
     readonly loss: LossReason | undefined
+    readonly cause?: LossCause | undefined
+    /** The present time on the clock that has stamped this page. It gives the age of the messages. */
+    readonly now?: number
+    /** See `SpanRange`. */
+    readonly correction?: number
   }
   readonly last: {
     /** The newest first. */
     readonly found: ReadonlyArray<readonly [offset: number, time: number]>
+    /** The last offset and time of each segment on the way that lacks messages. */
+    readonly gaps?: ReadonlyArray<readonly [offset: number, time: number]>
     /** The next question goes on below this offset. 0: the log has no earlier messages. */
     readonly before: number
   }

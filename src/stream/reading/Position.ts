@@ -1,13 +1,18 @@
 // Where a reader stands in a stream: one offset for each log, and the start for logs that it has not met yet. A durable
 // session stores it as text, and the HTTP API gives this text as the cursor of a page. Pure.
-import { mostLast, type Start } from "../streamFilter.ts"
+import { forever, mostLast, type Start } from "../streamFilter.ts"
 
 /** Each start of a node without a store makes a new log, so the oldest offsets have to go at some time. */
 const mostLogs = 1_024
 
+/** In the text, `floor` stands as the offset of this log. So earlier releases accept it. */
+const floorLog = "000000000000"
+
 export class Position {
   /** In ms since 1970. */
   since: number
+  /** The start of a range with an end. After a step back of the clock, earlier timestamps may follow, and are left out. */
+  floor = 0
   /** Above 0 until the reader has found where the last so many messages begin. */
   last: number
   /** By the id of the log, the next offset to read. */
@@ -20,9 +25,11 @@ export class Position {
     this.last = last
   }
 
-  static at(start: Start, now: number): Position {
+  static at(start: Start, now: number, until: number): Position {
     if (start._tag === "Last") return new Position(0, start.count)
-    return new Position(start._tag === "Since" ? start.since : now)
+    const position = new Position(start._tag === "Since" ? start.since : now)
+    if (start._tag === "Since" && until !== forever) position.floor = start.since
+    return position
   }
 
   /** Returns undefined if `text` is no result of `toString`. */
@@ -33,11 +40,14 @@ export class Position {
     if (!isValid) return undefined
     const position = new Position(Number(since), Number(last))
     for (const one of offsets) position.offsets.set(one.slice(0, 12), Number(one.slice(13)))
+    position.floor = position.offsets.get(floorLog) ?? 0
+    position.offsets.delete(floorLog)
     return position
   }
 
   toString(): string {
-    return [this.since, this.last, ...Array.from(this.offsets, ([log, offset]) => `${log}-${offset}`)].join(".")
+    const offsets = this.floor === 0 ? [...this.offsets] : [...this.offsets, [floorLog, this.floor]]
+    return [this.since, this.last, ...offsets.map(([log, offset]) => `${log}-${offset}`)].join(".")
   }
 
   move(log: string, offset: number): void {
@@ -47,7 +57,7 @@ export class Position {
 
   /** Forgets the oldest log that is gone, if there are too many. */
   makeRoom(isPresent: (log: string) => boolean): void {
-    if (this.offsets.size < mostLogs) return
+    if (this.offsets.size < mostLogs - 1) return
     this.offsets.delete([...this.offsets.keys()].find((log) => !isPresent(log)) ?? "")
   }
 }

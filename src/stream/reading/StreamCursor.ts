@@ -7,10 +7,10 @@ import { Effect } from "effect"
 import type { Stream } from "../Stream.ts"
 import { findLast } from "./findLast.ts"
 import { LogCursor, type LogOwner } from "./LogCursor.ts"
-import type { Answers, LossReason, Question, Questions, Subject } from "./LogSource.ts"
+import type { Answers, LossCause, LossReason, Question, Questions, Subject } from "./LogSource.ts"
 import type { Position } from "./Position.ts"
 import type { Sources } from "./Sources.ts"
-import type { StreamMessage } from "./StreamMessage.ts"
+import type { Clocks, StreamMessage } from "./StreamMessage.ts"
 
 /** The seconds after which a node is asked again for its logs: if it is absent or has none, and otherwise. */
 const soonSeconds = 1
@@ -24,6 +24,8 @@ export interface CursorOptions {
   readonly until: number
   /** Readers with the same caller share their turns. */
   readonly caller: string
+  /** Says whether the reader would deliver a message. Only those count for "lastN". */
+  readonly delivers?: (message: StreamMessage) => boolean
   /** Called when `take` may have a result. Without it, the cursor does not wait for new messages. */
   readonly wake?: (() => void) | undefined
 }
@@ -31,6 +33,7 @@ export interface CursorOptions {
 export interface Loss {
   readonly node: string
   readonly reason: LossReason
+  readonly cause?: LossCause
 }
 
 export interface MissingNode {
@@ -50,15 +53,16 @@ interface NodeState {
   /** False until the first question has an answer or has failed. Nothing is given out before that. */
   isSettled: boolean
   absence: string | undefined
+  /** The tick since which the stream gets no new messages of the filter on this node. Infinity: it gets them. */
+  removedAt: number
   /** The seconds until the next question for the logs. */
   asksIn: number
   cancelSeek: (() => void) | undefined
 }
 
-export interface CursorParts {
+export interface CursorParts extends Clocks {
   readonly sources: Sources
   readonly stream: Stream
-  readonly now: () => number
   readonly onClose: (cursor: StreamCursor) => void
 }
 
@@ -67,6 +71,7 @@ export class StreamCursor implements LogOwner {
   readonly position: Position
   readonly until: number
   readonly sources: Sources
+  readonly clocks: Clocks
   private readonly options: CursorOptions
   private readonly parts: CursorParts
   private readonly nodes = new Map<string, NodeState>()
@@ -81,7 +86,7 @@ export class StreamCursor implements LogOwner {
 
   constructor(options: CursorOptions, parts: CursorParts) {
     this.options = options
-    this.parts = parts
+    this.parts = this.clocks = parts
     this.subject = options.subject
     this.position = options.position
     this.until = options.until
@@ -89,7 +94,7 @@ export class StreamCursor implements LogOwner {
     this.wake = options.wake
     if (this.position.last === 0) this.meetNodes()
     else {
-      const search = this.sources.search(options.caller, findLast({ ...options, ...parts }, parts.now()))
+      const search = this.sources.search(options.caller, findLast({ ...options, ...parts }))
       this.cancelSearch = this.sources.fork(Effect.map(search, () => {
         this.cancelSearch = undefined
         this.meetNodes()
@@ -124,6 +129,34 @@ export class StreamCursor implements LogOwner {
   /** Returns the oldest loss that the reader has not been told of. Ask for it before `take`. */
   takeLoss(): Loss | undefined {
     return this.losses.shift()
+  }
+
+  /** True if the position has passed a loss that the reader has not taken. */
+  get hasLoss(): boolean {
+    return this.losses.length > 0
+  }
+
+  /**
+   * Undefined unless the stream has stopped keeping the filter on this node, and the reader has got the rest. Then it
+   * returns the nodes that still keep it.
+   */
+  checkRemoval(): ReadonlyArray<string> | undefined {
+    if (!this.isRemovedHere || !this.isAtEnd) return undefined
+    const keeps = (node: string) => this.removedAt(node) === Infinity
+    const unsure = this.logs.filter(({ endedAt, node }) => !keeps(node) && endedAt < this.removedAt(node))
+    for (const log of unsure) log.read()
+    if (unsure.length > 0 || [...this.nodes.values()].some(({ absence, cancelSeek }) => cancelSeek && !absence)) {
+      return undefined
+    }
+    return [...this.nodes].flatMap(([node, { absence }]) => absence === undefined && keeps(node) ? node : [])
+  }
+
+  private removedAt(node: string): number {
+    return this.nodes.get(node)?.removedAt ?? Infinity
+  }
+
+  get isRemovedHere(): boolean {
+    return this.removedAt(this.sources.self) < Infinity
   }
 
   /** True if the nodes that answer have no further message at the moment. */
@@ -196,6 +229,11 @@ export class StreamCursor implements LogOwner {
     for (const [node, state] of this.nodes) if (--state.asksIn === 0) this.seek(node, state)
   }
 
+  /** Asks all nodes for their logs again within a second. */
+  seekSoon(): void {
+    for (const state of this.nodes.values()) state.asksIn = Math.min(state.asksIn, soonSeconds)
+  }
+
   /** Follows the members of the cluster. */
   private meetNodes(): void {
     const { nodes } = this.sources
@@ -207,7 +245,7 @@ export class StreamCursor implements LogOwner {
     }
     for (const node of nodes) {
       if (this.nodes.has(node)) continue
-      const state = { isSettled: false, absence: undefined, asksIn: 0, cancelSeek: undefined }
+      const state = { isSettled: false, absence: undefined, removedAt: Infinity, asksIn: 0, cancelSeek: undefined }
       this.nodes.set(node, state)
       this.unsettled++
       this.seek(node, state)
@@ -215,10 +253,12 @@ export class StreamCursor implements LogOwner {
   }
 
   private seek(node: string, state: NodeState): void {
-    const { position, subject } = this
-    const question = { ...subject, since: position.since, known: [...position.offsets.keys()] }
-    state.cancelSeek = this.ask(node, "seek", question, ({ logs }) => {
-      this.settle(state, logs.length === 0 ? soonSeconds : laterSeconds, undefined)
+    const { position, subject, until } = this
+    const question = { ...subject, since: position.since, until, known: [...position.offsets.keys()] }
+    state.cancelSeek = this.ask(node, "seek", question, ({ logs, isKept = logs.length > 0 }) => {
+      const isFirst = !state.isSettled
+      state.removedAt = isKept ? Infinity : Math.min(state.removedAt, this.tick())
+      this.settle(state, logs.length === 0 || (isKept && this.isRemovedHere) ? soonSeconds : laterSeconds, undefined)
       const isOpen = (id: string) => this.logs.some(({ log }) => log === id)
       for (const { log, start } of logs) {
         // While a log moves, two nodes have it.
@@ -229,6 +269,9 @@ export class StreamCursor implements LogOwner {
         }
         this.logs = [...this.logs, new LogCursor(this, node, log, position.offsets.get(log) ?? start)]
       }
+      // A removed stream leaves no log when it has expired. So nobody knows whether the reader had got all of it.
+      const isGone = this.isReady && this.isRemovedHere && this.logs.length + this.missing.length === 0
+      if (isFirst && isGone && position.offsets.size > 0) this.lost(this.sources.self, "expired", undefined)
     })
   }
 
@@ -246,9 +289,7 @@ export class StreamCursor implements LogOwner {
     state?.cancelSeek?.()
     if (state !== undefined) this.settle(state, soonSeconds, absence)
     // Another node may have these logs now.
-    if (leaving.length > 0 || absence === undefined) {
-      for (const other of this.nodes.values()) other.asksIn = Math.min(other.asksIn, soonSeconds)
-    }
+    if (leaving.length > 0 || absence === undefined) this.seekSoon()
   }
 
   // --- for its logs ------------------------------------------------------------------------------------------------
@@ -276,8 +317,9 @@ export class StreamCursor implements LogOwner {
     }))
   }
 
-  lost(node: string, reason: LossReason): void {
+  lost(node: string, reason: LossReason, cause: LossCause | undefined): void {
+    if (this.losses.some((one) => one.node === node && one.reason === reason && one.cause === cause)) return
     this.parts.stream.totals.losses++
-    this.losses.push({ node, reason })
+    this.losses.push({ node, reason, ...(cause && { cause }) })
   }
 }

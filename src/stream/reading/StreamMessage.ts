@@ -10,6 +10,7 @@ import { uncachedName } from "../../mqtt/TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "../../mqtt/variableByteInteger.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Items } from "../log/items.ts"
+import type { Answers } from "./LogSource.ts"
 
 /** The two user properties without their values: identifier, name and both lengths. */
 const stampBytes = 5 + "ts".length + 5 + "key".length
@@ -29,11 +30,29 @@ const reserve = (size: number): number => {
   return slabUsed - size
 }
 
+/** What to add to the timestamps of a page. */
+export interface PageClock {
+  readonly toSteady: number
+  readonly correction: number
+}
+
+export interface Clocks {
+  readonly now: () => number
+  readonly steadyNow: () => number
+}
+
+/** Call it when the page arrives. */
+export const clockOfPage = ({ correction = 0, now }: Answers["read"], clocks: Clocks): PageClock => ({
+  toSteady: clocks.steadyNow() - (now ?? clocks.now()),
+  correction
+})
+
 export class StreamMessage {
   /** When its node received the message, in ms since 1970. */
   readonly time: number
   /** The client id in the form of a session id (config/sessionIds.ts). "" for the broker itself. */
   readonly publisher: string
+  private readonly clock: PageClock
   private readonly buffer: Buffer
   private readonly shape: number
   private readonly topicStart: number
@@ -42,7 +61,8 @@ export class StreamMessage {
   private readonly payloadStart: number
   private readonly end: number
 
-  constructor(items: Items, at: number) {
+  constructor(items: Items, at: number, clock: PageClock) {
+    this.clock = clock
     this.time = items.time(at)
     this.buffer = items.buffer
     this.shape = items.shape(at)
@@ -55,6 +75,11 @@ export class StreamMessage {
     this.propertiesStart = from.offset
     this.payloadStart = from.offset + propertiesBytes
     this.end = items.end(at)
+  }
+
+  /** Differs from `time` if that comes from a clock that was clearly wrong. */
+  get correctedTime(): number {
+    return this.time + this.clock.correction
   }
 
   get topic(): string {
@@ -84,10 +109,10 @@ export class StreamMessage {
   }
 
   /**
-   * Makes the message for a session. `clockOffset` is the broker's clock minus the system's. With `isStamped` it gets
+   * Makes the message for a session. With `isStamped` it gets
    * the user properties of EMQX after its own: `ts` is the time in microseconds, and `key` is the publisher.
    */
-  toMessage(clockOffset: number, isStamped: boolean): Message {
+  toMessage(isStamped: boolean): Message {
     const { buffer, end, payloadStart, propertiesStart, publisher, topicEnd, topicStart } = this
     const time = isStamped ? `${this.time}000` : ""
     const key = isStamped ? shownId(publisher) : ""
@@ -113,7 +138,7 @@ export class StreamMessage {
     const interval = this.properties?.messageExpiryInterval
     const shape = this.shape | (propertiesBytes === 0 ? 0 : Shape.Version5) |
       (interval === undefined ? 0 : Shape.Expiry)
-    const receivedAt = this.time + clockOffset
+    const receivedAt = this.time + this.clock.toSteady
     const expiresAt = interval === undefined ? 0 : Math.max(1, receivedAt + interval * 1000)
     const topic = uncachedName(buffer, topicStart, topicEnd)
     return new Message(topic, publisher, packet, start, start + size, end - payloadStart, shape, receivedAt, expiresAt)

@@ -1,23 +1,30 @@
 // Finds the position at which the last so many messages of a topic filter begin, on all nodes that answer.
 import { Effect } from "effect"
+import { Items } from "../log/items.ts"
 import { forever } from "../streamFilter.ts"
+import { offsetBytes } from "./LogCursor.ts"
 import type { Answers, Subject } from "./LogSource.ts"
 import type { Position } from "./Position.ts"
 import type { Sources } from "./Sources.ts"
+import { clockOfPage, type Clocks, StreamMessage } from "./StreamMessage.ts"
 
-interface Search {
+export interface Search extends Clocks {
   readonly sources: Sources
   readonly caller: string
   readonly subject: Subject
   readonly until: number
   readonly position: Position
+  readonly delivers?: (message: StreamMessage) => boolean
 }
 
 /** The entries of one answer. */
 const foundAtOnce = 5_000
+const usualItemBytes = 256
+
+type Entries = Answers["last"]["found"]
 
 /** Changes the position. A node that does not answer later gives its messages from the time of the first one on. */
-export const findLast = Effect.fnUntraced(function* (search: Search, now: number) {
+export const findLast = Effect.fnUntraced(function* (search: Search) {
   const { position, sources } = search
   const ofNodes = yield* Effect.forEach(
     sources.nodes,
@@ -27,33 +34,62 @@ export const findLast = Effect.fnUntraced(function* (search: Search, now: number
   )
   const logs = ofNodes.flat()
   for (const { end, log } of logs) position.move(log, end)
-  let since = now
+  let since = -Infinity
   for (let left = position.last; left > 0; left--) {
     let newest: typeof logs[number] | undefined
-    const timeOf = (one: typeof newest) => one?.found[one.taken]?.[1] ?? -1
+    const timeOf = (one: typeof newest) => one?.found[one.taken]?.[1] ?? -Infinity
     for (const one of logs) if (timeOf(one) > timeOf(newest)) newest = one
     const [offset, time] = newest?.found[newest.taken++] ?? []
-    since = time ?? 0
+    since = time ?? -Infinity
     if (newest === undefined || offset === undefined) break
     position.move(newest.log, offset)
   }
-  position.since = since
+  // A gap may have had some of the last messages, so the reader has to pass it.
+  for (const { gaps, log } of logs) {
+    for (const [offset, time] of gaps) {
+      if (time >= since && offset < (position.offsets.get(log) ?? 0)) position.move(log, offset)
+    }
+  }
+  position.since = Math.max(0, Math.floor(since))
   position.last = 0
   position.changes++
 })
 
-const searchNode = Effect.fnUntraced(function* ({ caller, position, sources, subject, until }: Search, node: string) {
+/** The last `position.last` messages of each log of the node. */
+export const searchNode = Effect.fnUntraced(function* (search: Search, node: string) {
+  const { caller, position, sources, subject, until } = search
   const asker = { caller, node }
   const { logs } = yield* sources.ask(asker, "seek", { ...subject, since: forever, known: [] })
   return yield* Effect.forEach(logs, ({ log, start: end }) =>
     Effect.gen(function* () {
-      const found: Array<Answers["last"]["found"][number]> = []
-      for (let before = end; before > 0 && found.length < position.last;) {
-        const count = Math.min(foundAtOnce, position.last - found.length)
+      const found: Array<Entries[number]> = []
+      const gaps: typeof found = []
+      for (let before = end, seen = 0; before > 0 && found.length < position.last;) {
+        // The steps grow while messages do not count.
+        const count = Math.min(foundAtOnce, Math.max(position.last, seen) - found.length)
         const answer = yield* sources.ask(asker, "last", { ...subject, log, before, until, count })
-        found.push(...answer.found)
+        found.push(...yield* delivered(search, node, log, answer.found))
+        gaps.push(...answer.gaps ?? [])
+        seen += answer.found.length
         before = answer.before
       }
-      return { log, end, found, taken: 0 }
+      return { log, end, found, gaps, taken: 0 }
     }))
+})
+
+/** Reads the messages of the entries, and leaves out those that the reader would not deliver. */
+const delivered = Effect.fnUntraced(function* (search: Search, node: string, log: string, entries: Entries) {
+  const { caller, delivers, sources, subject, until } = search
+  if (delivers === undefined) return entries
+  const refused = new Set<number>()
+  const bytes = Math.min(sources.pageBytes, entries.length * usualItemBytes)
+  for (let from = entries.at(-1)?.[0] ?? Infinity; from <= (entries[0]?.[0] ?? 0);) {
+    const page = yield* sources.ask({ caller, node }, "read", { ...subject, log, from, until, bytes })
+    const [items, clock] = [new Items(page.items), clockOfPage(page, search)]
+    for (let at = 0; at < items.length; at = items.end(at + offsetBytes)) {
+      if (!delivers(new StreamMessage(items, at + offsetBytes, clock))) refused.add(items.buffer.readDoubleLE(at))
+    }
+    from = page.isAtEnd ? Infinity : page.next
+  }
+  return entries.filter(([offset]) => !refused.has(offset))
 })

@@ -48,7 +48,7 @@ const readCurve = async (path: string, report: Props["report"]): Promise<number>
   try {
     const { interval_millis: width, lost, missing, points, until } = await ask<Chart>(path)
     const centred = points.map((point) => ({ ...point, time: Math.min(until, point.time + width / 2) }))
-    const damaged = lost.filter(({ reason }) => reason === "damaged").map(({ node }) => node)
+    const damaged = [...new Set(lost.map(({ node }) => node))]
     report({ points: centred, until, missing, ...(damaged.length > 0 && { fault: texts.chart.damaged(damaged) }) })
     return Math.max(Math.min(width, longestPauseMillis), (performance.now() - begun) * pauseFactor)
   } catch (fault) {
