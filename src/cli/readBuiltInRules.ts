@@ -5,7 +5,7 @@ import { type KeptRule, keptRuleOf, ruleFileOf, ruleKind } from "../access/rules
 import type { RuleFile } from "../access/rules/Rule.ts"
 import type { Settings } from "../config/Settings.ts"
 import { eachRecord } from "../store/eachRecord.ts"
-import type { StoreFailure } from "../store/Engine.ts"
+import { type StoreFailure, storeFailure } from "../store/Engine.ts"
 import { storeFile, storeUrlOf } from "../store/openEngine.ts"
 import { openPostgresReader } from "../store/postgres/PostgresEngine.ts"
 import { openSqliteReader } from "../store/sqlite/openReader.ts"
@@ -30,5 +30,9 @@ export const readBuiltInRules = (settings: Settings): Effect.Effect<RuleFile, St
       const rule = keptRuleOf(key, value)
       if (rule !== undefined) rules.push(rule)
     })
+    const [damaged] = reader.damaged
+    if (damaged !== undefined) {
+      return yield* Effect.fail(storeFailure("damaged", `${reader.description}: damaged row: ${damaged}`))
+    }
     return ruleFileOf(rules)
   }))

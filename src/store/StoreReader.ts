@@ -4,18 +4,20 @@ import type { Effect, Scope } from "effect"
 import type { Engine, StoreFailure } from "./Engine.ts"
 import type { Loss } from "./Loss.ts"
 
-export interface StoreReader extends
-  Pick<
-    Engine,
-    | "description"
-    | "highest"
-    | "readSessions"
-    | "readDeliveries"
-    | "readRetained"
-    | "readRecords"
-    | "recordKinds"
-    | "stats"
-  > {
+/** What an engine and a reader have in common. */
+export type ReadableStore = Pick<
+  Engine,
+  | "description"
+  | "highest"
+  | "readSessions"
+  | "readDeliveries"
+  | "readRetained"
+  | "readRecords"
+  | "recordKinds"
+  | "stats"
+>
+
+export interface StoreReader extends ReadableStore {
   /** Rows with a wrong checksum found so far, by table and key. They are not changed. */
   readonly damaged: ReadonlySet<string>
   /** What these rows cost. The store has no records of these losses yet, so a copy of it has to add them. */

@@ -25,6 +25,16 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
       Command.withShortDescription("Check all stored data")
     )
 
+  const repair = Command.make("repair", {}, () =>
+    Effect.gen(function* () {
+      yield* (yield* jobs).repair(yield* storeSettings)
+    })).pipe(
+      Command.withDescription(
+        "Rebuild damaged indexes, remove damaged rows, and list what is lost. Stop the broker first. A damaged SQLite database stays next to the new one."
+      ),
+      Command.withShortDescription("Repair damage and list what is lost")
+    )
+
   const stats = Command.make("stats", {
     json: switchFlag("json", "Print JSON, for programs")
   }, ({ json }) =>
@@ -96,6 +106,6 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
 
   return Command.make("store").pipe(
     Command.withDescription("Check, copy and move the stored data of a node and all its workers"),
-    Command.withSubcommands([check, stats, backup, restore, exportTo, importFrom])
+    Command.withSubcommands([check, repair, stats, backup, restore, exportTo, importFrom])
   )
 }

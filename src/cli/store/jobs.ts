@@ -2,14 +2,18 @@
 // result.
 import { Clock, Console, Effect, Exit } from "effect"
 import * as fs from "node:fs"
+import { NewerContent } from "../../app/store/NewerContent.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { settingsOfWorker } from "../../config/workerSettings.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { backUpNode } from "../../store/backup/backUpNode.ts"
 import { restoreBackup } from "../../store/backup/restoreBackup.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
+import { nameOf } from "../../store/log/Losses.ts"
+import { type Loss, newLoss, writeLoss } from "../../store/Loss.ts"
 import { exportStore } from "../../store/transfer/exportStore.ts"
 import type { ImportRefused } from "../../store/transfer/importStores.ts"
-import type { Line } from "../../store/transfer/lines.ts"
+import { type Line, recordLine } from "../../store/transfer/lines.ts"
 import type { WorkerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, openAllReaders, openReader } from "../../store/workers/workerStores.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
@@ -17,6 +21,7 @@ import { ExitCode, exitWith, failIfInterrupted } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
 import { importNode } from "./importNode.ts"
 import { linesOf } from "./linesOf.ts"
+import { repairStore } from "./repairStore.ts"
 import { megabytes, statsJson, statsLines } from "./statsText.ts"
 
 const orExit = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) =>
@@ -53,6 +58,30 @@ const checkStore = Effect.fnUntraced(function* (store: WorkerStore) {
   if (faults.length === 0) yield* Console.log(`ok: ${reader.description}: ${rows} rows read`)
   return faults.map((fault) => `${reader.description}: ${fault}`)
 }, Effect.scoped)
+
+const lossText = (loss: Loss): string => {
+  if (loss.table === "log") return "commits, which may have changed anything"
+  return loss.key.length === 0 ? `unknown rows of ${loss.table}` : nameOf(loss).replaceAll(/\p{Cc}/gu, " ")
+}
+
+/** A store that cannot be repaired does not keep the others from it. */
+export const repair = Effect.fnUntraced(function* (settings: Settings) {
+  if (keepsNothing(settings)) return yield* nothingKept
+  const stores = yield* orExit(findStores(settings))
+  const errors: Array<string> = []
+  for (const store of stores) {
+    const member = stores.length > 1 || settings.node.workers > 1 ? settingsOfWorker(settings, store.worker) : settings
+    yield* Effect.matchEffect(repairStore(store, member, log), {
+      onFailure: ({ message }) => Effect.sync(() => errors.push(`emqttd: ${message}`)),
+      onSuccess: ({ description, losses }) =>
+        Console.log(
+          losses.map((loss) => `${description}: lost: ${lossText(loss)}`).sort().join("\n") ||
+            `ok: ${description}: nothing is lost`
+        )
+    })
+  }
+  if (errors.length > 0) return yield* exitWith(ExitCode.InputOutput, errors)
+})
 
 export const stats = Effect.fnUntraced(function* (settings: Settings, json: boolean) {
   if (keepsNothing(settings)) return yield* nothingKept
@@ -106,6 +135,7 @@ const writeAll = (handle: number, text: string, file: string) =>
 export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: string | undefined) {
   if (keepsNothing(settings)) return yield* nothingKept
   const name = file ?? "stdout"
+  const newer = new NewerContent()
   const damaged = yield* orExit(Effect.scoped(Effect.gen(function* () {
     const stores = yield* openAllReaders(settings)
     const handle = file === undefined ? 1 : yield* Effect.acquireRelease(
@@ -120,13 +150,23 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
           if (Exit.isFailure(exit)) fs.rmSync(file, { force: true })
         })
     )
-    const write = (lines: ReadonlyArray<Line>) =>
-      writeAll(handle, lines.map((line) => `${JSON.stringify(line)}\n`).join(""), name)
-    for (const { reader } of stores) yield* exportStore(reader, write, stores.map(({ worker }) => worker))
-    return stores.flatMap(({ reader, worker }) =>
-      [...reader.damaged].map((row) => stores.length > 1 ? `${row} of worker ${worker}` : row)
-    )
+    const write = (lines: ReadonlyArray<Line>) => {
+      newer.count(lines)
+      return writeAll(handle, lines.map((line) => `${JSON.stringify(line)}\n`).join(""), name)
+    }
+    const found: Array<string> = []
+    for (const { reader, worker } of stores) {
+      yield* exportStore(reader, write, stores.map((store) => store.worker))
+      const errors = yield* reader.faults
+      const losses = errors.length === 0 ? reader.newLosses : [...reader.newLosses, newLoss("log", [])]
+      yield* write(losses.map((loss) => recordLine(writeLoss(loss))))
+      for (const row of [...reader.damaged, ...errors.map((error) => `unknown rows (${error})`)]) {
+        found.push(stores.length > 1 ? `${row} of worker ${worker}` : row)
+      }
+    }
+    return found
   })))
+  for (const warning of newer.warnings) yield* Console.error(`emqttd: note: ${warning}`)
   if (damaged.length === 0) return
   return yield* exitWith(
     ExitCode.InputOutput,

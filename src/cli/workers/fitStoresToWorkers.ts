@@ -7,10 +7,9 @@ import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { isOnNetwork, nameAsWorker, nodeOfWorker } from "../../config/workerSettings.ts"
-import { isEmpty } from "../../store/transfer/emptyStore.ts"
 import { readStoredMember } from "../../store/workers/storedMember.ts"
 import { type WorkerStore, workerStore } from "../../store/workers/WorkerStore.ts"
-import { findStores, keepsNothing, openReader } from "../../store/workers/workerStores.ts"
+import { findStores, keepsNothing, mayHaveData, openReader } from "../../store/workers/workerStores.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 
 /** Returns the workers that have data afterwards. */
@@ -92,7 +91,7 @@ const storesWithData = Effect.fnUntraced(function* (settings: Settings) {
 /** Returns nothing for an empty store. */
 const readOwner = Effect.fnUntraced(function* (store: WorkerStore, assumed: StoreOwner) {
   const reader = yield* openReader(store)
-  if (yield* isEmpty(reader)) return []
+  if (!(yield* mayHaveData(reader))) return []
   return [{ ...assumed, name: (yield* readStoredMember(reader))?.name ?? assumed.name }]
 }, Effect.scoped)
 

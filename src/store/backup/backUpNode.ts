@@ -4,16 +4,17 @@ import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
 import type { Settings } from "../../config/Settings.ts"
 import { sqlite } from "../../platform/sqlite.ts"
+import { requireSoundStructure } from "../sqlite/integrity.ts"
 import { attempt, failureOf, openDatabase, openSnapshots } from "../sqlite/openReader.ts"
 import { isInUse } from "../sqlite/takeLock.ts"
-import { isEmpty } from "../transfer/emptyStore.ts"
 import { type WorkerStore, workerStore } from "../workers/WorkerStore.ts"
-import { findStores, openReader } from "../workers/workerStores.ts"
+import { findStores, mayHaveData, openReader } from "../workers/workerStores.ts"
 import { beginBundle, type Bundle, pieceBytes, temporaryFile, writeCopy } from "./backupFile.ts"
 
 /** Returns the number of stores in the backup. */
 export const backUpNode = Effect.fnUntraced(function* (settings: Settings, to: string) {
   const stores = yield* findStores(settings)
+  yield* Effect.forEach(stores, requireSound)
   const wasInUse = (yield* Effect.forEach(stores, inUse)).includes(true)
   if (yield* areGivenUp(stores.slice(1))) {
     yield* writeCopy(yield* openDatabase(workerStore(settings, 1).file, true), to, wasInUse)
@@ -25,12 +26,17 @@ export const backUpNode = Effect.fnUntraced(function* (settings: Settings, to: s
   return stores.length
 }, Effect.scoped)
 
+const requireSound = Effect.fnUntraced(function* ({ file, store }: WorkerStore) {
+  const database = yield* openDatabase(file, true)
+  yield* attempt(file, () => requireSoundStructure(database, file, store.durability === "fsync"))
+}, Effect.scoped)
+
 const inUse = ({ file }: WorkerStore) => attempt(file, () => isInUse(file))
 
 /** The stores of former workers are empty, and no process uses them. */
 const areGivenUp = Effect.fnUntraced(function* (stores: ReadonlyArray<WorkerStore>) {
   for (const store of stores) {
-    if ((yield* inUse(store)) || !(yield* Effect.flatMap(openReader(store), isEmpty))) return false
+    if ((yield* inUse(store)) || (yield* Effect.flatMap(openReader(store), mayHaveData))) return false
   }
   return true
 }, Effect.scoped)

@@ -15,6 +15,7 @@ import { syncFolder } from "../../platform/dataFiles.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
 import { storeFailure } from "../Engine.ts"
 import { StoreTrouble } from "../sqlite/failures.ts"
+import { requireSoundStructure } from "../sqlite/integrity.ts"
 import { attempt } from "../sqlite/openReader.ts"
 import { numberOf, requireStore } from "../sqlite/schema.ts"
 import { bytesIn } from "../sqlite/Statements.ts"
@@ -116,6 +117,7 @@ export const openBackup = Effect.fnUntraced(function* (file: string) {
     (database) => Effect.sync(() => database.close())
   )
   return yield* attempt(file, (): Backup => {
+    requireSoundStructure(database, file)
     const stores = numberOf(database, "application_id") === bundleId ? ofBundle(database, file) : ofCopy(database, file)
     const isWholeNode = database.prepare("SELECT 1 FROM sqlite_master WHERE name = 'backup'").all().length > 0
     const wasInUse = isWholeNode && database.prepare("SELECT 1 FROM backup WHERE in_use").all().length > 0

@@ -26,6 +26,9 @@ const replacementsIn = Effect.fnUntraced(function* (file: string) {
   yield* eachRecord(reader, uploadKind, ({ key, kind, value }) => {
     records.push({ kind, key, value: hasPrivateKey(Buffer.from(value).toString()) ? null : value })
   })
+  // A damaged or hidden record would keep its secret.
+  const [damage] = [...reader.damaged, ...yield* reader.faults]
+  if (damage !== undefined) return yield* Effect.die(new Error(`the store is damaged (${damage})`))
   return records
 }, Effect.scoped)
 

@@ -42,6 +42,13 @@ export const recordsIn = (
   return records
 }
 
+/** Returns undefined if any of the records is damaged. */
+export const intactRecords = (bytes: Uint8Array): ReadonlyArray<LogRecord> | undefined => {
+  let isIntact = true
+  const records = recordsIn(bytes, () => isIntact = false)
+  return isIntact ? records : undefined
+}
+
 /** Returns a copy. */
 export const withFlippedBit = (bytes: Uint8Array, bit: number): Uint8Array => {
   const copy = new Uint8Array(bytes)

@@ -1,6 +1,6 @@
 // Says which rows the damaged bytes of a commit would have changed. If one bit is flipped, the checksum shows which one,
 // and that proves the keys. The content is not used: a checksum of 32 bits is too weak to vouch for a guess.
-import { flipBack, recordsIn, withFlippedBit } from "./checksums.ts"
+import { flipBack, intactRecords, withFlippedBit } from "./checksums.ts"
 import { type LogRecord, Operation } from "./LogRecord.ts"
 import { anything } from "./Losses.ts"
 import { recordKeyOf, topicOf } from "./packBatch.ts"
@@ -13,12 +13,6 @@ export const lostInLog = (damaged: Uint8Array): ReadonlyArray<Lost> => {
   // After a flip in the size of a record, the damaged bytes also have the records behind it.
   for (let bit = 0; bit < sizeBits; bit++) records ??= intactRecords(withFlippedBit(damaged, bit))
   return records?.map(rowOf) ?? [anything]
-}
-
-const intactRecords = (bytes: Uint8Array): ReadonlyArray<LogRecord> | undefined => {
-  let isIntact = true
-  const records = recordsIn(bytes, () => isIntact = false)
-  return isIntact ? records : undefined
 }
 
 const rowOf = (record: LogRecord): Lost => {

@@ -6,11 +6,16 @@ import { LogStore } from "../log/LogStore.ts"
 import { Losses } from "../log/Losses.ts"
 import { runNow } from "../log/Tables.ts"
 import type { Loss } from "../Loss.ts"
-import { StoreTrouble, troubleOf } from "./failures.ts"
+import { BrokenStructure, StoreTrouble, troubleOf } from "./failures.ts"
+import { findDamage } from "./findDamage.ts"
+import { addTimeChecksum } from "./highestRow.ts"
+import { checkChunkHeads } from "./indexEntries.ts"
 import { migrate } from "./migrate.ts"
+import { withPages } from "./pages/Pages.ts"
 import type { Notice, OpenOptions } from "./protocol.ts"
-import { salvage } from "./salvage.ts"
+import { finishSalvage, salvage } from "./salvage.ts"
 import { prepareSchema, storeVersion } from "./schema.ts"
+import { logDamage } from "./setAside.ts"
 import { SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
 
@@ -34,6 +39,9 @@ export class GuardedDatabase {
     this.options = options
     this.notice = notice
     this.onLoss = onLoss
+    finishSalvage(options.file)
+    const part = withPages(options.file, options.sync, findDamage)
+    if (part !== undefined) this.salvage(part)
     this.database = newDatabase(options.file)
   }
 
@@ -45,10 +53,11 @@ export class GuardedDatabase {
     const { notice, options } = this
     const version = prepareSchema(this.database, options.name, options.sync)
     const statements = new Statements(this.database)
-    const message = `store ${options.name}: a damaged row was moved to the table "damaged"`
-    const losses = new Losses(({ key, table }) => notice("error", message, { table, key: key.join(" ") }), this.onLoss)
+    const losses = new Losses(logDamage(options.name, notice), this.onLoss)
     if (version < storeVersion) migrate(statements, version, options, { notice, losses })
-    const tables = new SqliteTables(statements, storeVersion, options.name, losses.onDamage)
+    checkChunkHeads(statements)
+    addTimeChecksum(statements)
+    const tables = new SqliteTables(statements, storeVersion, losses.onDamage)
     // The former process or the migration may have left a long write-ahead log.
     tables.pagesWritten = 1
     return { statements, tables, store: runNow(LogStore.open(tables, losses, options.limits)) }
@@ -60,21 +69,20 @@ export class GuardedDatabase {
       return this.settled(work)
     } catch (error) {
       if (error instanceof StoreTrouble || troubleOf("", error).kind !== "damaged") throw error
-    }
-    this.opened = undefined
-    this.database.close()
-    try {
-      const { damaged, gaps, kept, rows } = salvage(this.options, new Date().toISOString().replaceAll(":", "-"))
-      this.notice("error", `store ${this.options.name}: the file was damaged; all readable rows are in a new file`, {
-        rows_saved: rows,
-        rows_damaged: damaged,
-        unreadable_places: gaps,
-        damaged_file_kept: kept
-      })
-    } finally {
-      this.database = newDatabase(this.options.file)
+      this.opened = undefined
+      this.database.close()
+      try {
+        this.salvage(error instanceof BrokenStructure ? error.message : "a page")
+      } finally {
+        finishSalvage(this.options.file)
+        this.database = newDatabase(this.options.file)
+      }
     }
     return this.settled(work)
+  }
+
+  private salvage(part: string): void {
+    for (const loss of salvage(this.options, part, this.notice)) this.onLoss(loss)
   }
 
   private settled<A>(work: (opened: Opened) => A): A {

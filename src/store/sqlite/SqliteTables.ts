@@ -7,8 +7,11 @@ import { checksumSize, type LogRecord, Operation } from "../log/LogRecord.ts"
 import { recordKeyOf, topicOf } from "../log/packBatch.ts"
 import { type KeyedRow, type OnDamage, type QueueTables, ready, type Tables, type Writes } from "../log/Tables.ts"
 import { RecordReader } from "../records/RecordReader.ts"
+import { readSubscription } from "../records/rows.ts"
 import { checksumOf, contentOf } from "./checksum.ts"
-import { StoreTrouble } from "./failures.ts"
+import { BrokenStructure } from "./failures.ts"
+import { readHighest, writeHighest } from "./highestRow.ts"
+import { checkEntry, deleteNamed, insertChunks } from "./indexEntries.ts"
 import { provenKey } from "./provenKey.ts"
 import { oldQueueTables, queueTables } from "./queueTables.ts"
 import { storeVersion } from "./schema.ts"
@@ -26,20 +29,18 @@ export class SqliteTables implements Tables<never> {
   pagesWritten = 0
   private readonly statements: Statements
   private readonly version: number
-  private readonly name: string
   private readonly onDamage: OnDamage
 
   /** A store of an earlier `version` can only be read. */
-  constructor(statements: Statements, version: number, name: string, onDamage: OnDamage) {
+  constructor(statements: Statements, version: number, onDamage: OnDamage) {
     this.statements = statements
     this.version = version
-    this.name = name
     this.onDamage = onDamage
     this.queues = version < storeVersion ? oldQueueTables(statements, onDamage) : queueTables(statements)
   }
 
   readLog(after: number, limit: number) {
-    const select = "SELECT batch, body FROM log WHERE batch > ? ORDER BY batch LIMIT ?"
+    const select = `SELECT batch, ${asBytes("body")} AS body FROM log WHERE batch > ? ORDER BY batch LIMIT ?`
     const rows = this.version < storeVersion ? [] : this.statements.all(select, after, limit)
     return ready(rows.map((row) => ({ key: Number(row["batch"]), body: bytesIn(row["body"]) })))
   }
@@ -66,11 +67,8 @@ export class SqliteTables implements Tables<never> {
       for (const { first, session } of removedChunks) {
         statements.run("DELETE FROM queue WHERE session = ? AND first = ?", session, first)
       }
-      for (const { body, deliveries, first, inline, last, owedBytes, session, size } of addedChunks) {
-        const insert = "INSERT INTO queue VALUES(NULL, ?, ?, ?, ?, ?, ?, ?, ?)"
-        statements.run(insert, session, first, last, deliveries, inline, owedBytes, size, body)
-        this.pagesWritten += 0.5 + size / pageBytes
-      }
+      insertChunks(statements, addedChunks)
+      for (const { size } of addedChunks) this.pagesWritten += 0.5 + size / pageBytes
       for (const { record } of addedMessages) this.pagesWritten += record.size / pageBytes
       statements.insert(
         "INSERT INTO shared_message VALUES",
@@ -82,20 +80,14 @@ export class SqliteTables implements Tables<never> {
       }
       for (const message of removedMessages) statements.run("DELETE FROM shared_message WHERE message = ?", message)
       if (folded === undefined) return
-      const { committedAt, message, session } = folded.highest
-      statements.run("UPDATE highest SET session = ?, message = ?, committed_at = ?", session, message, committedAt)
+      writeHighest(statements, folded.highest)
       statements.run("DELETE FROM log WHERE batch <= ?", folded.through)
     })
     return ready(undefined)
   }
 
   readHighest() {
-    const [row] = this.statements.all("SELECT session, message, committed_at FROM highest")
-    if (row === undefined) {
-      throw new StoreTrouble("damaged", `store ${this.name}: the row with the highest numbers is missing`)
-    }
-    const { committed_at, message, session } = row
-    return ready({ session: Number(session), message: Number(message), committedAt: Number(committed_at) })
+    return ready(readHighest(this.statements, this.version))
   }
 
   readSessions(after: number, limit: number) {
@@ -117,7 +109,12 @@ export class SqliteTables implements Tables<never> {
       ).flatMap((row) => {
         const [session, key] = [Number(row["session"]), keyOf(row["name"])]
         const body = this.checked(table, [session, key], session, typeof key === "number" ? key : 0, row)
-        return body === undefined ? [] : { session, key, body }
+        if (body === undefined) return []
+        // A damaged filter may be no valid text, so only a salvage can remove its row.
+        if (typeof key === "string" && readSubscription(new RecordReader(body), session).topicFilter !== key) {
+          throw new BrokenStructure(table)
+        }
+        return { session, key, body }
       })
     return ready({
       subscriptions: rowsOf("subscription", "topic_filter", String),
@@ -138,9 +135,14 @@ export class SqliteTables implements Tables<never> {
   readRecords(kind: string, after: string, limit: number) {
     if (this.version < 2) return ready([])
     const select = `SELECT ${asBytes("key")} AS name, body FROM record WHERE kind = ? AND key > ? ORDER BY key LIMIT ?`
+    this.checkEntry("record", "<=", [kind, after])
     return this.readIntact(
       after,
-      (last) => this.statements.all(select, kind, last, limit),
+      (last) => {
+        const rows = this.statements.all(select, kind, last, limit)
+        if (rows.length < limit) this.checkEntry("record", ">", [kind])
+        return rows
+      },
       wholeText,
       (key, row) =>
         this.checked("record", [kind, key], 0, 0, row, (from) => from.text() === kind && from.text() === key)
@@ -151,6 +153,7 @@ export class SqliteTables implements Tables<never> {
     const kinds: Array<string> = []
     // Jumps from one kind to the next by key, without reading the records between them.
     while (this.version >= 2) {
+      this.checkEntry("record", ">", [kinds.at(-1) ?? ""])
       const [row] = this.statements.all(
         "SELECT kind FROM record WHERE kind > ? ORDER BY kind LIMIT 1",
         kinds.at(-1) ?? ""
@@ -192,16 +195,21 @@ export class SqliteTables implements Tables<never> {
       case Operation.PutAwaitingPubrel:
         return put("awaiting_pubrel", ({ a, b }) => [a, b])
       case Operation.EndRetained:
-        return remove("retained WHERE topic = ?", (record) => [topicOf(record)])
+        return deleteNamed(statements, "retained", records.map((record) => [topicOf(record)]))
       case Operation.PutRetained:
         return put("retained(topic, body)", (record) => [topicOf(record)])
       case Operation.EndRecord:
-        return remove("record WHERE kind = ? AND key = ?", recordKeyOf)
+        return deleteNamed(statements, "record", records.map(recordKeyOf))
       case Operation.PutRecord:
         return put("record(kind, key, body)", recordKeyOf)
       default:
         throw new Error(`unknown operation ${operation}`)
     }
+  }
+
+  /** The earlier formats have no indexes. */
+  private checkEntry(table: "record" | "retained", side: "<=" | ">", key: ReadonlyArray<string>): void {
+    if (this.version === storeVersion) checkEntry(this.statements, table, side, key)
   }
 
   /** Returns the body without its checksum. `a` and `b` are part of the checksum; `isOfKey` checks other keys. */
@@ -216,7 +224,11 @@ export class SqliteTables implements Tables<never> {
     const content = contentOf(a, b, row["body"])
     if (content !== undefined && isOfKey(new RecordReader(content))) return content
     const bytes = bytesIn(row["body"])
-    const isIndexed = table === "record" || table === "retained"
+    const isIndexed = this.version === storeVersion && (table === "record" || table === "retained")
+    // The key is certain if the index and the row agree on it.
+    if (isIndexed && checkEntry(this.statements, table, "<=", key.map(String))?.join() !== key.join()) {
+      throw new BrokenStructure(table)
+    }
     this.onDamage({ table, key, bytes, lost: [{ table, key: provenKey(table, key, bytes) ?? (isIndexed ? key : []) }] })
     return undefined
   }

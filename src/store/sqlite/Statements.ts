@@ -71,9 +71,9 @@ export class Statements {
     this.get(sql).run(...values)
   }
 
-  /** Returns false if no row matched. */
-  delete(from: string, ...values: ReadonlyArray<SQLInputValue>): boolean {
-    return this.get(`DELETE FROM ${from}`).run(...values).changes > 0
+  /** Returns false if no row has changed. */
+  change(sql: string, ...values: ReadonlyArray<SQLInputValue>): boolean {
+    return this.get(sql).run(...values).changes > 0
   }
 
   all(sql: string, ...values: ReadonlyArray<SQLInputValue>): ReadonlyArray<Row> {

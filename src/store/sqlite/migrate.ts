@@ -62,7 +62,7 @@ export const migrate = (
   { losses, notice }: { readonly notice: Notice; readonly losses: Losses }
 ): void => {
   const { onDamage } = losses
-  const to = new SqliteTables(statements, storeVersion, options.name, onDamage)
+  const to = new SqliteTables(statements, storeVersion, onDamage)
   requireRoom(statements, options)
   const began = performance.now()
   const fields = { store: options.name, from_version: from, to_version: storeVersion }

@@ -9,14 +9,14 @@ import { LogStore } from "../log/LogStore.ts"
 import { Losses, nameOf } from "../log/Losses.ts"
 import { PageReader } from "../log/PageReader.ts"
 import { runNow } from "../log/Tables.ts"
+import type { WorkerStore } from "../workers/WorkerStore.ts"
 import { troubleOf } from "./failures.ts"
+import { isWalDamaged, structureErrors } from "./integrity.ts"
 import { requireStore } from "./schema.ts"
 import { beginSnapshot, holdCommits } from "./snapshots.ts"
 import { SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
-
-/** Limit of problems that `integrity_check` lists. */
-const faultsAtMost = 20
+import { exclusiveMode, lacksSharedMemory } from "./walSpace.ts"
 
 export const failureOf = (name: string) => (error: unknown): StoreFailure => {
   const { kind, message } = troubleOf(name, error)
@@ -26,13 +26,21 @@ export const failureOf = (name: string) => (error: unknown): StoreFailure => {
 export const attempt = <A>(name: string, work: () => A): Effect.Effect<A, StoreFailure> =>
   Effect.try({ try: work, catch: failureOf(name) })
 
+/** On a full disk only a writer can read. It deletes the write-ahead log at its end, so that has to be intact. */
+const connect = (file: string, readOnly: boolean): DatabaseSync => {
+  if (!lacksSharedMemory(file) || isWalDamaged(file, true)) return newDatabase(file, { readOnly })
+  const database = newDatabase(file)
+  database.exec(exclusiveMode)
+  return database
+}
+
 export const openDatabase = (file: string, readOnly: boolean) =>
   Effect.acquireRelease(
     Effect.andThen(
       Effect.suspend(() =>
         fs.existsSync(file) ? Effect.void : Effect.fail(storeFailure("other", `${file}: there is no store`))
       ),
-      attempt(file, () => newDatabase(file, { readOnly }))
+      attempt(file, () => connect(file, readOnly))
     ),
     (database) => Effect.ignore(attempt(file, () => database.close()))
   ).pipe(
@@ -61,41 +69,38 @@ export const openSnapshots = Effect.fnUntraced(function* <Store extends { readon
   return snapshots
 })
 
-export const openSqliteReader = (file: string): OpenReader =>
+/** `isSynced` says that the broker syncs each commit. */
+export const openSqliteReader = (file: string, isSynced = false): OpenReader =>
   Effect.flatMap(
     openDatabase(file, true),
-    (database) => Effect.andThen(attempt(file, () => beginSnapshot(database)), readSnapshot(database, file))
+    (database) => Effect.andThen(attempt(file, () => beginSnapshot(database)), readSnapshot(database, file, isSynced))
   )
 
 /** Reads a database after `beginSnapshot`. */
-const readSnapshot = (database: DatabaseSync, file: string): OpenReader =>
+const readSnapshot = (database: DatabaseSync, file: string, isSynced: boolean): OpenReader =>
   Effect.gen(function* () {
     const damaged = new Set<string>()
     const losses = new Losses((row) => damaged.add(nameOf(row)))
-    const { statements, store } = yield* attempt(file, () => {
-      const version = requireStore(database, file)
-      const statements = new Statements(database)
-      return {
-        statements,
-        store: runNow(LogStore.open(new SqliteTables(statements, version, file, losses.onDamage), losses))
-      }
+    const store = yield* attempt(file, () => {
+      const tables = new SqliteTables(new Statements(database), requireStore(database, file), losses.onDamage)
+      return runNow(LogStore.open(tables, losses))
     })
     return Object.assign(new PageReader((request) => attempt(file, () => runNow(store.read(request)))), {
       description: `sqlite ${file}`,
       highest: store.highest,
       damaged,
       newLosses: losses.unsaved,
-      faults: attempt(file, () =>
-        statements.all(`PRAGMA integrity_check(${faultsAtMost})`)
-          .map((row) => String(Object.values(row)[0]))
-          .filter((line) => line !== "ok"))
+      faults: attempt(file, () => structureErrors(database, file, isSynced))
     })
   })
 
-export const openReadersTogether = <Store extends { readonly file: string }>(stores: ReadonlyArray<Store>) =>
+export const openReadersTogether = (stores: ReadonlyArray<WorkerStore>) =>
   Effect.flatMap(
     openSnapshots(stores),
     Effect.forEach(({ database, store }) =>
-      Effect.map(readSnapshot(database, store.file), (reader) => ({ ...store, reader }))
+      Effect.map(
+        readSnapshot(database, store.file, store.store.durability === "fsync"),
+        (reader) => ({ ...store, reader })
+      )
     )
   )

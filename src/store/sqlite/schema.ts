@@ -6,7 +6,7 @@ import { StoreTrouble } from "./failures.ts"
 export const storeVersion = 3
 const journalBytes = 32 * 1024 * 1024
 /** The bytes "emqt", which mark the database as a store of emqttd. */
-const applicationId = 0x656d_7174
+export const applicationId = 0x656d_7174
 
 const sessionTables = `
 CREATE TABLE session(session INTEGER PRIMARY KEY, body BLOB NOT NULL);
@@ -41,6 +41,12 @@ CREATE TABLE delivery(session INTEGER NOT NULL, sequence INTEGER NOT NULL, messa
   exchange INTEGER NOT NULL, body BLOB NOT NULL, PRIMARY KEY(session, sequence)) WITHOUT ROWID;
 CREATE TABLE retained(topic TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID;
 CREATE TABLE record(kind TEXT NOT NULL, key TEXT NOT NULL, body BLOB NOT NULL, PRIMARY KEY(kind, key)) WITHOUT ROWID;`
+
+export const timeChecksumTable = "CREATE TABLE time_checksum(id INTEGER PRIMARY KEY, checksum INTEGER NOT NULL);"
+
+/** SQLite keeps the text of each statement, and all releases have used the same texts. */
+export const isOwnStatement = (sql: string): boolean =>
+  [sessionTables, queueTables, namedTables, tablesOfFormat2, timeChecksumTable].some((all) => all.includes(`${sql};`))
 
 export const numberOf = (database: DatabaseSync, pragma: string): number =>
   Number(Object.values(database.prepare(`PRAGMA ${pragma}`).get() ?? {})[0])
@@ -89,7 +95,7 @@ export const prepareSchema = (
     return version
   }
   database.exec(
-    `BEGIN; ${sessionTables} ${newVersion === 2 ? tablesOfFormat2 : queueTables + namedTables}
+    `BEGIN; ${sessionTables} ${newVersion === 2 ? tablesOfFormat2 : queueTables + namedTables + timeChecksumTable}
     PRAGMA application_id = ${applicationId}; PRAGMA user_version = ${newVersion}; COMMIT`
   )
   return newVersion

@@ -5,9 +5,10 @@ import * as fs from "node:fs"
 import { checkDataFile } from "../../platform/dataFiles.ts"
 import { errorCode } from "../../platform/errors.ts"
 import { freeBytesAt } from "../Space.ts"
+import { unusedWalByte } from "./pages/scanWal.ts"
 
 /** It differs from zeros, which would look like damage. */
-const reusedHeader = new Uint8Array(32).fill(0x52)
+const reusedHeader = new Uint8Array(32).fill(unusedWalByte)
 /** A start needs this space for SQLite's shared memory and for some small files. */
 const startBytes = 64 * 1024
 

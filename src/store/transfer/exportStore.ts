@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { eachRecordPage } from "../eachRecord.ts"
 import type { StoreFailure } from "../Engine.ts"
-import type { StoreReader } from "../StoreReader.ts"
+import type { ReadableStore } from "../StoreReader.ts"
 import {
   deliveryLine,
   exportVersion,
@@ -18,7 +18,7 @@ const pageSize = 500
 
 /** Calls `write` with the lines of each page. `workers` lists all workers whose stores are in the export. */
 export const exportStore = <E>(
-  reader: StoreReader,
+  reader: ReadableStore,
   write: (lines: ReadonlyArray<Line>) => Effect.Effect<void, E>,
   workers: ReadonlyArray<number> = [1]
 ): Effect.Effect<void, E | StoreFailure> =>
@@ -57,7 +57,7 @@ export const exportStore = <E>(
   })
 
 const deliveries = <E>(
-  reader: StoreReader,
+  reader: ReadableStore,
   session: number,
   write: (lines: ReadonlyArray<Line>) => Effect.Effect<void, E>
 ): Effect.Effect<void, E | StoreFailure> =>

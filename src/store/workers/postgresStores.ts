@@ -72,3 +72,10 @@ const exportSnapshot = Effect.fnUntraced(function* (store: StoreSettings) {
   yield* column(connector, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
   return (yield* column(connector, "SELECT pg_export_snapshot()")).join()
 })
+
+/** Only the owner of the tables may do this. */
+export const reindex = Effect.fnUntraced(function* (store: StoreSettings) {
+  const connector = yield* connect(store)
+  const { schema } = yield* parseAddress(store.url, store.ca)
+  yield* connector.use((connection) => connection.query(`REINDEX SCHEMA ${schema}`, [], false), Infinity)
+}, Effect.scoped)

@@ -34,7 +34,12 @@ export const findStores = (settings: Settings): Effect.Effect<ReadonlyArray<Work
 export const openReader = ({ file, store }: WorkerStore): OpenReader =>
   store.engine === "postgres"
     ? Effect.flatMap(postgres, ({ openReader }) => openReader(store))
-    : Effect.flatMap(sqlite, ({ openSqliteReader }) => openSqliteReader(file))
+    : Effect.flatMap(sqlite, ({ openSqliteReader }) => openSqliteReader(file, store.durability === "fsync"))
+
+/** A damaged store may only look empty. */
+export const mayHaveData = Effect.fnUntraced(function* (reader: StoreReader) {
+  return !(yield* isEmpty(reader)) || reader.damaged.size > 0 || (yield* reader.faults).length > 0
+})
 
 /** Reads the first store and all further ones that are not empty, as of one moment. The node may be running. */
 export const openAllReaders = Effect.fnUntraced(function* (
@@ -46,7 +51,7 @@ export const openAllReaders = Effect.fnUntraced(function* (
     : yield* (yield* sqlite).openReadersTogether(stores)
   const filled = yield* Effect.filter(
     readers.slice(1),
-    ({ reader }) => Effect.map(isEmpty(reader), (empty) => !empty || reader.damaged.size > 0)
+    ({ reader }) => mayHaveData(reader)
   )
   return [...readers.slice(0, 1), ...filled]
 })
