@@ -10,7 +10,9 @@ export function* queuesOfSessions(sessions: Sessions, kind: SessionKind): Iterab
   for (const session of [...kind === "client" ? sessions.ofClients() : sessions.ofBridgesAndRules()]) {
     if (session.kind !== kind) continue
     const { clientId, details: { outgoing }, durable } = session
-    const bytes = outgoing === null ? durable?.storedBytes ?? 0 : outgoing.queue.bytes + outgoing.onDisk.bytes
+    const bytes = outgoing === null
+      ? durable?.storedBytes ?? 0
+      : outgoing.inflight.bytes + outgoing.queue.bytes + outgoing.onDisk.bytes
     yield { clientId, number: durable?.number, bytes }
   }
 }

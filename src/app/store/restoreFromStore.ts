@@ -61,7 +61,6 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   const recovery: Recovery = { services, sessions, store, found: [], lines: new Map(), read, expired, progress }
   const state = stateOf(recovery, extensions)
   for (const kind of order) yield* state[kind].restore
-  recovery.lines.clear()
   store.clock.reportStart(services.log, { ...expired, delayed: services.delayed.countDue(now()) })
   if (read.sessions + read.retained + read.messages > 0) {
     yield* Effect.logInfo("the store has been read", { ...read, milliseconds: now() - started })
@@ -80,6 +79,9 @@ const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeSta
   const { delayed, groups, retainer, scheduler, settings, streams } = services
   const ifStored = (restore: (engine: Engine) => StoredState["restore"]) =>
     engine === undefined ? Effect.void : restore(engine)
+  // The queue of a group ends when it is empty. Its losses still need its name.
+  const restoredLines = () =>
+    [...lines].flatMap(([clientId, rows]) => rows.map(({ row }) => ({ clientId, number: row.session, bytes: 0 })))
   return {
     sessions: {
       ...queueState(scheduler, () => queuesOfSessions(sessions, "client")),
@@ -92,7 +94,7 @@ const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeSta
       damage: damageIn("retained")
     },
     group_queues: {
-      ...queueState(scheduler, () => [...groups.values()].flatMap(({ lines }) => lines.all)),
+      ...queueState(scheduler, () => [...groups.values()].flatMap(({ lines }) => lines.all).concat(restoredLines())),
       restore: ifStored(() => Effect.map(idle(services), () => groups.restore(lines)))
     },
     bridge_queues: {

@@ -150,11 +150,14 @@ const clusterGauge = ({ clusteredNode }: ManagedNode): Family => {
   )
 }
 
-const storeGauges = ({ engine, services: { budget, journal, settings } }: ManagedNode): ReadonlyArray<Family> => [
+const storeGauges = (
+  { engine, losses, services: { budget, journal, settings } }: ManagedNode
+): ReadonlyArray<Family> => [
   gauge("store_used_bytes", "Size of the store at its last commit.", engine?.usedBytes ?? []),
   gauge("store_limit_bytes", "Limit for the size of the store.", finite(settings.store.maxBytes || Infinity)),
   gauge("store_budget_bytes", "Size that store.max_size and the disk allow.", finite(budget.limitBytes)),
   gauge("store_full", "1 while the store refuses new messages for lack of space.", Number(journal.isOverQuota), "each"),
+  gauge("store_losses", "Losses by damage that no operator has accepted.", losses.all.length),
   gauge("store_pending_bytes", "Changes that the store has not got yet.", journal.pendingBytes),
   gauge(
     "store_oldest_batch_seconds",

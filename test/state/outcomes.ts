@@ -1,0 +1,34 @@
+// What each kind of state does in each event. contract.test.ts runs every cell, and compares docs/durability.md with it.
+// The compiler checks this file, so a new kind needs a row.
+import type { StateKind } from "../../src/store/StoredState.ts"
+
+type Space = "kept" | "oldest dropped"
+
+interface Outcomes {
+  readonly "restart, kill -9": "kept"
+  readonly "wrong clock": "kept"
+  readonly "full disk, `store.max_size`": Space
+  readonly "damaged row": "reported" | "reported, also to readers" | "reported, node locked"
+  readonly "backup, export": "kept"
+}
+
+const row = (space: Space, damage: Outcomes["damaged row"]): Outcomes => ({
+  "restart, kill -9": "kept",
+  "wrong clock": "kept",
+  "full disk, `store.max_size`": space,
+  "damaged row": damage,
+  "backup, export": "kept"
+})
+
+export const outcomes: Readonly<Record<StateKind, Outcomes>> = {
+  sessions: row("kept", "reported"),
+  retained: row("kept", "reported"),
+  group_queues: row("kept", "reported"),
+  bridge_queues: row("kept", "reported"),
+  rule_queues: row("kept", "reported"),
+  outboxes: row("kept", "reported"),
+  streams: row("oldest dropped", "reported, also to readers"),
+  delayed: row("kept", "reported"),
+  settings: row("kept", "reported, node locked"),
+  access: row("kept", "reported, node locked")
+}
