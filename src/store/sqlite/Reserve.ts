@@ -44,6 +44,10 @@ export class Reserve {
     return this.roomBytes < -1.5 * this.partBytes
   }
 
+  get isContended(): boolean {
+    return this.partBytes > 0 && this.stores !== 1
+  }
+
   get isDiskFull(): boolean {
     return this.freeBytes < this.partBytes / 4
   }

@@ -29,6 +29,8 @@ const checkpointPages = 1024
 const firstCheckpointPages = 64
 /** Number of free pages that one maintenance step returns to the file system. */
 const vacuumPages = 256
+/** Steps in each second, if workers share a tight disk. */
+const shrinkSteps = 8
 const leastWriteBytes = 64 * 1024
 /** The work of a step of a fold that has not fitted on the disk. */
 const smallStepBytes = 8 * 1024
@@ -48,6 +50,8 @@ export class StoreFile {
   usedBytes = 0
   /** Each measurement makes a new object. */
   space: Space
+  /** While a batch fails, each attempt would release the reserve. Writing it again and again would wear the disk. */
+  private isBatchPending = false
   private checkpointAt = firstCheckpointPages
   /** Only the first failure of maintenance is logged, until it succeeds again. */
   private isMaintenanceFailing = false
@@ -83,10 +87,12 @@ export class StoreFile {
 
   /** Returns the size of the used pages in bytes. Call `afterCommit` when the answer has been sent. */
   commit(batch: Uint8Array): number {
+    this.isBatchPending = true
     this.guard.use((opened) => {
       while (opened.store.isFull) this.foldStep(opened)
       this.withRoom(opened, () => runNow(opened.store.append(batch)))
     })
+    this.isBatchPending = false
     // Far from the limit an estimate is enough, and the acknowledgements need not wait for the exact size.
     this.usedBytes += batch.length
     if (this.isNearLimit) this.maintain((opened) => this.foldAll(opened))
@@ -112,9 +118,15 @@ export class StoreFile {
     const watch = (opened: Opened) => {
       this.measure(opened)
       if (this.isNearLimit) this.foldAll(opened)
-      while (this.reserve.grow(opened)) {
+      while (!this.isBatchPending && this.reserve.grow(opened)) {
         this.checkpointNow(opened)
         this.measure(opened)
+      }
+      // Other workers cannot use the free pages of this store.
+      for (let steps = 0; this.reserve.isContended && steps < shrinkSteps; steps++) {
+        if (this.surplusPages(opened.statements) <= 0) break
+        this.shrink(opened)
+        this.checkpointNow(opened)
       }
     }
     this.logFailure(() => this.guard.use(watch))
@@ -275,13 +287,18 @@ export class StoreFile {
 
   /** On a full disk no file can grow. After a checkpoint, SQLite overwrites the write-ahead log from its start. */
   private withRoom(opened: Opened, work: () => void, smallerWork = work): void {
-    this.reserve.limitGrowth(opened.statements)
-    this.ifDiskIsFull(work, () => {
-      this.checkpointNow(opened)
-      this.reserve.release(opened)
+    const attempt = () => {
       this.reserve.limitGrowth(opened.statements)
+      work()
+    }
+    const fromReserve = () => {
+      this.reserve.release(opened)
+      this.ifDiskIsFull(attempt, smallerWork)
+    }
+    this.ifDiskIsFull(attempt, () => {
       this.measure(opened)
-      this.ifDiskIsFull(work, smallerWork)
+      this.checkpointNow(opened)
+      this.ifDiskIsFull(attempt, fromReserve)
     })
   }
 
