@@ -86,6 +86,20 @@ describe("a small disk", { ...onlyIf(canMount), timeout: 120_000 }, () => {
     expect(node.broker.counters.store_failures_total).toBe(0)
   })
 
+  it("a flood of new sessions leaves half of the reserve to the existing ones", async () => {
+    const disk = diskOf(10)
+    const node = await start(() => disk.directory)
+    await publishMany(await node.connect(5), "q", ["kept"])
+    disk.fill()
+    const will = { topic: "will", payload: Buffer.alloc(10_000) }
+    const flood = async () => {
+      for (let at = 0; at < 200; at++) await node.durable(5, `new-${at}`, { will })
+    }
+    await expect(flood()).rejects.toThrow("151")
+    await receiveAll(await node.durable(5, "sleeper"), ["kept"])
+    expect(node.broker.counters.store_failures_total).toBe(0)
+  })
+
   it("a store without a reserve starts on a full disk, and an idle broker notices new space", async () => {
     const disk = diskOf(5)
     let beforeStart = () => {}
@@ -125,6 +139,10 @@ describe("a small disk", { ...onlyIf(canMount), timeout: 120_000 }, () => {
     await first.stop()
     disk.keepFull()
     await receiveAll(await connect(await startWorkers()), ["kept"])
+    const status = BrokerProcess.run(["ctl", "status", "--json", "--data", disk.directory])
+    onTestFinished(() => status.stop())
+    await status.ended
+    expect(JSON.parse(status.output).workers).toHaveLength(2)
   })
 
   it("limits that cannot fit get a warning", () => {

@@ -1,6 +1,7 @@
 // Finds the data directory and the sockets of a local node for `emqttd ctl`, even if other settings have faults.
 // A typing error in the file does not affect a running broker, so it must not break a health check either.
 import { Effect, Result } from "effect"
+import { existsSync } from "node:fs"
 import { decodeSettings } from "../../config/decodeSettings.ts"
 import { environmentSource, processEnvironment } from "../../config/environment.ts"
 import { settingsFile } from "../../config/loadSettings.ts"
@@ -52,9 +53,12 @@ export const locateNode = Effect.fnUntraced(function* (file: string | undefined,
   return settings
 })
 
-const workersIn = (dataDir: string): number => {
+const workersIn = (dataDir: string, socketOf: (worker: number) => string | undefined): number => {
   try {
-    return Math.min(Number(readDataFile(workersFile(dataDir)) ?? 1), mostWorkers)
+    const text = readDataFile(workersFile(dataDir))
+    if (text !== "") return Math.min(Number(text ?? 1), mostWorkers)
+    // The node has started on a full disk.
+    return Array.from({ length: mostWorkers }).findLastIndex((_, at) => existsSync(socketOf(at + 1) ?? "")) + 1
   } catch {
     // If this fails, the socket of the first worker is not readable either, and that error names the reason.
     return 1
@@ -64,8 +68,10 @@ const workersIn = (dataDir: string): number => {
 /** Returns the socket of each worker. A node without workers has one. */
 export const socketsOf = Effect.fnUntraced(function* (settings: Settings) {
   const { dataDir } = settings.node
-  const [first, ...others] = Array.from({ length: Math.max(1, workersIn(dataDir) || 1) }).flatMap((_, at) =>
-    adminSocketPath({ ...settings, node: { ...settings.node, dataDir: workerDirectory(dataDir, at + 1) } }) ?? []
+  const socketOf = (worker: number) =>
+    adminSocketPath({ ...settings, node: { ...settings.node, dataDir: workerDirectory(dataDir, worker) } })
+  const [first, ...others] = Array.from({ length: Math.max(1, workersIn(dataDir, socketOf) || 1) }).flatMap((_, at) =>
+    socketOf(at + 1) ?? []
   )
   if (first !== undefined) return [first, ...others] as const
   return yield* exitWith(ExitCode.Unavailable, [

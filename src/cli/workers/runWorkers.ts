@@ -2,13 +2,13 @@
 // restarts them, forwards signals, and ends after them. It has no clients and no state.
 // Invariant: if a worker fails during the first start, the node ends with that worker's exit code. A later crash only
 // disconnects the clients of that worker.
-import { Deferred, Effect, Queue, Schedule } from "effect"
+import { Deferred, Effect, Queue } from "effect"
 import * as fs from "node:fs"
 import { serviceEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { workersFault, workersFile } from "../../config/workerSettings.ts"
 import { replaceDataFile } from "../../platform/dataFiles.ts"
-import { errorMessage } from "../../platform/errors.ts"
+import { errorCode } from "../../platform/errors.ts"
 import { claimDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { logLayer } from "../logLayer.ts"
@@ -20,14 +20,14 @@ import { WorkerProcess } from "./WorkerProcess.ts"
 /** The parent kills workers that still run this long after node.shutdown_timeout. */
 const graceMillis = 2_000
 
-/** On a full disk the node starts without the file, and writes it later. */
-const writeWorkersFile = (dataDir: string, workers: number) => {
-  const write = Effect.try({ try: () => replaceDataFile(workersFile(dataDir), `${workers}\n`), catch: errorMessage })
-  return Effect.catch(write, (reason) =>
-    Effect.andThen(
-      Effect.logWarning("workers: `emqttd ctl` finds only the first worker until a file can be written", { reason }),
-      Effect.forkScoped(Effect.retry(write, Schedule.spaced("1 second")))
-    ))
+const writeWorkersFile = (dataDir: string, workers: number): void => {
+  try {
+    replaceDataFile(workersFile(dataDir), `${workers}\n`)
+  } catch (error) {
+    if (errorCode(error) !== "ENOSPC") throw error
+    // A full disk takes an empty file. `emqttd ctl` counts the sockets then.
+    replaceDataFile(workersFile(dataDir), "")
+  }
 }
 
 interface Ending {
@@ -120,7 +120,7 @@ export const runWorkers = (loaded: LoadedSettings, args: ReadonlyArray<string>, 
     })
 
     return yield* Effect.gen(function* () {
-      yield* writeWorkersFile(dataDir, workers)
+      writeWorkersFile(dataDir, workers)
       for (const worker of numbers) if (!newWorkers.includes(worker)) start(worker)
       yield* Effect.forkScoped(Effect.forever(Effect.map(hangUp, () => pool.forEach((one) => one.hangUp()))))
       const failed = yield* Effect.raceFirst(

@@ -146,6 +146,8 @@ export class StoreFile {
       else this.shrink(opened)
       this.checkpointNow(opened)
       this.measure(opened)
+      // A quiet broker does not need the pages of a fold in its cache.
+      if (isFolding) statements.exec("PRAGMA shrink_memory")
       return isFolding || this.surplusPages(statements) > 0
     })
   }

@@ -79,7 +79,9 @@ class Committer {
   readonly next = Effect.callback<Answer | null>((resume) => {
     const take = () => {
       const answer = this.answers.shift()
-      if (answer !== undefined) resume(Effect.succeed(answer))
+      if (answer === undefined) return
+      this.wake = () => {}
+      resume(Effect.succeed(answer))
     }
     this.wake = take
     take()
