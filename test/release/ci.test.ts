@@ -65,6 +65,36 @@ describe(".ci/run", () => {
     assert.includeMembers(run("--release", "--list").stdout.split("\n"), ["test-release", "conformance", "smoke-arm64"])
   })
 
+  it("runs steps side by side, and counts the failures of each", onlyIf(process.platform === "linux"), () => {
+    const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-ci-"))
+    const program = (name: string, text: string) =>
+      fs.writeFileSync(path.join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 })
+    try {
+      fs.cpSync(script("run"), path.join(folder, ".ci/run"))
+      for (const name of [".ci/install", "apt-get", "sudo"]) program(name, "exit 0")
+      // Opening a named pipe waits for its other end.
+      spawnSync("mkfifo", [path.join(folder, "pipe")])
+      program(
+        "make",
+        `case $1 in
+          check) echo >pipe; echo '1 passed, 0 failed'; exit 3 ;;
+          test-deno) cat pipe; echo '20 passed, 2 failed'; exit 1 ;;
+          test) echo '300 passed, 0 failed' ;;
+        esac`
+      )
+      const { status, stdout } = spawnSync(path.join(folder, ".ci/run"), ["check", "test-deno", "test"], {
+        encoding: "utf8",
+        env: { PATH: `${folder}:${process.env["PATH"]}` },
+        timeout: 100_000
+      })
+      assert.include(stdout, "== make check ended with status 3\n")
+      assert.match(stdout, /\n321 passed, 3 failed\n$/)
+      assert.strictEqual(status, 1)
+    } finally {
+      fs.rmSync(folder, { recursive: true })
+    }
+  })
+
   it("refuses an unknown step", () => {
     const { status, stderr } = run("tset")
     assert.strictEqual(status, 2)
