@@ -6,7 +6,10 @@ DENO := $(BIN)/deno
 VITEST_OPTIONS := run --config test/vitest.config.ts --root . --reporter=default --reporter=./test/runner/tally.ts
 # Brokers that tests start as processes would all want the default port of the HTTP API.
 TEST_ENVIRONMENT := EMQTTD_HTTP__ENABLED=false
-TEST_ON_BUN := $(TEST_ENVIRONMENT) BUN_JSC_useFTLJIT=0 $(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS)
+# Bun compiles, collects garbage and returns memory in the background, as if a core were free. Tests leave none free.
+BUSY_BUN := BUN_JSC_useFTLJIT=0 BUN_JSC_useWarmUpMarkedBlocks=0 BUN_GC_TIMER_INTERVAL=30000 \
+  MIMALLOC_PURGE_DELAY=5000 MIMALLOC_PURGE_HOLES_MIN_INTERVAL=5000
+TEST_ON_BUN := $(TEST_ENVIRONMENT) $(BUSY_BUN) $(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS)
 TEST_ON_DENO := $(TEST_ENVIRONMENT) $(DENO) run -A npm:vitest $(VITEST_OPTIONS)
 READY := node_modules/.package-lock.json
 # Deno would ask its maker's server for a newer version.
@@ -126,8 +129,9 @@ check: $(READY) ## check types, lint, Effect diagnostics, format, architecture, 
 	echo "$$passed passed, $$failed failed"; \
 	test $$failed -eq 0
 
+# Each further checker would resolve the same types again. GOGC makes the compiler collect garbage less often.
 check-types: $(READY)
-	@$(BIN)/tsc -p tsconfig.json --incremental --tsBuildInfoFile node_modules/.cache/types.tsbuildinfo
+	@GOGC=400 $(BIN)/tsc -p tsconfig.json --checkers 1 --incremental --tsBuildInfoFile node_modules/.cache/types.tsbuildinfo
 
 check-lint: $(READY)
 	@$(BIN)/oxlint --deny-warnings src test scripts

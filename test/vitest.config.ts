@@ -12,7 +12,7 @@ export default defineConfig({
     pool: onBun ? "threads" : "forks",
     // Many tests mostly wait, so there are more workers than a small machine has cores. On Deno and Node.js, each worker
     // needs seconds to load the source.
-    maxWorkers: onBun ? 4 : 2,
+    maxWorkers: onBun ? 6 : 2,
     sequence: { sequencer: LongestFirst },
     // Files share the modules that a worker has loaded. So a test must leave nothing behind: it stops what it starts and
     // restores the environment.
@@ -27,7 +27,8 @@ export default defineConfig({
       BUN_JSC_useDFGJIT: "0",
       BUN_JSC_thresholdForJITAfterWarmUp: "10000",
       BUN_JSC_thresholdForJITSoon: "2000",
-      BUN_JSC_numberOfGCMarkers: "1"
+      BUN_JSC_numberOfGCMarkers: "1",
+      BUN_JSC_useConcurrentGC: "0"
     },
     // These end only tests that hang. A test that waits for an event may take long on a slow, busy machine.
     testTimeout: 120_000,

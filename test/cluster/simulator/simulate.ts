@@ -6,7 +6,11 @@ import { onlyIf } from "../../support/applicable.ts"
 export const suiteOptions = { ...onlyIf(process.versions["bun"] !== undefined), timeout: 900_000 }
 
 /** A run of a few seeds needs the first optimizing compiler, and is too short for the second one. */
-const environment = { PATH: process.env["PATH"], BUN_JSC_useFTLJIT: "0", BUN_JSC_numberOfGCMarkers: "1" }
+const environment = {
+  PATH: process.env["PATH"],
+  BUN_JSC_useFTLJIT: "0",
+  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(?:MIMALLOC_|BUN_.*(?:GC|Blocks))/.test(name)))
+}
 
 export const simulate = (variables: Record<string, string>, file = "main.ts", ...words: ReadonlyArray<string>) =>
   new Promise<{ code: unknown; text: string }>((resolve) => {
