@@ -1,6 +1,6 @@
 // The forwarders of two nodes, on a network in memory and with disks that lose uncommitted changes. No fault may lose
 // an acknowledged message, repeat one with QoS 2, or change the order of a publisher.
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { noGroupKeys, type Target, toRoutes } from "../../src/cluster/forward/Entry.ts"
 import { packetAt } from "../../src/cluster/forward/forwardFrames.ts"
 import { outboxKey, outboxKind, outboxPlace, positionKind } from "../../src/cluster/forward/outboxRecords.ts"
@@ -15,6 +15,7 @@ import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { Forward } from "../../src/router/Forward.ts"
 import type { Changes } from "../../src/store/Engine.ts"
 import { Journal } from "../../src/store/Journal.ts"
+import { assert } from "../support/quickAssert.ts"
 import { MemoryNetwork, type MemoryNode } from "./MemoryBus.ts"
 
 const randomOf = (seed: number) => (below: number): number => {
@@ -67,7 +68,7 @@ class Node {
   readonly got: Array<string> = []
   private readonly scheduler: Scheduler
   private readonly network: MemoryNetwork
-  private readonly topics = new TopicTable()
+  private readonly topics = new TopicTable({ slots: 256 })
   flushDue = false
   durable: boolean
   private delivered: number

@@ -18,7 +18,6 @@ import { MemoryNetwork } from "./MemoryBus.ts"
 type Disk = Map<string, Map<string, Uint8Array>>
 
 const names = ["a", "b", "p"]
-const matches = (filter: string, topic: string) => filter === topic || filter === `${topic.split("/")[0]}/#`
 
 const messageOf = (qos: 1 | 2, payload: string, topic: string, now: number): Message =>
   Message.make({ topic, payload: Buffer.from(payload), qos, retain: false, publisher: "p", properties: null, now })
@@ -49,7 +48,7 @@ class Node implements LocalRouter {
     this.cluster = new ClusterRoutes({
       bus,
       journal: this.journal,
-      topics: new TopicTable(),
+      topics: new TopicTable({ slots: 256 }),
       now: () => network.now,
       limits: {
         outboxMessages: 200_000,
@@ -95,8 +94,9 @@ class Node implements LocalRouter {
   readonly durableSubscribers = () => undefined
 
   publishTo({ payload, topic }: Message, clientIds: Pick<ReadonlySet<string>, "has">): void {
+    const wildcard = `${topic.split("/")[0]}/#`
     for (const [clientId, { filters, got }] of this.sessions) {
-      if (!clientIds.has(clientId) || ![...filters].some((filter) => matches(filter, topic))) continue
+      if (!(filters.has(topic) || filters.has(wildcard)) || !clientIds.has(clientId)) continue
       got.push(payload.toString())
       // A durable session records its deliveries in the same way.
       this.journal.putRecord("delivery", `${clientId} ${got.length}`, new Uint8Array(0))

@@ -1,5 +1,5 @@
 // A full outbox drops from the largest share. The stream has no peer and no store.
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { toRoutes } from "../../src/cluster/forward/Entry.ts"
 import { Forwarder } from "../../src/cluster/forward/Forwarder.ts"
 import { messagesOf, packetAt } from "../../src/cluster/forward/forwardFrames.ts"
@@ -11,11 +11,12 @@ import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { RouteLevel } from "../../src/router/RemoteRoutes.ts"
 import { Journal } from "../../src/store/Journal.ts"
+import { assert } from "../support/quickAssert.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 const outboxOf = (limits: Partial<OutboxLimits>) => {
   const counts = new Counters()
-  const topics = new TopicTable()
+  const topics = new TopicTable({ slots: 256 })
   const reports: Array<string> = []
   const forwarder = new Forwarder({
     bus: new MemoryNetwork({ delayMillis: 1 }).node("a"),

@@ -1,6 +1,7 @@
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { TokenBucket } from "../../src/connection/TokenBucket.ts"
 import { randomOf } from "../router/recorder.ts"
+import { assert } from "../support/quickAssert.ts"
 
 describe("TokenBucket", () => {
   it("gives the burst at once, then as much as comes in", () => {

@@ -1,5 +1,6 @@
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { Mailbox } from "../../src/otp/Mailbox.ts"
+import { assert } from "../support/quickAssert.ts"
 import { seeded } from "./turns.ts"
 
 describe("Mailbox", () => {

@@ -1,5 +1,6 @@
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { type Timer, TimerWheel } from "../../src/otp/TimerWheel.ts"
+import { assert } from "../support/quickAssert.ts"
 import { seeded } from "./turns.ts"
 
 const fired = (wheel: TimerWheel<string>, now: number): Array<string> => {

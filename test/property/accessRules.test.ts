@@ -36,6 +36,13 @@ const namesOf = (depth: number): ReadonlyArray<string> => {
 }
 const names = namesOf(4)
 
+const namesByFilter = new Map<string, ReadonlyArray<string>>()
+const namesUnder = (filter: string): ReadonlyArray<string> => {
+  const found = namesByFilter.get(filter) ?? names.filter((name) => matches(filter, name))
+  namesByFilter.set(filter, found)
+  return found
+}
+
 const filterBy = (random: Random, levels: ReadonlyArray<string> = ["a", "b", "", "$"]): string => {
   const parts = Array.from({ length: 1 + random(3) }, () => random(3) === 0 ? "+" : pick(random, levels))
   if (random(3) === 0) parts[parts.length - 1] = "#"
@@ -47,16 +54,16 @@ describe("how filters stand to each other, against every name there is", () => {
     for (let seed = 1; seed <= 3_000; seed++) {
       const random = randomOf(seed)
       const [one, other] = [filterBy(random), filterBy(random)]
-      const mine = names.filter((name) => matches(one, name))
+      const mine = namesUnder(one)
       for (let n = 0; n < 20; n++) {
         const name = pick(random, names)
         holds(matchesName(one, name) === matches(one, name), () => `${one} matches ${name}`)
       }
-      const theirs = new Set(names.filter((name) => matches(other, name)))
+      const theirs = new Set(namesUnder(other))
       holds(overlaps(one, other) === mine.some((name) => theirs.has(name)), () => `${one} overlaps ${other}`)
       holds(overlaps(one, other) === overlaps(other, one), () => `${one} overlaps ${other}, both ways`)
       const both = intersection(one, other)
-      const common = both === undefined ? [] : names.filter((name) => matches(both, name))
+      const common = both === undefined ? [] : namesUnder(both)
       holds(common.join() === mine.filter((name) => theirs.has(name)).join(), () => `${both} is ${one} and ${other}`)
       holds(covers(other, one) === mine.every((name) => theirs.has(name)), () => `${other} covers ${one}`)
     }

@@ -80,7 +80,7 @@ export class TestClient {
   clientId = ""
   connack: IConnackPacket = { cmd: "connack", sessionPresent: false }
   readonly #frames: Array<Buffer> = []
-  readonly #seen: Array<string> = []
+  readonly #seen: Array<Buffer> = []
   #pending: Buffer = Buffer.alloc(0)
   #closed = false
   #waiter: Waiter | undefined
@@ -322,7 +322,7 @@ export class TestClient {
     this.#pending = this.#pending.length === 0 ? chunk : Buffer.concat([this.#pending, chunk])
     for (let found = cut(this.#pending); found !== undefined; found = cut(this.#pending)) {
       this.#frames.push(found.frame)
-      this.#seen.push(shown(found.frame))
+      if (this.#seen.push(found.frame) > 6) this.#seen.shift()
       this.#pending = found.rest
     }
     this.#waiter?.resolve()
@@ -352,7 +352,7 @@ export class TestClient {
   }
 
   #failure(message: string): Error {
-    const seen = this.#seen.slice(-6).map((one) => `\n  ${one}`).join("")
+    const seen = this.#seen.map((one) => `\n  ${shown(one)}`).join("")
     return new Error(
       `client "${this.clientId}" (level ${this.version}): ${message}\nthe last packets it received:${seen || " none"}` +
         (this.#closed ? "\nthe connection is closed" : "")
