@@ -209,13 +209,14 @@ export const StreamsApi = group("streams", {
     HttpApiEndpoint.get("export", "/:name/export", {
       params,
       query: ExportQuery.fields,
+      headers: { "emqttd-gaps": Schema.optional(Schema.String) },
       success: HttpApiSchema.StreamUint8Array({ contentType: "application/x-ndjson" }),
       error
     }),
     {
       summary: "Export a range of messages",
       description:
-        `Answers with one line for each message. The header emqttd-missing names the nodes that do not answer. If the range has any other gap, the answer breaks off after the last readable message. format is jsonl, which is the default, or csv. filter is a topic filter. ${aboutRange}`,
+        `Answers with one line for each message. The header emqttd-missing names the nodes that do not answer. If the range has any other gap, the answer breaks off after the last readable message. With the request header emqttd-gaps: append, it ends with a zero byte and the reason instead. format is jsonl, which is the default, or csv. filter is a topic filter. ${aboutRange}`,
       showsPayloads: true,
       combining: gathered
     }

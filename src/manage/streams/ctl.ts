@@ -112,20 +112,36 @@ const exportRange = Command.make("export", {
 }, ({ name, ...query }) =>
   Effect.gen(function* () {
     const [bytes, { headers }] = yield* ask((api) =>
-      api.streams.export({ params: { name }, query, responseMode: "decoded-and-response" })
+      api.streams.export({
+        params: { name },
+        query,
+        headers: { "emqttd-gaps": "append" },
+        responseMode: "decoded-and-response"
+      })
     )
+    /** A zero byte and the reason follow the messages of a range with a gap. */
+    const gap: Array<Uint8Array> = []
+    const write = (part: Uint8Array) => {
+      const end = gap.length > 0 ? 0 : part.indexOf(0)
+      if (end >= 0) gap.push(part.subarray(end))
+      return writeOut(end < 0 ? part : part.subarray(0, end))
+    }
     // The callback of the write reports the error.
     process.stdout.on("error", () => {})
-    yield* Effect.catch(Stream.runForEach(bytes, writeOut), (error) =>
+    yield* Effect.catch(Stream.runForEach(bytes, write), (error) =>
       error === "output"
         ? exitWith(ExitCode.InputOutput, ["emqttd: the export is incomplete, because its output cannot be written"])
         : exitWith(ExitCode.Unavailable, [
-          "emqttd: the export is incomplete or has broken off. The log of the node says why."
+          "emqttd: the export has broken off. The log of the node says why."
         ]))
     const named = readRoundedJson(headers["emqttd-missing"] ?? "[]")
     const missing: ReadonlyArray<Missing> = Array.isArray(named) ? named : []
-    if (missing.length > 0) {
-      return yield* exitWith(ExitCode.Unavailable, missingLines(missing))
+    const lines = [...missingLines(missing)]
+    if (gap.length > 0) {
+      lines.push(`emqttd: the export is incomplete: ${plain(Buffer.concat(gap).toString().slice(1))}`)
+    }
+    if (lines.length > 0) {
+      return yield* exitWith(ExitCode.Unavailable, lines)
     }
   }).pipe(failIfInterrupted)).pipe(
     Command.withDescription("Write the messages of a range to standard output, as JSON lines or CSV"),

@@ -23,39 +23,42 @@ const gapOf = ({ losses: [loss], missing }: CursorPage, first: CursorPage): stri
 }
 
 /** The scope of the request ends with its answer, so the cursor stays open while the answer is sent. */
-export const exportRange = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ExportQuery) {
-  const { format = "jsonl" } = query
-  const { contentType, head, line } = exportFormats[format]
-  const caller = yield* Caller
-  const cursor = yield* openRange(node, name, query)
-  const first = yield* cursor.next(messagesAtOnce)
-  let reason: string | undefined
-  const write = (page: CursorPage) => {
-    reason ??= gapOf(page, first)
-    return runInSlices(node, () => writeMessages(page.messages, line))
-  }
-  const finish = Effect.gen(function* () {
-    if (reason === undefined) return
-    node.services.log.warning("stream: export broken off", { stream: name, caller: caller.name, reason })
-    return yield* Effect.fail(reason)
-  })
-  const body = Stream.make(first).pipe(
-    Stream.concat(Stream.fromEffectRepeat(Effect.suspend(() => cursor.next(messagesAtOnce)))),
-    Stream.takeUntil(({ isAtEnd }) => isAtEnd),
-    Stream.mapEffect(write),
-    Stream.flattenIterable,
-    // An error discards the parts that wait in the response. This part is taken only after all others.
-    Stream.concat(Stream.make(new Uint8Array(0))),
-    Stream.concat(Stream.fromEffectDrain(finish)),
-    Stream.prepend<Uint8Array>([Buffer.from(head)])
-  )
-  return HttpServerResponse.stream(body, {
-    contentType,
-    headers: {
-      "content-disposition": `attachment; filename="${name}.${format}"`,
-      "transfer-encoding": "chunked",
-      "cache-control": "no-store",
-      ...missingHeaders(first.missing)
+export const exportRange = Effect.fnUntraced(
+  function* (node: ManagedNode, name: string, query: ExportQuery, appendsGap: boolean) {
+    const { format = "jsonl" } = query
+    const { contentType, head, line } = exportFormats[format]
+    const caller = yield* Caller
+    const cursor = yield* openRange(node, name, query)
+    const first = yield* cursor.next(messagesAtOnce)
+    let reason: string | undefined
+    const write = (page: CursorPage) => {
+      reason ??= gapOf(page, first)
+      return runInSlices(node, () => writeMessages(page.messages, line))
     }
-  })
-})
+    const finish = Effect.gen(function* () {
+      if (reason === undefined) return new Uint8Array(0)
+      node.services.log.warning("stream: export broken off", { stream: name, caller: caller.name, reason })
+      // A client may discard its unread bytes when the connection breaks. No format has a zero byte.
+      return appendsGap ? Buffer.from(`\0${reason}`) : yield* Effect.fail(reason)
+    })
+    const body = Stream.make(first).pipe(
+      Stream.concat(Stream.fromEffectRepeat(Effect.suspend(() => cursor.next(messagesAtOnce)))),
+      Stream.takeUntil(({ isAtEnd }) => isAtEnd),
+      Stream.mapEffect(write),
+      Stream.flattenIterable,
+      // An error discards the parts that wait in the response. This part is taken only after all others.
+      Stream.concat(Stream.make(new Uint8Array(0))),
+      Stream.concat(Stream.fromEffect(finish)),
+      Stream.prepend<Uint8Array>([Buffer.from(head)])
+    )
+    return HttpServerResponse.stream(body, {
+      contentType,
+      headers: {
+        "content-disposition": `attachment; filename="${name}.${format}"`,
+        "transfer-encoding": "chunked",
+        "cache-control": "no-store",
+        ...missingHeaders(first.missing)
+      }
+    })
+  }
+)

@@ -25,7 +25,7 @@ export const handlers: Handlers<typeof StreamsApi> = (node) => ({
     return { streams: streams.filter(({ name }) => keepers.includes(name)) }
   }),
   messages: ({ params: { name }, query }) => Effect.scoped(readPage(node, name, query)),
-  export: ({ params: { name }, query }) => exportRange(node, name, query),
+  export: ({ headers, params: { name }, query }) => exportRange(node, name, query, headers["emqttd-gaps"] === "append"),
   chart: ({ params: { name }, query }) =>
     Effect.map(
       Effect.scoped(reduceRange(node, name, query)),

@@ -95,3 +95,14 @@ it("emqttd ctl streams shows, exports, reduces and clears a stream", async () =>
   assert.match((await ctl("clear home")).stdout, /^deleted messages: [34]\n$/)
   assert.match((await ctl("list")).stdout, /^home +0 +0 bytes +- +- +\d+ +home\/#$/m)
 })
+
+describe("a range with a gap", () => {
+  it("has the messages behind the gap, and fails an export and sub", async () => {
+    inner.broker.services.streams.find("home").ownLog().skip(Date.now())
+    await publish("home/gap", "\0behind")
+    const [exported, printed] = await Promise.all([ctl("export home home/gap"), sub("-t home/gap --since 1h -C 1")])
+    assert.deepStrictEqual([exported.code, JSON.parse(exported.stdout).topic], [69, "home/gap"])
+    assert.deepStrictEqual([printed.code, printed.stdout], [1, "\0behind\n"])
+    for (const { stderr } of [exported, printed]) assert.include(stderr, "were not kept")
+  })
+})
