@@ -1,12 +1,20 @@
 // Finds the first of many items whose order changes all the time. A binary heap, for outboxes and delayed messages.
 // Invariant: no item comes before its parent, provided that `update` is called after each change of an item.
 
+/** Knows where each item stands in the heap. */
+export interface Places<Item> {
+  get(item: Item): number | undefined
+  set(item: Item, place: number): void
+  delete(item: Item): void
+}
+
 export class Ranking<Item> {
   private readonly heap: Array<Item> = []
-  private readonly places = new Map<Item, number>()
+  private readonly places: Places<Item>
   private readonly comesBefore: (one: Item, other: Item) => boolean
 
-  constructor(comesBefore: (one: Item, other: Item) => boolean) {
+  constructor(comesBefore: (one: Item, other: Item) => boolean, places: Places<Item> = new Map()) {
+    this.places = places
     this.comesBefore = comesBefore
   }
 

@@ -14,7 +14,7 @@ import type { Message, Recorded } from "../../mqtt/Message.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { errorMessage } from "../../platform/errors.ts"
-import { Ranking } from "../../platform/Ranking.ts"
+import { type Places, Ranking } from "../../platform/Ranking.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -54,6 +54,13 @@ export const soonMillis = 2_000
 /** The pause after a failed read, in ms. */
 const retryMillis = 1_000
 
+/** A map of all messages would take a fifth more memory. */
+const places: Places<DelayedMessage> = {
+  get: ({ place }) => place,
+  set: (delayed, place) => delayed.place = place,
+  delete: (delayed) => delayed.place = undefined
+}
+
 const unused: Usage = { messages: 0, bytes: 0 }
 const accepted = refusedWith(ReasonCode.Success)
 
@@ -71,7 +78,7 @@ export class DelayedMessages {
   onAdded = (): void => {}
   private readonly parts: DelayedMessagesParts
   private readonly byId = new Map<string, DelayedMessage>()
-  private readonly order = new Ranking<DelayedMessage>(isDueBefore)
+  private readonly order = new Ranking<DelayedMessage>(isDueBefore, places)
   private readonly shares = new Map<string, Usage>()
   private uncommitted: Array<Uncommitted> = []
   /** Makes the ids of this process differ from those of other nodes. */
@@ -115,7 +122,7 @@ export class DelayedMessages {
     const { counters } = this.parts
     const subject = permissions === null ? undefined : permissions.subject ?? nobodyKnown(shownId(message.publisher))
     const by = subject && subjectText(subject, mountpoint, message)
-    const id = digits(Math.floor(message.receivedAt), 9) + digits(++this.serial, 5) + this.idEnding
+    const id = [digits(Math.floor(message.receivedAt), 9), digits(++this.serial, 5), this.idEnding].join("")
     const delayed = new DelayedMessage(id, { dueAt, message, by })
     const limit = this.limitFor(delayed)
     if (limit !== undefined) return this.refuse(delayed, limit)
