@@ -277,7 +277,7 @@ describe.concurrent("a delayed message", () => {
       const [reader, source] = [await at.connect(5), await at.connect(5)]
       await reader.subscribe("#")
       const payloads = ["first", "", "x".repeat(100_000), "lost", "last"]
-      for (const [n, payload] of payloads.entries()) await answerTo(source, `$delayed/${600 - n}/${n}`, payload)
+      for (const [n, payload] of payloads.entries()) await answerTo(source, `$delayed/${600 - 100 * n}/${n}`, payload)
       const all = [...delayed.values()]
       await eventually("memory has no record", () => all.every(({ record }) => record === undefined))
       assert.deepInclude((await adminCall(at, "GET", `/api/v1/delayed/${all[0]?.id}`)).body, { payload: "first" })
