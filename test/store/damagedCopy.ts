@@ -115,7 +115,8 @@ export const readAll = ({ file }: SqliteFolder, sync = false) => {
     ]
     return {
       rows: new Map(rows.map((row) => [`${row.table} ${row.key.join(" ")}`, row])),
-      losses,
+      // The fold at the end may find more.
+      losses: [...losses],
       storedLosses: Effect.runSync(reader.readRecords(lossKind, "", 1_000)).map(({ key }) => key),
       errors
     }

@@ -42,7 +42,7 @@ const rebuildFile = ({ file, store }: WorkerStore, error: string, log: LogSink) 
     const lock = takeLock(options)
     try {
       requireNoRestore(options)
-      salvage(options, error, log)
+      salvage(options, { part: error }, log)
     } finally {
       lock.close()
     }

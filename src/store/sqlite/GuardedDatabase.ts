@@ -69,7 +69,6 @@ export class GuardedDatabase {
       return this.settled(work)
     } catch (error) {
       if (error instanceof StoreTrouble || troubleOf("", error).kind !== "damaged") throw error
-      this.opened = undefined
       this.database.close()
       try {
         this.salvage(error instanceof BrokenStructure ? error.message : "a page")
@@ -82,7 +81,9 @@ export class GuardedDatabase {
   }
 
   private salvage(part: string): void {
-    for (const loss of salvage(this.options, part, this.notice)) this.onLoss(loss)
+    const unsaved = this.opened?.store.losses.unsaved ?? []
+    this.opened = undefined
+    for (const loss of salvage(this.options, { part, unsaved }, this.notice)) this.onLoss(loss)
   }
 
   private settled<A>(work: (opened: Opened) => A): A {

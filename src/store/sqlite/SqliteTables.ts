@@ -7,11 +7,11 @@ import { checksumSize, type LogRecord, Operation } from "../log/LogRecord.ts"
 import { recordKeyOf, topicOf } from "../log/packBatch.ts"
 import { type KeyedRow, type OnDamage, type QueueTables, ready, type Tables, type Writes } from "../log/Tables.ts"
 import { RecordReader } from "../records/RecordReader.ts"
-import { readSubscription } from "../records/rows.ts"
 import { checksumOf, contentOf } from "./checksum.ts"
 import { BrokenStructure } from "./failures.ts"
 import { readHighest, writeHighest } from "./highestRow.ts"
 import { checkEntry, deleteNamed, insertChunks } from "./indexEntries.ts"
+import { pageBytes } from "./pages/scanWal.ts"
 import { provenKey } from "./provenKey.ts"
 import { oldQueueTables, queueTables } from "./queueTables.ts"
 import { storeVersion } from "./schema.ts"
@@ -19,7 +19,8 @@ import { setAside } from "./setAside.ts"
 import { bytesIn, type Row, type Statements } from "./Statements.ts"
 import { asBytes, wholeText } from "./wholeText.ts"
 
-const pageBytes = 4096
+/** Where the topic filter stands in the body of a subscription. */
+const filterAt = 5
 /** A commit also changes the pages that point to its data. */
 const pagesOfACommit = 4
 
@@ -111,7 +112,7 @@ export class SqliteTables implements Tables<never> {
         const body = this.checked(table, [session, key], session, typeof key === "number" ? key : 0, row)
         if (body === undefined) return []
         // A damaged filter may be no valid text, so only a salvage can remove its row.
-        if (typeof key === "string" && readSubscription(new RecordReader(body), session).topicFilter !== key) {
+        if (typeof key === "string" && !hasText(body, filterAt, key)) {
           throw new BrokenStructure(table)
         }
         return { session, key, body }
@@ -128,13 +129,14 @@ export class SqliteTables implements Tables<never> {
       after,
       (last) => this.statements.all(select, last, limit),
       wholeText,
-      (topic, row) => this.checked("retained", [topic], 0, 0, row, (from) => from.text() === topic)
+      (topic, row) => this.checked("retained", [topic], 0, 0, row, (body) => hasText(body, 0, topic))
     )
   }
 
   readRecords(kind: string, after: string, limit: number) {
     if (this.version < 2) return ready([])
     const select = `SELECT ${asBytes("key")} AS name, body FROM record WHERE kind = ? AND key > ? ORDER BY key LIMIT ?`
+    const keyAt = 4 + Buffer.byteLength(kind)
     this.checkEntry("record", "<=", [kind, after])
     return this.readIntact(
       after,
@@ -145,7 +147,7 @@ export class SqliteTables implements Tables<never> {
       },
       wholeText,
       (key, row) =>
-        this.checked("record", [kind, key], 0, 0, row, (from) => from.text() === kind && from.text() === key)
+        this.checked("record", [kind, key], 0, 0, row, (body) => hasText(body, 0, kind) && hasText(body, keyAt, key))
     )
   }
 
@@ -219,10 +221,10 @@ export class SqliteTables implements Tables<never> {
     a: number,
     b: number,
     row: Row,
-    isOfKey: (body: RecordReader) => boolean = () => true
+    isOfKey: (body: Uint8Array) => boolean = () => true
   ): Uint8Array | undefined {
     const content = contentOf(a, b, row["body"])
-    if (content !== undefined && isOfKey(new RecordReader(content))) return content
+    if (content !== undefined && isOfKey(content)) return content
     const bytes = bytesIn(row["body"])
     const isIndexed = this.version === storeVersion && (table === "record" || table === "retained")
     // The key is certain if the index and the row agree on it.
@@ -250,6 +252,15 @@ export class SqliteTables implements Tables<never> {
     }
     return ready(intact)
   }
+}
+
+/** A start asks this for each row, so a short ASCII text is compared in place. */
+const hasText = (body: Uint8Array, at: number, text: string): boolean => {
+  let isSame = body[at] === text.length && body[at + 1] === 0
+  for (let index = 0; isSame && index < text.length; index++) {
+    isSame = text.charCodeAt(index) < 128 && body[at + 4 + index] === text.charCodeAt(index)
+  }
+  return isSame || new RecordReader(body.subarray(at)).text() === text
 }
 
 /** Replaces the checksum of the record by that of a row. The log has its own copy by now, or needs none. */

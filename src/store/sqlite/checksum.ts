@@ -9,8 +9,14 @@ const keys = new DataView(new ArrayBuffer(20))
 const keyBytes = new Uint8Array(keys.buffer, 0, 16)
 const keyAndExchangeBytes = new Uint8Array(keys.buffer, 0, 19)
 
+/** Retained messages and records have no numbers in their keys. */
+const ofZeroKeys = crc32(keyBytes)
+/** Up to this size, a copy is cheaper than the first view of an array. */
+const copiedBytes = 512
+
 /** The checksum of two keys and a body without its checksum. */
 export const checksumOf = (a: number, b: number, content: Uint8Array): number => {
+  if (a === 0 && b === 0) return crc32(content, ofZeroKeys)
   keys.setFloat64(0, a, true)
   keys.setFloat64(8, b, true)
   return crc32(content, crc32(keyBytes))
@@ -20,8 +26,10 @@ const isIntact = (a: number, b: number, body: unknown): body is Uint8Array =>
   body instanceof Uint8Array && body.length >= checksumSize && checksumOf(a, b, body) === intactChecksum
 
 /** Returns the body without its checksum, or undefined if the row is damaged. */
-export const contentOf = (a: number, b: number, body: unknown): Uint8Array | undefined =>
-  isIntact(a, b, body) ? body.subarray(0, body.length - checksumSize) : undefined
+export const contentOf = (a: number, b: number, body: unknown): Uint8Array | undefined => {
+  if (!isIntact(a, b, body)) return undefined
+  return body.length <= copiedBytes ? body.slice(0, -checksumSize) : body.subarray(0, -checksumSize)
+}
 
 /** The exchange of a delivery in the format 2, with 16 bits of a checksum above it. 0 (queued) has no checksum. */
 const sealExchange = (session: number, sequence: number, exchange: number): number => {

@@ -27,14 +27,25 @@ const finishedOf = (file: string): string => `${file}.rebuilt`
 
 const remove = (file: string): void => endings.forEach((ending) => fs.rmSync(file + ending, { force: true }))
 
-/** The caller holds the lock, and has no connection. `part` says where the damage was found. */
-export const salvage = ({ file, name, sync }: Store, part: string, notice: Notice): ReadonlyArray<Loss> => {
+interface Cause {
+  /** Where the damage was found. */
+  readonly part: string
+  /** Losses that were reported, but that the damaged database could not store. */
+  readonly unsaved?: ReadonlyArray<Loss>
+}
+
+/** The caller holds the lock, and has no connection. Returns the losses. */
+export const salvage = (
+  { file, name, sync }: Store,
+  { part, unsaved = [] }: Cause,
+  notice: Notice
+): ReadonlyArray<Loss> => {
   const unfinished = unfinishedOf(file)
   let rescue: RowRescue
   try {
     remove(unfinished)
     createFreshDataFile(unfinished, "", fs.statSync(file))
-    rescue = withPages(file, sync, (pages) => copy(pages, unfinished, name, notice))
+    rescue = withPages(file, sync, (pages) => copy(pages, { file: unfinished, name }, unsaved, notice))
   } catch (error) {
     remove(unfinished)
     const advice = troubleOf(name, error).kind === "full"
@@ -75,7 +86,12 @@ const putInPlace = (file: string): string => {
   return kept
 }
 
-const copy = (pages: Pages, file: string, name: string, notice: Notice): RowRescue => {
+const copy = (
+  pages: Pages,
+  { file, name }: Omit<Store, "sync">,
+  unsaved: ReadonlyArray<Loss>,
+  notice: Notice
+): RowRescue => {
   // The header may be wrong about the reserved bytes.
   if (decodePage(pages.header, Header.end, true, pageBytes).isSound) pages.usableBytes = pageBytes
   const schema = readSchema(pages)
@@ -87,6 +103,7 @@ const copy = (pages: Pages, file: string, name: string, notice: Notice): RowResc
     database.exec("PRAGMA journal_mode = MEMORY")
     const statements = new Statements(database)
     const rescue = new RowRescue(pages, schema, statements, logDamage(name, notice))
+    rescue.losses.push(...unsaved)
     statements.transaction(() => rescue.copyAll(format))
     if (rescue.rows === 0 && rescue.gaps > 0) throw new Error("no row can be read")
     return rescue
