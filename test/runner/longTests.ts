@@ -48,6 +48,7 @@ const groups = {
     "plugin/failures",
     "e2e/{guessing,watchdog}",
     "messageRules/outage",
+    "state/*",
     "store/faults/*",
     "store/model"
   ]
