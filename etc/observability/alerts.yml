@@ -67,6 +67,13 @@ groups:
           summary: "{{ $labels.instance }}: the store takes no changes"
           description: Messages that must be stored are refused. The log has the reason, such as a full disk.
 
+      - alert: EmqttdStoreDamaged
+        expr: emqttd_store_losses > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }}: damage in the store has cost data"
+          description: Run `emqttd ctl store status` to list the losses.
+
       - alert: EmqttdStoreSlow
         expr: emqttd_store_oldest_batch_seconds > 5
         for: 1m

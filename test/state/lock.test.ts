@@ -13,6 +13,10 @@ const newNode = ({ onTestFinished }) => {
   return node
 }
 
+/** Asks only the worker with this data directory. */
+const get = async (dataDir, path) =>
+  (await adminCall({ broker: { services: { settings: { node: { dataDir } } } } }, "GET", `/api/v1/${path}`)).body
+
 const deny = (node) => node.ctl("acl", "add", "deny", "pubsub", "secret/#", "--enable")
 
 describe.concurrent("a node that has lost", () => {
@@ -43,6 +47,7 @@ describe.concurrent("a node that has lost", () => {
     assert.deepStrictEqual(await Promise.all(["/api/v1/store", "/readyz", "/livez"].map(status)), [503, 503, 200])
     assert.match(await node.run("ctl", "attention"), /lost security records.*accept-losses/)
     assert.match(await node.run("ctl", "store", "status"), /Z +access +0+\d+ +record rule/)
+    assert.isFalse((await get(node.data, "status")).health.ok)
     assert.notInclude(await node.run("ctl", "tree"), "delayed messages")
     assert.strictEqual(peer.broker.connections, 0)
 
@@ -82,11 +87,8 @@ describe.concurrent("a node that has lost", () => {
   it("a rule and a retained message of one worker gets both back from the other", async (context) => {
     const node = newNode(context)
     Object.assign(node.settings, { "node.workers": 2, "listeners.tcp.port": await freePort() })
-    const hasBoth = (dataDir) => async () => {
-      const worker = { broker: { services: { settings: { node: { dataDir } } } } }
-      const get = async (path) => JSON.stringify(await adminCall(worker, "GET", `/api/v1/${path}`))
-      return (await get("rules")).includes("secret/#") && (await get("retained")).includes("door")
-    }
+    const hasBoth = (dataDir) => async () =>
+      /secret\/#.*door/.test(JSON.stringify([await get(dataDir, "rules"), await get(dataDir, "retained")]))
     const second = join(node.data, "worker-2")
     await node.start()
     await deny(node)

@@ -3,6 +3,7 @@ import { Effect } from "effect"
 import packageJson from "../../../package.json" with { type: "json" }
 import { memoryLimit } from "../../platform/memoryLimit.ts"
 import { runtimeName } from "../../platform/runtimeName.ts"
+import { lockReason } from "../../store/Losses.ts"
 import { listListeners } from "../listeners/handlers.ts"
 import { withinLimit } from "../pages.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
@@ -61,6 +62,7 @@ const storeProblems = ({ services: { budget: { refusal }, journal } }: ManagedNo
 const healthProblems = (node: ManagedNode): ReadonlyArray<string> => [
   ...(node.isClosing ? ["the node is shutting down"] : []),
   ...storeProblems(node),
+  ...(node.losses.isLocked ? [lockReason] : []),
   ...node.tree(0).children
     .filter(({ restart, status }) => restart === "permanent" && status !== "running")
     .map(({ name, status }) => `${name} is ${status}`)
