@@ -1,5 +1,5 @@
 // Reads and writes the stored settings without a broker, for commands such as `emqttd check` and `emqttd init`.
-import { Clock, Effect, Result } from "effect"
+import { Clock, Console, Effect, Result } from "effect"
 import * as fs from "node:fs"
 import { decodeSettings } from "../../config/decodeSettings.ts"
 import type { KeyFault } from "../../config/guard/tablesOf.ts"
@@ -29,7 +29,10 @@ export const latestOnDisk = Effect.fnUntraced(function* (base: LoadedSettings) {
   if (store.engine === "postgres" && (yield* readApplied(node.dataDir)) === undefined) return noRevision
   const first = yield* memberStore(node.workers > 1 ? settingsOfWorker(settings, 1) : settings)
   if (store.engine === "sqlite" && isMissing(first.file)) return noRevision
-  return yield* readLatestRevision(yield* openReader(first))
+  const reader = yield* openReader(first)
+  const latest = yield* readLatestRevision(reader)
+  for (const row of reader.damaged) yield* Console.error(`warning: ${reader.description}: damaged row: ${row}`)
+  return latest
 }, Effect.scoped)
 
 /** False if this user may not look into the data directory. Opening the store then says so. */
