@@ -106,6 +106,8 @@ const events = {
   "a damaged row": {
     column: "damaged row",
     happen: async (node, kinds) => {
+      // With PostgreSQL, the log is folded into the rows at the next start.
+      if (node.database !== undefined) await node.restart()
       await node.stop()
       for (const kind of kinds) node.damage(valuesOf(kind)[1])
       await node.start()

@@ -100,6 +100,32 @@ describe("a small disk", { ...onlyIf(canMount), timeout: 120_000 }, () => {
     expect(node.broker.counters.store_failures_total).toBe(0)
   })
 
+  it("a due message waits while the reserve is low, and then has its whole effect", async () => {
+    const disk = diskOf(10)
+    const node = await start(() => disk.directory)
+    const { counters, delayed, journal, retainer, scheduler: { clock }, streams } = node.broker.services
+    const publisher = await node.connect(5)
+    for (const seconds of [100, 1_000]) {
+      await publisher.publish(`$delayed/${seconds}/home/${seconds}`, "on", { retain: true })
+    }
+    await publisher.publish("$delayed/2000/nobody", "x")
+    await publishUntilRefused(publisher, "q")
+    clock.start(clock.now() + 100_000)
+    await eventually("the first one is due", () => retainer.get("home/100") !== undefined)
+    expect(streams.find("home").totals).toMatchObject({ kept: 1, notKept: 0 })
+
+    disk.fill()
+    const will = { topic: "will", payload: Buffer.alloc(10_000) }
+    for (let at = 0; !journal.isReserveLow; at++) await node.durable(5, `new-${at}`, { will }).catch(() => {})
+    clock.start(clock.now() + 900_000)
+    await eventually("the second one is due", () => delayed.first?.topic === "nobody")
+    expect([delayed.size, retainer.get("home/1000")]).toEqual([2, undefined])
+    disk.free()
+    await eventually("it is retained", () => retainer.get("home/1000") !== undefined)
+    expect(streams.find("home").totals).toMatchObject({ kept: 2, notKept: 0 })
+    expect(counters.delayed_dropped_total).toBe(0)
+  })
+
   it("a store without a reserve starts on a full disk, and an idle broker notices new space", async () => {
     const disk = diskOf(5)
     let beforeStart = () => {}

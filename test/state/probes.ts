@@ -108,7 +108,7 @@ export const probes = {
     await new Promise((resolve) => sink.listen(0, "127.0.0.1", resolve))
     node.onClose.push(() => void sink.close())
     const url = `http://127.0.0.1:${sink.address().port}/`
-    node.settings["sinks.web"] = { type: "http", url, retry_min: "200ms", retry_max: "200ms" }
+    node.settings["sinks.web"] = { type: "http", url, pool_size: 1, retry_min: "200ms", retry_max: "200ms" }
     node.settings["message_rules.copy"] = { sql: `SELECT payload FROM "ruled"`, sink: "web" }
     return {
       write: (values) => publishAll(node, "ruled", values),
