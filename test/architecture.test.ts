@@ -69,6 +69,7 @@ const readsOwnJson = [
   "access/keys/ApiKey.ts",
   "access/rules/RuleDatabase.ts",
   "access/users/User.ts",
+  "store/Loss.ts",
   "store/postgres/MemberStores.ts",
   "store/postgres/cluster/PgOwnerTable.ts",
   "messageRules/storedJson.ts",

@@ -1,7 +1,6 @@
 // What damage has cost. An engine reports each loss, and stores it as a record in the transaction that removes the
 // damaged row. So a loss survives restarts, backups and exports, until an operator accepts it.
 import { randomBytes } from "node:crypto"
-import type { RecordRow } from "./Engine.ts"
 
 export const lossKind = "store_loss"
 
@@ -16,6 +15,13 @@ export interface Loss {
   readonly foundAt: number
 }
 
+/** A `RecordRow`. Engine.ts imports this file. */
+interface LossRecord {
+  readonly kind: string
+  readonly key: string
+  readonly value: Uint8Array
+}
+
 export const newLoss = (table: string, key: Loss["key"]): Loss => ({
   id: randomBytes(8).toString("hex"),
   table,
@@ -23,14 +29,14 @@ export const newLoss = (table: string, key: Loss["key"]): Loss => ({
   foundAt: Date.now()
 })
 
-export const writeLoss = ({ id, ...loss }: Loss): RecordRow => ({
+export const writeLoss = ({ id, ...loss }: Loss): LossRecord => ({
   kind: lossKind,
   key: id,
   value: Buffer.from(JSON.stringify(loss))
 })
 
 /** If the record itself is unreadable, anything may be lost. */
-export const readLoss = ({ key: id, value }: RecordRow): Loss => {
+export const readLoss = ({ key: id, value }: LossRecord): Loss => {
   try {
     const { foundAt, key, table } = JSON.parse(Buffer.from(value).toString())
     return { id, table: String(table), key: [...key], foundAt: Number(foundAt) }

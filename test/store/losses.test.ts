@@ -141,3 +141,29 @@ withStores("a start finishes a salvage that was killed between its renames", (fo
 it("a lost record of a loss may have named anything", () => {
   assert.strictEqual(nameOf(mergeLoss([], { table: "record", key: [lossKind, "1"] })), "log")
 })
+
+inSqlite("an entry of an index that changes but keeps its place hides no row and revives none", function* (place) {
+  const { folder } = place
+  const { killed, stopped } = yield* Effect.sync(() => writeStores(folder))
+  const { database } = stopped
+  const endInIndex = (text: string, from = 0): number => {
+    const at = database.indexOf(text, from)
+    return [2, 10].includes(database.readUInt8(at - at % pageBytes)) ? at + text.length - 1 : endInIndex(text, at + 1)
+  }
+  const heads = Number(place.sql("SELECT rootpage - 1 FROM sqlite_master WHERE name = 'queue_head'")) * pageBytes
+  const lastHead = heads + database.readUInt16BE(heads + 6 + 2 * database.readUInt16BE(heads + 3))
+  const cases = [
+    ["the kind of the first access rule", stopped, endInIndex("rule10-") - 3, 0],
+    ["the kind of the last access rule", stopped, endInIndex("rule8-") - 2, 1],
+    ["a user that the log deletes", killed, endInIndex("user3-"), 0],
+    ["a topic that the log deletes", killed, endInIndex("topic/5-"), 1],
+    ["the session of the last chunk", stopped, lastHead + 10, 4]
+  ] as const
+  for (const [what, files, at, bit] of cases) {
+    putFiles(folder, files)
+    const expected = readAll(folder).rows
+    putFiles(folder, { ...files, database: flipped(files.database, at, bit) })
+    const { errors, losses, rows } = readAll(folder)
+    assert.deepStrictEqual([rows, losses, errors.length], [expected, [], 1], what)
+  }
+})
