@@ -6,7 +6,8 @@ import type { EventLog } from "../metrics/EventLog.ts"
 import { eachRecord } from "./eachRecord.ts"
 import type { Engine, RecordRow } from "./Engine.ts"
 import type { Journal } from "./Journal.ts"
-import { type Loss, lossKind, newLoss, readLoss } from "./Loss.ts"
+import { mergeLoss } from "./log/LossRecorder.ts"
+import { type Loss, lossKind, newLoss, readLoss, writeLoss } from "./Loss.ts"
 
 /** Marks an undecodable record whose loss is accepted. The record stays, because a newer release may have written it. */
 const acceptedKind = "store_loss_accepted"
@@ -43,6 +44,13 @@ export class Losses {
   /** The oldest comes first. */
   get all(): ReadonlyArray<Loss> {
     return [...this.byId.values()].sort((one, other) => one.foundAt - other.foundAt)
+  }
+
+  /** Reports and stores a loss that no engine has recorded. */
+  report(table: string, key: Loss["key"]): void {
+    const loss = mergeLoss([...this.byId.values()], { table, key })
+    if (!this.byId.has(loss.id)) this.journal.putRecord(lossKind, loss.id, writeLoss(loss).value)
+    this.byId.set(loss.id, loss)
   }
 
   /** Reports a record that its owner cannot decode. Each start finds it again, so this loss is not stored. */

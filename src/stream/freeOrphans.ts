@@ -5,7 +5,15 @@ import { awaitBatch } from "../store/awaitBatch.ts"
 import type { Engine } from "../store/Engine.ts"
 import { firstWhere } from "../store/log/SortedMap.ts"
 import { blockKind, parseKey, partKey } from "./log/records.ts"
-import type { Streams } from "./Streams.ts"
+import type { StreamLog } from "./log/StreamLog.ts"
+import type { Stream, StreamParts } from "./Stream.ts"
+
+interface Streams {
+  readonly parts: StreamParts
+  readonly arriving: ReadonlyMap<string, StreamLog>
+  all(): ReadonlyArray<Stream>
+  find(name: string): Stream | undefined
+}
 
 export const freeOrphans = Effect.fnUntraced(function* (streams: Streams, engine: Pick<Engine, "readRecords">) {
   const { journal, log } = streams.parts

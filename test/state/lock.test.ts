@@ -1,6 +1,7 @@
 // Security records fail closed: a node that has lost one admits only the local `ctl`, until the loss is accepted.
+import { rmSync, truncateSync } from "node:fs"
 import { join } from "node:path"
-import { assert, describe, it } from "vitest"
+import { assert, describe, expect, it } from "vitest"
 import { adminCall } from "../support/adminCall.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
@@ -71,6 +72,17 @@ describe.concurrent("a node that has lost", () => {
     node.damage("built_in")
     await node.start()
     assert.strictEqual(await node.knock(), 0x88)
+  })
+
+  it("every byte of its store starts only when the operator has deleted the file", async (context) => {
+    const node = newNode(context)
+    await node.start()
+    await node.stop()
+    truncateSync(join(node.data, "store.sqlite"))
+    await expect(node.start()).rejects.toThrow("it has 0 bytes")
+    assert.strictEqual((await node.process.ended).code, 74)
+    rmSync(join(node.data, "store.sqlite"))
+    await node.start()
   })
 
   it("only a message serves its clients, and asks for attention", async (context) => {

@@ -21,7 +21,7 @@ const upkeepPauseMillis = 50
 export const startStoreWorkers = (
   root: Supervisor,
   { counters, log, scheduler, settings }: Pick<Foundation, "counters" | "log" | "scheduler" | "settings">,
-  { budget, clock, engine, journal, reads }: DurableStore
+  { budget, clock, engine, journal, losses, reads }: DurableStore
 ): void => {
   if (engine === undefined) return
   const { retryIntervalMillis } = settings.store
@@ -29,6 +29,7 @@ export const startStoreWorkers = (
     log.warning("store: cannot be read", { store: engine.description, kind: failure.kind, reason: failure.message })
   const onSetAside = (session: number, sequence: number, failure: StoreFailure) => {
     counters.store_deliveries_unreadable_total++
+    losses.report("delivery", [session, sequence])
     log.error("store: a message cannot be read, its session continues without it", {
       store: engine.description,
       session,

@@ -9,7 +9,7 @@ import { lossKind } from "../Loss.ts"
 import { Fold } from "./Fold.ts"
 import { defaultLimits, type LogLimits } from "./limits.ts"
 import { recordsIn, seal } from "./checksums.ts"
-import type { Losses } from "./Losses.ts"
+import type { LossRecorder } from "./LossRecorder.ts"
 import { lostInLog } from "./lostInLog.ts"
 import { Queues } from "./Queues.ts"
 import { joinBodies, readNamedRows, readSessions, sessionPage } from "./readRows.ts"
@@ -38,7 +38,7 @@ export type Read =
 export type ReadAnswer = Uint8Array<ArrayBuffer> | number | ReadonlyArray<string> | StoreStats
 
 export class LogStore<Wait> {
-  readonly losses: Losses
+  readonly losses: LossRecorder
   private readonly tables: Tables<Wait>
   private readonly limits: LogLimits
   private readonly tail: Tail
@@ -52,7 +52,7 @@ export class LogStore<Wait> {
   /** The running fold, and the part of `logBytes` that it will delete. */
   private running: { readonly fold: Fold<Wait>; readonly logBytes: number } | undefined
 
-  constructor(tables: Tables<Wait>, highest: StoredHighest, losses: Losses, limits = defaultLimits) {
+  constructor(tables: Tables<Wait>, highest: StoredHighest, losses: LossRecorder, limits = defaultLimits) {
     this.losses = losses
     this.tables = tables
     this.limits = limits
@@ -61,7 +61,7 @@ export class LogStore<Wait> {
   }
 
   /** Replays the log. It writes nothing. */
-  static *open<Wait>(tables: Tables<Wait>, losses: Losses, limits?: LogLimits): Step<Wait, LogStore<Wait>> {
+  static *open<Wait>(tables: Tables<Wait>, losses: LossRecorder, limits?: LogLimits): Step<Wait, LogStore<Wait>> {
     const store = new LogStore(tables, yield* tables.readHighest(), losses, limits)
     let isDamaged = false
     while (true) {

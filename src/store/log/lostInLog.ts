@@ -2,7 +2,7 @@
 // and that proves the keys. The content is not used: a checksum of 32 bits is too weak to vouch for a guess.
 import { flipBack, intactRecords, withFlippedBit } from "./checksums.ts"
 import { type LogRecord, Operation } from "./LogRecord.ts"
-import { anything } from "./Losses.ts"
+import { anything } from "./LossRecorder.ts"
 import { recordKeyOf, topicOf } from "./packBatch.ts"
 import type { Lost } from "./Tables.ts"
 

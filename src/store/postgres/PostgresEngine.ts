@@ -16,7 +16,7 @@ import {
 } from "../Engine.ts"
 import type { LogLimits } from "../log/limits.ts"
 import { LogStore } from "../log/LogStore.ts"
-import { Losses, nameOf } from "../log/Losses.ts"
+import { LossRecorder, nameOf } from "../log/LossRecorder.ts"
 import { packBatch } from "../log/packBatch.ts"
 import { PageReader } from "../log/PageReader.ts"
 import { type Damaged, lastSequence } from "../log/Tables.ts"
@@ -199,7 +199,7 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
         key: key.join(" ")
       })
     const feed = new LossFeed()
-    const losses = new Losses(onFound, (loss) => feed.report(loss))
+    const losses = new LossRecorder(onFound, (loss) => feed.report(loss))
     const { onDamage } = losses
     if (found < storeVersion && !adopts) yield* migrate(access, address, log, losses)
     // From this first transaction on, the broker notices if the database goes back in time.
@@ -259,7 +259,7 @@ export const openPostgresReader = (url: string, ca = "", snapshot = ""): OpenRea
     yield* Effect.addFinalizer(() => reader.drop())
     const version = yield* reader.use((connection) => versionOf(connection, schema, name))
     const damaged = new Set<string>()
-    const losses = new Losses((row) => damaged.add(nameOf(row)))
+    const losses = new LossRecorder((row) => damaged.add(nameOf(row)))
     // A statement that fails keeps the connection, because a new one would see a later state of the store.
     const query: Query = (...statement) =>
       Effect.flatten(reader.use((connection) => Effect.exit(queryOn(connection)(...statement))))

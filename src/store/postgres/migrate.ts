@@ -6,7 +6,7 @@ import { Effect } from "effect"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import { migrateQueues } from "../log/format2.ts"
-import type { Losses } from "../log/Losses.ts"
+import type { LossRecorder } from "../log/LossRecorder.ts"
 import type { Damaged } from "../log/Tables.ts"
 import type { PgAddress } from "./address.ts"
 import { type PgAccess, runSteps } from "./PgAccess.ts"
@@ -18,7 +18,7 @@ export const migrate = (
   access: PgAccess,
   { name, schema }: PgAddress,
   log: LogSink,
-  losses: Losses
+  losses: LossRecorder
 ): Effect.Effect<void, StoreFailure> => {
   const { isInTransaction, query } = access
   const damaged: Array<Damaged> = []

@@ -3,7 +3,7 @@
 import type { DatabaseSync } from "node:sqlite"
 import { newDatabase } from "../../platform/sqlite.ts"
 import { LogStore } from "../log/LogStore.ts"
-import { Losses } from "../log/Losses.ts"
+import { LossRecorder } from "../log/LossRecorder.ts"
 import { runNow } from "../log/Tables.ts"
 import type { Loss } from "../Loss.ts"
 import { BrokenStructure, StoreTrouble, troubleOf } from "./failures.ts"
@@ -53,7 +53,7 @@ export class GuardedDatabase {
     const { notice, options } = this
     const version = prepareSchema(this.database, options.name, options.sync)
     const statements = new Statements(this.database)
-    const losses = new Losses(logDamage(options.name, notice), this.onLoss)
+    const losses = new LossRecorder(logDamage(options.name, notice), this.onLoss)
     if (version < storeVersion) migrate(statements, version, options, { notice, losses })
     checkChunkHeads(statements)
     addTimeChecksum(statements)

@@ -3,7 +3,7 @@
 // messages later, when it reads them.
 import type { SQLInputValue } from "node:sqlite"
 import { intactRecords, recordsIn } from "../log/checksums.ts"
-import { anything, lossRows, mergeLoss } from "../log/Losses.ts"
+import { anything, lossRows, mergeLoss } from "../log/LossRecorder.ts"
 import { addTo, countUser } from "../log/Queues.ts"
 import { type Chunk, keyColumns, type Lost, noWrites, type OnDamage } from "../log/Tables.ts"
 import type { Loss } from "../Loss.ts"
@@ -23,7 +23,7 @@ import { wholeText } from "./wholeText.ts"
 type Values = ReadonlyArray<Value>
 
 const chunksAtOnce = 256
-/** Losses name what these tables hold. */
+/** LossRecorder name what these tables hold. */
 const contents = new Map([["queue", "delivery"], ["shared_message", "message"]])
 
 const keyOf = ({ key }: TableLayout, values: Values): Lost["key"] =>

@@ -18,6 +18,7 @@ import { requireNoRestore } from "./restoreMark.ts"
 import { ownerOnly } from "./ownerOnly.ts"
 import type { Statements } from "./Statements.ts"
 import { takeLock } from "./takeLock.ts"
+import { markUsed, requireNotEmptied } from "./usedMark.ts"
 import { exclusiveMode, keepWal, lacksSharedMemory, reuseWal } from "./walSpace.ts"
 
 /**
@@ -65,6 +66,7 @@ export class StoreFile {
     this.lock = takeLock(options)
     try {
       requireNoRestore(options)
+      requireNotEmptied(options)
       ownerOnly(options.file)
       this.reserve = new Reserve(options.file, options.storesOnDisk)
       this.guard = this.connect()
@@ -78,6 +80,8 @@ export class StoreFile {
       // The sessions are read next, which is quicker without a tail.
       this.foldAll(opened)
     })
+    // The copy for a backup has no disk to watch, and needs no mark.
+    if (options.storesOnDisk !== undefined) this.logFailure(() => markUsed(options.file))
     this.watchDisk()
   }
 

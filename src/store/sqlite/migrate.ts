@@ -4,7 +4,7 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { migrateQueues } from "../log/format2.ts"
-import type { Losses } from "../log/Losses.ts"
+import type { LossRecorder } from "../log/LossRecorder.ts"
 import { type OnDamage, runNow } from "../log/Tables.ts"
 import { StoreTrouble } from "./failures.ts"
 import type { Notice, OpenOptions } from "./protocol.ts"
@@ -59,7 +59,7 @@ export const migrate = (
   statements: Statements,
   from: number,
   options: OpenOptions,
-  { losses, notice }: { readonly notice: Notice; readonly losses: Losses }
+  { losses, notice }: { readonly notice: Notice; readonly losses: LossRecorder }
 ): void => {
   const { onDamage } = losses
   const to = new SqliteTables(statements, storeVersion, onDamage)

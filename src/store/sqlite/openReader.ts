@@ -6,7 +6,7 @@ import { newDatabase } from "../../platform/sqlite.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import type { OpenReader } from "../StoreReader.ts"
 import { LogStore } from "../log/LogStore.ts"
-import { Losses, nameOf } from "../log/Losses.ts"
+import { LossRecorder, nameOf } from "../log/LossRecorder.ts"
 import { PageReader } from "../log/PageReader.ts"
 import { runNow } from "../log/Tables.ts"
 import type { WorkerStore } from "../workers/WorkerStore.ts"
@@ -80,7 +80,7 @@ export const openSqliteReader = (file: string, isSynced = false): OpenReader =>
 const readSnapshot = (database: DatabaseSync, file: string, isSynced: boolean): OpenReader =>
   Effect.gen(function* () {
     const damaged = new Set<string>()
-    const losses = new Losses((row) => damaged.add(nameOf(row)))
+    const losses = new LossRecorder((row) => damaged.add(nameOf(row)))
     const store = yield* attempt(file, () => {
       const tables = new SqliteTables(new Statements(database), requireStore(database, file), losses.onDamage)
       return runNow(LogStore.open(tables, losses))

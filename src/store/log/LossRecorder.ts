@@ -40,7 +40,7 @@ export const lossRows = (losses: ReadonlyArray<Loss>): Writes["rows"] => {
 
 export const nameOf = ({ key, table }: Lost): string => [table, ...key].join(" ")
 
-export class Losses {
+export class LossRecorder {
   /** The losses that the tables do not have yet. A reader never stores them. */
   readonly unsaved: Array<Loss> = []
   /** By name. Each read finds a damaged row again until a write has removed it. */
