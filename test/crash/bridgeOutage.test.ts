@@ -7,8 +7,10 @@ import { bridgeSettings } from "../bridge/support/bridgeSettings.ts"
 import { RestartedBroker } from "../bridge/support/RestartedBroker.ts"
 import { check, nothing } from "../cluster/History.ts"
 import { Publisher, Subscriber } from "./clients.ts"
-import { endLoad, gatherAnswers, isLongRun, startLoad, storeAll, stored } from "./longOutage.ts"
+import { endLoad, gatherAnswers, isLongRun, startLoad, storeAll, stored, useOptimizingCompiler } from "./longOutage.ts"
 import { memoryProbe, MemoryWatch } from "./MemoryWatch.ts"
+
+useOptimizingCompiler()
 
 describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
   it(`stores ${stored} messages in constant memory while its peer is away`, async () => {

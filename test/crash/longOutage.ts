@@ -1,6 +1,7 @@
 // Shared by the tests of a long outage. They store many messages, and watch the memory of the broker meanwhile. With
 // the 30 rounds of `make test-crash` these are 1,000,000 messages. STORED sets another number.
 import { setTimeout as delay } from "node:timers/promises"
+import { beforeAll } from "vitest"
 import type { Publisher, Subscriber } from "./clients.ts"
 
 export const rounds = Number(process.env["CRASH_ROUNDS"] ?? 3)
@@ -8,8 +9,13 @@ export const rounds = Number(process.env["CRASH_ROUNDS"] ?? 3)
 export const stored = Number(process.env["STORED"] ?? (rounds >= 30 ? 1_000_000 : 60_000))
 export const isLongRun = stored >= 100_000
 
-// vitest.config.ts turns the optimising compiler off for brokers that live for seconds. These live for minutes.
-if (isLongRun) delete process.env["BUN_JSC_useDFGJIT"]
+/** vitest.config.ts turns this compiler off for brokers that do little. Under load it pays off within seconds. */
+export const useOptimizingCompiler = (): void =>
+  beforeAll(() => {
+    const before = process.env["BUN_JSC_useDFGJIT"]
+    process.env["BUN_JSC_useDFGJIT"] = "1"
+    return () => void (process.env["BUN_JSC_useDFGJIT"] = before)
+  })
 
 export const acknowledgedOf = (publishers: ReadonlyArray<Publisher>): number =>
   publishers.reduce((sum, { acknowledged }) => sum + acknowledged.size, 0)

@@ -9,7 +9,7 @@ import { check, nothing } from "../cluster/History.ts"
 import { seeded } from "../otp/turns.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { Publisher } from "./clients.ts"
-import { acknowledgedOf, endLoad, rounds, startLoad, storeAll, stored } from "./longOutage.ts"
+import { acknowledgedOf, endLoad, rounds, startLoad, storeAll, stored, useOptimizingCompiler } from "./longOutage.ts"
 import { memoryProbe, MemoryWatch } from "./MemoryWatch.ts"
 
 const seed = Number(process.env["CRASH_SEED"] ?? randomInt(1_000_000))
@@ -27,6 +27,8 @@ retry_min = "100ms"
 retry_max = "300ms"
 ${memoryProbe}
 `
+
+useOptimizingCompiler()
 
 describe.skipIf(missingPostgres !== undefined)(`a rule that writes to PostgreSQL, seed ${seed}`, { timeout }, () => {
   let database: PostgresServer
