@@ -1,7 +1,7 @@
 // The disk space that keeps a store writable on a full disk. Another program could take any byte that is given back,
 // so the reserve is inside the store's own files. It has three parts of the same size: the length of the write-ahead
 // log, rows of zeros whose deletion makes free pages, and a margin that new messages leave free. Part of the StoreFile.
-// Invariant: on a disk with much free space, nothing is written for it.
+// Invariant: on a disk with much free space, only the write-ahead log is padded, once in a run.
 import * as fs from "node:fs"
 import { ownUser } from "../../platform/dataFiles.ts"
 import { freeBytesAt, reservePartOf, reserveParts } from "../Space.ts"
@@ -10,6 +10,10 @@ import type { Statements } from "./Statements.ts"
 import { growWal, walBytes } from "./walSpace.ts"
 
 const roomyBytes = 1024 * 1024 * 1024
+/** The commits between two checkpoints, and a fold. */
+const paddedWalBytes = 6 * 1024 * 1024
+/** A smaller store has hardly anything that a fold could free. */
+const paddedFromBytes = 128 * 1024
 const rowBytes = 64 * 1024
 /** These pages may exist only in the write-ahead log. So a store without a free page can still record a deletion. */
 const overdraftPages = 32
@@ -97,6 +101,13 @@ export class Reserve {
     })
     tables.pagesWritten += bytes / statements.pageBytes
     return true
+  }
+
+  /** A roomy disk can fill at once. The write-ahead log of a quiet store would then be too short for a fold. */
+  padWal(usedBytes: number): void {
+    if (this.partBytes > 0 || usedBytes < paddedFromBytes) return
+    const missing = paddedWalBytes - walBytes(this.file)
+    if (missing > 0) growWal(this.file, missing)
   }
 
   /** Turns the rows into free pages. */

@@ -167,6 +167,7 @@ export class StoreFile {
   claimSpace(): void {
     this.maintain((opened) => {
       if (this.missingPages(opened.statements) > 0) this.checkpointNow(opened)
+      this.reserve.padWal(this.usedBytes)
     })
   }
 

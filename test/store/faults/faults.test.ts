@@ -173,7 +173,12 @@ describe("the disk", () => {
       yield* Effect.scoped(Effect.gen(function* () {
         const process = yield* committer(folder.file)
         yield* process.next
-        yield* commitAll(process, [...numbers(100), 0])
+        // Each quiet moment brings a checkpoint, so the commits alone leave the write-ahead log short.
+        for (let first = 1; first < 100; first += 10) {
+          yield* commitAll(process, numbers(10, first))
+          yield* Effect.promise(() => eventually("the file has all pages", () => hasAllPages(folder.file)))
+        }
+        yield* commitAll(process, [0])
         const size = fs.statSync(folder.file).size
         process.fault("filled")
         // Acknowledgements are written too, and they must not use up the room.
