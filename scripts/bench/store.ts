@@ -2,7 +2,7 @@
 // brokers that keep their messages in memory. The brokers take turns, so a busy machine disturbs all of them.
 // Environment: RUNS=3 SECS=3 WARMUP=3 ONLY=offline,bytes; COUNT=100000 offline and retained messages, STORED=1000000
 // for the bridge; MOSQUITTO=path, FLASHMQ=path, BASE=path of an earlier emqttd, EMQTTD="command"; BROKERS=emqttd leaves
-// the others out; PROFILE=1 runs the source and writes a CPU profile of each load to dist/profile.
+// the peers out; PROFILE=1 runs the source and writes a CPU profile of each load to dist/profile.
 // Invariant: a run that loses or refuses a message ends the benchmark.
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -46,7 +46,8 @@ const ours = (load: string): EmqttdProgram =>
     }
     : { command: builtExecutable() }
 
-const startOurs = (load: string) => startEmqttd({ ...ours(load), keeping: "kept", more: ["[http]", "enabled = false"] })
+const startOurs = (program: EmqttdProgram) =>
+  startEmqttd({ ...program, keeping: "kept", more: ["[http]", "enabled = false"] })
 
 const using = async (starting: Promise<RunningBroker>, work: (broker: RunningBroker) => Promise<Result>) => {
   const broker = await starting
@@ -63,7 +64,8 @@ const generated = (name: string, args: ReadonlyArray<string>): Load => {
   const load = (broker: RunningBroker) => runLoadGenerator(args, broker)
   const inMemory = (peer: Broker) => using(peer.start("tcp", "nothing", time.seconds, "none"), load)
   return {
-    emqttd: () => using(startOurs(name), load),
+    emqttd: () => using(startOurs(ours(name)), load),
+    ...BASE && { BASE: () => using(startOurs({ command: [BASE] }), load) },
     Mosquitto: () => inMemory(mosquitto()),
     ...FLASHMQ && { FlashMQ: () => inMemory(flashmq(FLASHMQ)) }
   }
@@ -71,6 +73,7 @@ const generated = (name: string, args: ReadonlyArray<string>): Load => {
 
 const bridged = (name: string, measure: (bridging: Bridging) => Promise<Result>): Load => ({
   emqttd: () => measure(emqttdBridge(ours(name))),
+  ...BASE && { BASE: () => measure(emqttdBridge({ command: [BASE] })) },
   Mosquitto: () => measure(mosquittoBridge())
 })
 
@@ -121,7 +124,7 @@ const loads = {
   rule: { emqttd: () => intoPostgres(ours("rule")), ...BASE && { BASE: () => intoPostgres({ command: [BASE] }) } },
   bytes: {
     emqttd: () =>
-      using(startOurs("bytes"), async (broker) => {
+      using(startOurs(ours("bytes")), async (broker) => {
         const before = writtenBy(broker)
         const result = await runLoadGenerator(offline, broker)
         return { ...result, bytes: (await writtenUntilRest(broker) - before) / Number(result["messages"]) }
@@ -179,7 +182,7 @@ const columns: ReadonlyArray<Name> = ["emqttd", "Mosquitto", "FlashMQ", "BASE"]
 const measured = new Map<Load, ReadonlyArray<{ readonly name: Name; readonly result: Result }>>()
 
 const measure = async ({ id, key, load }: Row) => {
-  const names = columns.filter((name) => name === "emqttd" || BROKERS !== "emqttd")
+  const names = columns.filter((name) => name === "emqttd" || name === "BASE" || BROKERS !== "emqttd")
   const results = []
   for (let run = 0; run < runs; run++) {
     for (const name of run % 2 === 0 ? names : names.toReversed()) {
