@@ -15,6 +15,7 @@ import { skipUnless } from "../support/applicable.ts"
 import { freePort } from "../support/freePort.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { TestClient } from "../support/TestClient.ts"
+import { releaseOnly } from "../support/releaseCheck.ts"
 import { connectDevice, devices, putToSleep, sendToAll, StoredNode, twoNodes, wakeAll } from "./StoredNode.ts"
 
 let database: PostgresDatabase | undefined
@@ -96,7 +97,7 @@ describe("the stores of workers", () => {
     await wakeAll(shared.port, ["first"])
   })
 
-  it("lose and repeat nothing if the take-over is killed, and the node can grow again", async () => {
+  it("lose and repeat nothing if the take-over is killed, and the node can grow again", releaseOnly, async () => {
     using node = await StoredNode.make("--node-name", "n@test")
     const delayed = async () => JSON.parse(await node.succeeds("ctl", "delayed", "list", "--json")).delayed
     await fill(node, 3)

@@ -6,6 +6,7 @@ import { BridgedCluster } from "../bridge/BridgedCluster.ts"
 import { bridgeSettings } from "../bridge/support/bridgeSettings.ts"
 import { RestartedBroker } from "../bridge/support/RestartedBroker.ts"
 import { check, nothing } from "../cluster/History.ts"
+import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { Publisher, Subscriber } from "./clients.ts"
 import { endLoad, gatherAnswers, isLongRun, startLoad, storeAll, stored, useOptimizingCompiler } from "./longOutage.ts"
 import { memoryProbe, MemoryWatch } from "./MemoryWatch.ts"
@@ -41,7 +42,7 @@ describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
     }
   })
 
-  it.each(["is killed", "leaves", "stops"])(
+  it.each(isReleaseCheck || isLongRun ? ["is killed", "leaves", "stops"] : ["is killed"])(
     "in a cluster keeps its messages in constant memory, and loses none when its node %s",
     async (event) => {
       // A node that is only busy must not count as dead. But the test has to wait this long for a node that has ended.

@@ -42,7 +42,7 @@ const groups = {
     "**/workers"
   ],
   "kills, outages and attacks": [
-    "broker/{*Attacks,clock,fuzz,largeFanOut,overload}",
+    "broker/{*Attacks,clock,fuzz,largeFanOut,overload,queuedBytes}",
     "crash/*",
     "entrances/table",
     "plugin/failures",
@@ -50,7 +50,7 @@ const groups = {
     "messageRules/outage",
     "state/*",
     "store/faults/*",
-    "store/model"
+    "store/{damage.random,losses,model}"
   ]
 }
 

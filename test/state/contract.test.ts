@@ -170,17 +170,17 @@ const run = async (node, event, kinds, expect) => {
 }
 
 const nodes = { "one node": stateKinds.filter((kind) => kind !== "outboxes"), "outboxes": ["outboxes"] }
-/** CI runs all events on one node with SQLite, and these on the others. */
+/** CI runs an event of each column, and the release check runs all. */
 const inCi = {
-  sqlite: { outboxes: ["a run in 1970", "a damaged row"] },
-  postgres: { "one node": ["a damaged row"], outboxes: [] }
+  sqlite: { "one node": ["kill -9", "a run in 1970", "a full disk", "a damaged row"], outboxes: ["a damaged row"] },
+  postgres: { "one node": ["export and import"], outboxes: [] }
 }
 
 describe.concurrent.for(["sqlite", "postgres"])("%s", (engine) => {
   for (const [name, event] of Object.entries(events)) {
     for (const [group, kinds] of Object.entries(nodes)) {
       if (engine === "postgres" && event.isSqliteOnly) continue
-      if (!isReleaseCheck && inCi[engine][group]?.includes(name) === false) continue
+      if (!isReleaseCheck && !inCi[engine][group].includes(name)) continue
       it(`${name}: ${group}`, onlyIf(canMount || !event.needsMount), async ({ expect, onTestFinished, skip }) => {
         if (engine === "postgres" && missingPostgres !== undefined) skip(missingPostgres)
         if (event.column === "wrong clock" && faketime === undefined) skip("libfaketime is missing")
