@@ -116,7 +116,9 @@ export class RecordedDisk {
     const recorded = this.replay(steps, () => true)
     for (const name of new Set([...real.keys(), ...recorded.keys()])) {
       const [one = Buffer.alloc(0), other = Buffer.alloc(0)] = [real.get(name), recorded.get(name)]
-      if (!one.equals(other)) throw new Error(`${name} was changed in a way that recordDisk.c does not see`)
+      // Bun pads the write-ahead log with zeros by a direct system call.
+      const padded = name.endsWith("-wal") ? Buffer.concat([other], Math.max(one.length, other.length)) : other
+      if (!one.equals(padded)) throw new Error(`${name} was changed in a way that recordDisk.c does not see`)
     }
     for (const name of fs.readdirSync(this.data)) {
       if (name.startsWith("store.sqlite")) fs.rmSync(path.join(this.data, name))

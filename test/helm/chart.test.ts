@@ -1,7 +1,9 @@
 // The Helm chart, checked by Helm and by a real API server. pods.test.ts runs its pods.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { Result } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { parseSettings } from "../../src/config/parseSettings.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
 import { ApiServer, kubernetesMissing } from "./ApiServer.ts"
 import { decoded } from "./decoded.ts"

@@ -6,10 +6,14 @@ import { simulate, suiteOptions } from "./simulate.ts"
 
 const seedsOf = isReleaseCheck ? { gossip: 150, planned: 50, database: 60 } : { gossip: 8, planned: 4, database: 4 }
 
+/** A run stops at its first violation, which may be of another kind. */
 const isFound = async (SABOTAGE: string, MODE: string, FAULTS: string, violation: RegExp) => {
-  const { code, text } = await simulate({ SEEDS: "100", SABOTAGE, MODE, FAULTS })
-  expect(text).toMatch(violation)
-  expect(code).toBe(1)
+  for (let seed = 1;;) {
+    const { code, text } = await simulate({ SEED: `${seed}`, SEEDS: `${101 - seed}`, SABOTAGE, MODE, FAULTS })
+    expect(code, text).toBe(1)
+    seed = Number(/^seed (\d+): /m.exec(text)?.[1]) + 1
+    if (violation.test(text) || !(seed <= 100)) return void expect(text).toMatch(violation)
+  }
 }
 
 describe("a simulated cluster", suiteOptions, () => {
