@@ -1,5 +1,5 @@
 // Security records fail closed: a node that has lost one admits only the local `ctl`, until the loss is accepted.
-import { rmSync, truncateSync } from "node:fs"
+import { closeSync, openSync, rmSync, truncateSync, writeSync } from "node:fs"
 import { join } from "node:path"
 import { assert, describe, expect, it } from "vitest"
 import { adminCall } from "../support/adminCall.ts"
@@ -83,6 +83,18 @@ describe.concurrent("a node that has lost", () => {
     assert.strictEqual((await node.process.ended).code, 74)
     rmSync(join(node.data, "store.sqlite"))
     await node.start()
+  })
+
+  it("a page while it runs gives its cluster no backup that a restore would refuse", async (context) => {
+    const node = newNode(context)
+    Object.assign(node.settings, { "node.name": "own@test", "cluster.listen": "127.0.0.1:0" })
+    await node.start()
+    await node.restart()
+    // The fifth page is the root of an empty table.
+    const file = openSync(join(node.data, "store.sqlite"), "r+")
+    writeSync(file, new Uint8Array(4096), 0, 4096, 4 * 4096)
+    closeSync(file)
+    await expect(node.run("ctl", "cluster", "backup", join(node.folder, "backup"))).rejects.toThrow("damaged")
   })
 
   it("only a message serves its clients, and asks for attention", async (context) => {

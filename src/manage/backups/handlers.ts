@@ -67,7 +67,7 @@ const takeSnapshots = Effect.fnUntraced(function* (node: ManagedNode, nodes: Oth
     return taken
   })
   // A busy member may need too long for its first request, because it has to load the code.
-  yield* Effect.retry(onAll("prepare"), { times: 1 })
+  yield* Effect.retry(onAll("prepare"), { times: 3 })
   yield* onAll("hold")
   return yield* onAll("release")
 })

@@ -8,6 +8,7 @@ import { parentPort, workerData } from "node:worker_threads"
 import { createFreshDataFile } from "../../platform/dataFiles.ts"
 import { newDatabase, sqlite } from "../../platform/sqlite.ts"
 import { StoreTrouble, troubleOf } from "../sqlite/failures.ts"
+import { requireSoundStructure } from "../sqlite/integrity.ts"
 import { beginSnapshot, holdCommits } from "../sqlite/snapshots.ts"
 import type { CopyJob, CopyOrder, CopyReport } from "./LiveCopy.ts"
 
@@ -61,6 +62,7 @@ const copy = async (): Promise<void> => {
     await awaitOrder("hold")
     await takeSnapshot(database)
     report({ _tag: "Released" })
+    requireSoundStructure(database, file)
     createFreshDataFile(to)
     await sqlite().backup(database, to)
   } finally {
