@@ -12,7 +12,7 @@ export default defineConfig({
     pool: onBun ? "threads" : "forks",
     // Many tests mostly wait, so there are more workers than a small machine has cores. On Deno and Node.js, each worker
     // needs seconds to load the source.
-    maxWorkers: onBun ? 6 : 2,
+    maxWorkers: onBun ? 5 : 2,
     sequence: { sequencer: LongestFirst },
     // Files share the modules that a worker has loaded. So a test must leave nothing behind: it stops what it starts and
     // restores the environment.

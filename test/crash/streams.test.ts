@@ -13,6 +13,7 @@ import { endAll, missing as missingMosquitto, mosquittoSub } from "../e2e/suppor
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
+import { releaseOnly } from "../support/releaseCheck.ts"
 
 /** STREAM_KILLS=20 makes a longer proof. */
 const kills = Number(process.env["STREAM_KILLS"] ?? 1)
@@ -200,7 +201,7 @@ describe("readers of a stream get every acknowledged message in order", options,
     await readThroughKills([await Node.start(...store)])
   })
 
-  it("if nodes of a cluster of three are killed, and the API names an absent node", async () => {
+  it("if nodes of a cluster of three are killed, and the API names an absent node", releaseOnly, async () => {
     const seed = `127.0.0.1:${await freePort()}`
     const member = (name: string, address: string, ...more: ReadonlyArray<string>) =>
       Node.start(

@@ -1,5 +1,5 @@
 // Runs a test once for SQLite and once for PostgreSQL, with an empty store whose tables it can see and change.
-import { assert, beforeAll, it } from "@effect/vitest"
+import { afterAll, assert, beforeAll, it } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
 import * as fs from "node:fs"
 import { DatabaseSync } from "node:sqlite"
@@ -12,7 +12,7 @@ import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
 import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
 import type { OpenReader } from "../../src/store/StoreReader.ts"
 import { type MoreRows, writePostgres2, writeSqlite2 } from "../support/format2/format2.ts"
-import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { type SqliteFolder, sqliteFolder } from "./sqliteFolder.ts"
 
 export abstract class Place {
@@ -181,10 +181,11 @@ export const inSqlite = (title: string, test: Test<SqlitePlace>, options: TestOp
   )
 
 /** Creates a database for the tests of the calling file. `missing` is a reason to skip a test. */
-export const withPostgres = () => {
+export const withPostgres = (create = () => PostgresDatabase.create()) => {
   let server: PostgresDatabase
   let schemas = 0
-  beforeAll(() => void (missingPostgres === undefined && (server = PostgresDatabase.create())))
+  beforeAll(() => void (missingPostgres === undefined && (server = create())))
+  afterAll(() => void (server instanceof PostgresServer && server.stop()))
   const inPostgres = (title: string, test: Test<PostgresPlace>, missing?: string): void =>
     it.live(`postgres: ${title}`, (context) => {
       context.skip((missingPostgres ?? missing) !== undefined, missingPostgres ?? missing)

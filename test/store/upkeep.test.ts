@@ -2,10 +2,12 @@
 import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
 import type { Engine } from "../../src/store/Engine.ts"
+import { PostgresServer } from "../support/PostgresServer.ts"
 import { inSqlite, withPostgres } from "./places.ts"
 import { changes, message, numbers, packetOf, queued, session } from "./rows.ts"
 
-const { inBoth } = withPostgres()
+// An open transaction in any database of a shared server would make VACUUM FULL keep the deleted rows.
+const { inBoth } = withPostgres(() => PostgresServer.start())
 
 /** A short log makes the constant part of the size small. */
 const limits = { tailBytes: 256 * 1024, stepBytes: 128 * 1024 }
