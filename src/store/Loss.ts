@@ -1,4 +1,4 @@
-// What damage has cost. An engine reports each loss, and stores it as a record in the transaction that removes the
+// Data lost to damage. An engine reports each loss, and stores it as a record in the transaction that removes the
 // damaged row. So a loss survives restarts, backups and exports, until an operator accepts it.
 import { randomBytes } from "node:crypto"
 

@@ -4,7 +4,7 @@ import type { Effect, Scope } from "effect"
 import type { Engine, StoreFailure } from "./Engine.ts"
 import type { Loss } from "./Loss.ts"
 
-/** What an engine and a reader have in common. */
+/** The read interface of both an engine and a reader. */
 export type ReadableStore = Pick<
   Engine,
   | "description"
@@ -20,7 +20,7 @@ export type ReadableStore = Pick<
 export interface StoreReader extends ReadableStore {
   /** Rows with a wrong checksum found so far, by table and key. They are not changed. */
   readonly damaged: ReadonlySet<string>
-  /** What these rows cost. The store has no records of these losses yet, so a copy of it has to add them. */
+  /** The losses of these rows. The store has no records of them yet, so a copy of it has to add them. */
   readonly newLosses: ReadonlyArray<Loss>
   /** Faults that the engine itself finds in its file, one line each. */
   readonly faults: Effect.Effect<ReadonlyArray<string>, StoreFailure>

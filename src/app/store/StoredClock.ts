@@ -23,7 +23,7 @@ interface Offsets {
   readonly isAnchored: boolean
 }
 
-/** What a start finds. */
+/** The state of the clock that a start reads from the store. */
 interface Start {
   readonly stored: Offsets
   /** The broker's time at the last commit. 0 if there was none. */

@@ -12,7 +12,7 @@ export const delayedKind = "delayed"
 
 const format = 1
 
-/** What a record has. */
+/** The decoded record of a delayed message. */
 export interface DelayedContent {
   /** On the broker's clock, in ms. */
   readonly dueAt: number

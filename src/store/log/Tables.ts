@@ -135,7 +135,7 @@ export interface Damaged {
   readonly table: string
   readonly key: ReadonlyArray<number | string>
   readonly bytes: Uint8Array
-  /** What is lost with them, if `table` and `key` do not say that for certain. */
+  /** The lost rows, if `table` and `key` do not name them for certain. */
   readonly lost?: ReadonlyArray<Lost>
 }
 

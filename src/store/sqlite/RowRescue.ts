@@ -23,7 +23,7 @@ import { wholeText } from "./wholeText.ts"
 type Values = ReadonlyArray<Value>
 
 const chunksAtOnce = 256
-/** LossRecorder name what these tables hold. */
+/** A loss in one of these tables has the name of its content. */
 const contents = new Map([["queue", "delivery"], ["shared_message", "message"]])
 
 const keyOf = ({ key }: TableLayout, values: Values): Lost["key"] =>

@@ -30,7 +30,7 @@ const reserve = (size: number): number => {
   return slabUsed - size
 }
 
-/** What to add to the timestamps of a page. */
+/** The offsets that a reader adds to the timestamps of a page, in ms. */
 export interface PageClock {
   readonly toSteady: number
   readonly correction: number
