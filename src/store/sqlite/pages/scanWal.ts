@@ -11,6 +11,7 @@ const frameHeaderBytes = 24
 const frameBytes = frameHeaderBytes + pageBytes
 const saltAt = 8
 const sumsAt = 16
+const framesAtOnce = 64
 
 type Sums = readonly [number, number]
 
@@ -87,6 +88,8 @@ class WalFile {
   /** The checksum before the first frame. One of the two is right after a flip in the header. */
   private readonly seeds: readonly [Sums, Sums]
   private readonly isHeaderIntact: boolean
+  private readonly window = Buffer.alloc(framesAtOnce * frameBytes)
+  private firstInWindow = -Infinity
 
   constructor(handle: number, header: Buffer) {
     this.handle = handle
@@ -105,7 +108,7 @@ class WalFile {
   /** A power cut loses whole sectors. So one wrong bit is damage, even if commits are not synced. */
   private pastFlippedBit(intact: ReadonlyArray<Frame>): Wal | undefined {
     const index = intact.length
-    const [bytes, seed] = [this.read(index), this.seedOf(index)]
+    const [bytes, seed] = [Buffer.from(this.read(index)), this.seedOf(index)]
     const later = committed(this.chainFrom(index + 1, [pairAt(bytes, sumsAt), sumsOf(bytes, seed)]))
     if (later.length === 0) return undefined
     const originals = originalsOf(bytes, seed, this.salt)
@@ -135,9 +138,9 @@ class WalFile {
   /** The frames from `start` on whose checksums continue one of these. */
   private chainFrom(start: number, firstSeeds: ReadonlyArray<Sums>): ReadonlyArray<Frame> {
     const frames: Array<Frame> = []
-    const bytes = Buffer.alloc(frameBytes)
     for (let index = start, seeds = firstSeeds; index < this.length; index++) {
-      const stored = pairAt(this.read(index, bytes), sumsAt)
+      const bytes = this.read(index)
+      const stored = pairAt(bytes, sumsAt)
       if (bytes.readUInt32BE(0) === 0 || distance(pairAt(bytes, saltAt), this.salt) > 0) break
       if (seeds.every((seed) => distance(sumsOf(bytes, seed), stored) > 0)) break
       frames.push(frameOf(bytes, index))
@@ -147,11 +150,17 @@ class WalFile {
   }
 
   private seedOf(index: number): Sums {
-    return index === 0 ? this.seeds[0] : pairAt(this.read(index - 1, Buffer.alloc(frameHeaderBytes)), sumsAt)
+    return index === 0 ? this.seeds[0] : pairAt(this.read(index - 1), sumsAt)
   }
 
-  private read(index: number, into = Buffer.alloc(frameBytes)): Buffer {
-    return readAt(this.handle, headerBytes + index * frameBytes, into)
+  /** The result is valid until the next call. */
+  private read(index: number): Buffer {
+    if (index < this.firstInWindow || index >= this.firstInWindow + framesAtOnce) {
+      this.firstInWindow = index
+      readAt(this.handle, headerBytes + index * frameBytes, this.window)
+    }
+    const start = (index - this.firstInWindow) * frameBytes
+    return this.window.subarray(start, start + frameBytes)
   }
 }
 
