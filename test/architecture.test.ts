@@ -5,7 +5,7 @@ import * as path from "node:path"
 
 const floors: ReadonlyArray<ReadonlyArray<string>> = [
   ["mqtt"],
-  ["store", "config", "metrics", "otp", "platform"],
+  ["store", "config", "ledger", "metrics", "otp", "platform"],
   ["router", "retain", "stream", "access", "publish", "hooks", "http"],
   ["session", "cluster"],
   ["listener", "connection", "consumer", "extension"],

@@ -2,6 +2,7 @@
 // topic names.
 import { Effect, type Scope } from "effect"
 import type { Settings } from "../config/Settings.ts"
+import { Ledger } from "../ledger/Ledger.ts"
 import { Overload } from "../listener/Overload.ts"
 import { Counters } from "../metrics/Counters.ts"
 import { EventLog, type LogSink } from "../metrics/EventLog.ts"
@@ -19,6 +20,7 @@ export interface Foundation {
   readonly log: EventLog
   readonly sink: LogSink
   readonly counters: Counters
+  readonly ledger: Ledger
   readonly scheduler: Scheduler
   readonly slowActors: SlowActors
   readonly overload: Overload
@@ -51,6 +53,7 @@ export const makeFoundation = (settings: Settings): Effect.Effect<Foundation, ne
       log,
       sink,
       counters,
+      ledger: new Ledger(),
       scheduler,
       slowActors,
       overload,

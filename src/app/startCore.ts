@@ -168,7 +168,7 @@ const makeServices = (
   { access: { authentication, bans, builtIn, rules }, foundation, store }: CoreParts,
   made: Pick<ConnectionServices, "wheel" | "retainer" | "router" | "groups" | "streams">
 ): ConnectionServices => {
-  const { counters, log, scheduler, settings, topics } = foundation
+  const { counters, ledger, log, scheduler, settings, topics } = foundation
   const { node, sys } = settings
   const direct = makePublish({ ...made, journal: store.journal, counters, log })
   const delayed = new DelayedMessages({ journal: store.journal, topics, counters, log }, settings.delayed)
@@ -194,6 +194,7 @@ const makeServices = (
     budget: store.budget,
     reads: store.reads,
     counters,
+    ledger,
     nodeLimits: nodeLimitsOf(settings),
     memory: new QueuedMemory(queueMemory(settings), collectGarbage),
     log,

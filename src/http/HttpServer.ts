@@ -2,7 +2,7 @@
 // and Unix sockets work as for MQTT clients, and the limits are the same on both runtimes.
 // Invariant: there are limits for connections, for concurrent requests and for the size of a request. Places.ts divides
 // them among the callers.
-import { isLoopback } from "../access/addresses.ts"
+import { isLoopback } from "../platform/addresses.ts"
 import { type TcpHandlers, type TcpSocket, unknownAddress } from "../platform/Tcp.ts"
 import { comesFromElsewhere, forwardedFor } from "./forwardedClient.ts"
 import { type ConnectionHost, HttpConnection } from "./HttpConnection.ts"

@@ -2,7 +2,7 @@
 // request shows who its caller is. A known caller has a share of each limit (Shares.ts). All strangers have one share
 // together, and the oldest of them makes room when it is needed.
 // Invariant: a stranger never ends a request of a known caller.
-import { networkKey } from "../access/addresses.ts"
+import { networkKey } from "../platform/addresses.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
 import type { RequestFault } from "./RequestFault.ts"
 import { type Holder, Shares } from "./Shares.ts"

@@ -1,6 +1,6 @@
 // Reads the headers in which a proxy names its client. Pure.
 import { isIP } from "node:net"
-import { isLoopback } from "../access/addresses.ts"
+import { isLoopback } from "../platform/addresses.ts"
 import { listOf } from "../platform/httpHead.ts"
 import type { HttpRequest } from "./parseRequest.ts"
 

@@ -4,7 +4,7 @@
 import { Effect, Predicate } from "effect"
 import { isIP } from "node:net"
 import type { Duplex } from "node:stream"
-import { isLoopback } from "../access/addresses.ts"
+import { isLoopback } from "../platform/addresses.ts"
 import { comesFromElsewhere } from "../http/forwardedClient.ts"
 import { ofThisMachine } from "../listener/websocket/upgrade.ts"
 import { withPreface } from "../platform/Preface.ts"

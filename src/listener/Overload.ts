@@ -8,7 +8,7 @@ import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { AddressRates } from "./AddressRates.ts"
-import { networkKey } from "../access/addresses.ts"
+import { networkKey } from "../platform/addresses.ts"
 import { Handshakes } from "./Handshakes.ts"
 import type { OpenFileShares } from "./openFiles.ts"
 

@@ -5,7 +5,7 @@ import type { Message } from "../mqtt/Message.ts"
 import { Route } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscriber.ts"
 import { ExchangeState, type InflightEntry } from "../session/outgoing/InflightWindow.ts"
-import { Session, type SessionOwner } from "../session/Session.ts"
+import { Session, type SessionRegistry } from "../session/Session.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
 
 /** The results of a session's rule for one message. */
@@ -74,8 +74,8 @@ export class RuleSession extends Session {
   private hasEvents = false
   private mark: RuleSessionMark | null = null
 
-  constructor(clientId: string, services: SessionServices, owner: SessionOwner, resultsOf: ResultsOf) {
-    super(clientId, withLargeMailbox(services), owner)
+  constructor(clientId: string, services: SessionServices, registry: SessionRegistry, resultsOf: ResultsOf) {
+    super(clientId, withLargeMailbox(services), registry)
     this.ruleName = services.zone.slice(ruleZone("").length)
     this.resultsOf = resultsOf
   }

@@ -13,8 +13,8 @@ export class RuleSessions {
   constructor(sessions: Sessions) {
     this.sessions = sessions
     sessions.services.pendingEnds.rules = () => this.all().map((session) => (done) => session.awaitEvents(done))
-    sessions.makers.set("rule", (clientId, services, owner) => {
-      const session = new RuleSession(clientId, services, owner, (own, message) => this.resultsOf(own, message))
+    sessions.makers.set("rule", (clientId, services, registry) => {
+      const session = new RuleSession(clientId, services, registry, (own, message) => this.resultsOf(own, message))
       this.made.set(clientId, session)
       return session
     })

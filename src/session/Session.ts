@@ -5,6 +5,7 @@
 // Invariant: at most one connection is attached, and only the session's turn attaches or detaches it.
 import { Exit } from "effect"
 import { isOfClient, kindOf, type SessionKind } from "../config/sessionIds.ts"
+import { noOwner, type Owner, ownerOf } from "../ledger/Owner.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { Actor } from "../otp/Actor.ts"
@@ -44,7 +45,7 @@ import { LastWill } from "./will/LastWill.ts"
 import type { WillCopy } from "./move/Reconciler.ts"
 
 /** The registry, as its sessions see it. */
-export interface SessionOwner {
+export interface SessionRegistry {
   /** True while all sessions are being stopped, because the broker stops. */
   readonly isStopping: boolean
   sessionEnded(session: Session): void
@@ -76,7 +77,7 @@ export class Session extends Actor
   /** The id of the session. For nearly all clients this is the client id (config/sessionIds.ts). */
   readonly clientId: string
   readonly services: SessionServices
-  private readonly owner: SessionOwner
+  private readonly registry: SessionRegistry
   readonly inbox = new Inbox()
   subscriptions: Subscriptions | null = null
   /** Null: the session does not outlive the process. */
@@ -90,6 +91,8 @@ export class Session extends Actor
    * the session.
    */
   userName: string | null | undefined = undefined
+  /** The owner of its last connection. */
+  owner: Owner = noOwner
   /**
    * How long the session outlives its connection, in ms. 0: it ends with its connection. Infinity: it never expires.
    */
@@ -135,11 +138,11 @@ export class Session extends Actor
   subscribedAt: ReadonlyArray<Place> | null = null
   private crashes = 0
 
-  constructor(clientId: string, services: SessionServices, owner: SessionOwner) {
+  constructor(clientId: string, services: SessionServices, registry: SessionRegistry) {
     super(clientId, services.scheduler)
     this.clientId = clientId
     this.services = services
-    this.owner = owner
+    this.registry = registry
   }
 
   get kind(): SessionKind {
@@ -381,7 +384,7 @@ export class Session extends Actor
    * administrator learn that the session has ended. The other commands need no answer.
    */
   private refuse(command: SessionCommand): void {
-    if (command._tag === "Attach") this.owner.reopen(command, this.clientId)
+    if (command._tag === "Attach") this.registry.reopen(command, this.clientId)
     else if (command._tag === "Depart") command.reply(null)
     else if ("connection" in command && command.connection instanceof AdministratorRequest) {
       command.connection.post({
@@ -415,6 +418,7 @@ export class Session extends Actor
     this.connection = connection
     if (this.lazyMove !== null) this.lazyMove.accepts = null
     this.userName = connection.subject.userName ?? null
+    if (this.isOfClient) this.owner = ownerOf(connection.subject)
     this.connected = true
     this.expiryMillis = expiryMillis
     this.expiresAt = Infinity
@@ -758,7 +762,7 @@ export class Session extends Actor
     // It may have left its shared groups already.
     const shared = [...this.subscriptions?.values() ?? []].filter(({ group }) => group !== undefined)
     if (shared.length > 0) this.route(shared, () => {})
-    this.owner.stays(this, done)
+    this.registry.stays(this, done)
   }
 
   /**
@@ -854,7 +858,7 @@ export class Session extends Actor
    * because it restarts, and if the broker stops, because the store has it for the next start.
    */
   protected override closed(exit: Exit.Exit<void>): void {
-    if (Exit.hasInterrupts(exit) && !this.owner.isStopping) {
+    if (Exit.hasInterrupts(exit) && !this.registry.isStopping) {
       this.terminate(ReasonCode.AdministrativeAction, "its session was interrupted")
     }
     if (this.isFinished && !this.isCleanedUp) this.cleanUp()
@@ -866,7 +870,7 @@ export class Session extends Actor
     if (!this.leavesShared) this.durable?.leave()
     this.keptWill?.forget()
     this.lazyMove?.end()
-    this.owner.sessionEnded(this)
+    this.registry.sessionEnded(this)
     const late = this.inbox.takeCommands()
     if (late !== null) this.leaveUnhandled(late)
     this.lazyMove?.runDeferred()

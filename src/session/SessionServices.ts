@@ -5,6 +5,7 @@ import type { InForce } from "../access/rules/Authorization.ts"
 import type { Subject } from "../access/rules/Rule.ts"
 import type { Settings } from "../config/Settings.ts"
 import { zonedSettings } from "../config/zonedSettings.ts"
+import type { Ledger } from "../ledger/Ledger.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
@@ -52,6 +53,7 @@ export interface SessionServices {
   /** Reads durable state back. */
   readonly reads: StoreReads
   readonly counters: Counters
+  readonly ledger: Ledger
   readonly nodeLimits: NodeLimits
   /** Counts the bytes of all messages that wait in sessions. */
   readonly memory: QueuedMemory

@@ -22,7 +22,7 @@ import { type TransferringRegistry, Transfers } from "./move/Transfers.ts"
 import { type ConnectingRegistry, WaitingConnects } from "./move/WaitingConnects.ts"
 import type { OpenRequest } from "./OpenRequest.ts"
 import { mayTakeOver, refuseOtherUser, userOf } from "./sameUser.ts"
-import { sameClientId, Session, type SessionOwner } from "./Session.ts"
+import { sameClientId, Session, type SessionRegistry } from "./Session.ts"
 import { type SessionServices, zonedServices } from "./SessionServices.ts"
 import { userDigest } from "./userDigest.ts"
 
@@ -56,7 +56,7 @@ export type SessionsMessage =
   | { readonly _tag: "Reported"; readonly clientId: string }
   | { readonly _tag: "End"; readonly clientId: string; readonly reasonCode: number; readonly reason: string }
 
-export type MakeSession = (clientId: string, services: SessionServices, owner: SessionOwner) => Session
+export type MakeSession = (clientId: string, services: SessionServices, owner: SessionRegistry) => Session
 
 const makeSession: MakeSession = (clientId, services, owner) => new Session(clientId, services, owner)
 
@@ -66,7 +66,7 @@ const mailboxCapacity = 1_048_576
 const unclaimed: GrantedToken = { token: 0 }
 
 export class Sessions extends MailboxActor<SessionsMessage>
-  implements ConnectingRegistry, SessionOwner, TransferringRegistry {
+  implements ConnectingRegistry, SessionRegistry, TransferringRegistry {
   readonly bridges: BridgeRegister
   readonly services: SessionServices
   private readonly supervisor: Supervisor

@@ -3,7 +3,7 @@
 // Invariant: recognition is no way to try passwords. A secret that can be guessed counts only until there were too many
 // wrong ones for its name from that address.
 import { createHmac, randomBytes } from "node:crypto"
-import { networkKey } from "../access/addresses.ts"
+import { networkKey } from "../platform/addresses.ts"
 import { FailureGuard } from "../access/authentication/FailureGuard.ts"
 import type { ApiKey } from "../access/keys/ApiKey.ts"
 import type { ApiKeys } from "../access/keys/ApiKeys.ts"

@@ -170,6 +170,7 @@ const callerWithKey = ({ name, role, topics }: ApiKey, { address }: HttpPeer): C
   keyName: name,
   subject: {
     ...nobodyKnown(callerId(name)),
+    owner: `key ${name}`,
     address,
     superuser: topics.length === 0,
     rules: topics.length === 0 ? undefined : onlyTopics(name, topics)

@@ -3,7 +3,7 @@
 // Invariants: only different guesses count, so a device that repeats an old password does not block other clients of
 // its network. Both tables are bounded, and the oldest entry goes first.
 import type { AuthenticationSettings } from "../../config/Settings.ts"
-import { networkKey } from "../addresses.ts"
+import { networkKey } from "../../platform/addresses.ts"
 import type { Credentials } from "./Authenticator.ts"
 
 export type FailureLimits = Pick<

@@ -9,7 +9,7 @@ import { monotonicMillis } from "../../otp/monotonicMillis.ts"
 import { fetchTrusting, type Trusting } from "../../platform/fetchAuthority.ts"
 import { limitedFetch } from "../../platform/limitedFetch.ts"
 import { DialRefused } from "../../platform/limitedTo.ts"
-import { isNearby } from "../addresses.ts"
+import { isNearby } from "../../platform/addresses.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import { Breaker, type BreakerOptions } from "./Breaker.ts"
 

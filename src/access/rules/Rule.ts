@@ -89,6 +89,8 @@ export interface Subject {
   readonly rules?: RuleFile | undefined
   /** The authenticator that allowed the client. */
   readonly by?: string | undefined
+  /** Who is charged, if the other fields do not show it (ledger/Owner.ts). */
+  readonly owner?: string | undefined
 }
 
 /** Returns a subject that has only a client id. */

@@ -1,7 +1,7 @@
 // Makes the transport of the links between nodes: plain TCP, or TLS with limits for handshakes.
 import { Effect } from "effect"
 import { Socket } from "node:net"
-import { networkKey } from "../../access/addresses.ts"
+import { networkKey } from "../../platform/addresses.ts"
 import { mostNewcomers, tooManyHandshakes } from "../../cluster/links/Links.ts"
 import { Newcomers } from "../../cluster/links/Newcomers.ts"
 import { RepeatedLines } from "../../cluster/links/RepeatedLines.ts"

@@ -2,7 +2,7 @@
 // Invariant: there is at most one link to each node. Parts get `linkUp` and `linkDown` in turn. The number and the
 // duration of unauthenticated connections are limited (Newcomers.ts).
 import { randomBytes } from "node:crypto"
-import { networkKey } from "../../access/addresses.ts"
+import { networkKey } from "../../platform/addresses.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"

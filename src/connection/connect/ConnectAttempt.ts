@@ -147,7 +147,7 @@ export class ConnectAttempt {
   /** The client as the access rules see it. */
   get subject(): Subject {
     const { allowed, clientId, connect, connection: { socket }, listener, userName } = this
-    return {
+    const subject = {
       clientId,
       userName,
       address: socket.remoteAddress,
@@ -158,6 +158,7 @@ export class ConnectAttempt {
       rules: allowed?.rules,
       by: allowed?.by
     }
+    return this.isNameCertified && subject.by === "anonymous" ? { ...subject, owner: `user ${userName}` } : subject
   }
 
   private ask(): Answer {

@@ -2,7 +2,7 @@
 // into the bytes of an answer. A rejected client gets a text that explains the port, and the operator gets one line in
 // the log.
 // Invariant: an answer contains nothing that the client sent, except the subprotocol, which must be a known one.
-import { isLoopback } from "../../access/addresses.ts"
+import { isLoopback } from "../../platform/addresses.ts"
 import { unknownAddress } from "../../platform/Tcp.ts"
 import { comesFromElsewhere, forwardedFor } from "../../http/forwardedClient.ts"
 import { type HttpRequest, parseRequest } from "../../http/parseRequest.ts"

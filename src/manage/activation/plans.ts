@@ -1,7 +1,7 @@
 // Finds the change of settings that makes the broker use the users or the access rules of its store, and says who gets
 // in after it. Pure. The page, `emqttd ctl` and `emqttd init` show these sentences.
 // Invariant: a plan removes no authenticator and no source of access rules.
-import { isLoopback } from "../../access/addresses.ts"
+import { isLoopback } from "../../platform/addresses.ts"
 import { checksUserNames } from "../../access/authentication/makeAuthenticators.ts"
 import { readSources, type RuleSource } from "../../config/sections/authorization.ts"
 import type { AnonymousAccess, ListenerSettings, Settings } from "../../config/Settings.ts"

@@ -4,7 +4,7 @@ import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import { Route } from "../../router/Route.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
-import { Session, type SessionOwner } from "../Session.ts"
+import { Session, type SessionRegistry } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { BridgeRegister } from "./BridgeRegister.ts"
 import type { BridgeSpread } from "./BridgeSpread.ts"
@@ -25,8 +25,8 @@ export class BridgeSession extends Session {
   /** The retained messages that go to the peer again. Null: none do. */
   private resent: ReadonlyArray<RetainedReading> | null = null
 
-  constructor(clientId: string, services: SessionServices, owner: SessionOwner, register: BridgeRegister) {
-    super(clientId, services, owner)
+  constructor(clientId: string, services: SessionServices, registry: SessionRegistry, register: BridgeRegister) {
+    super(clientId, services, registry)
     const { zone } = services
     this.index = clientId === zone ? 0 : Number(clientId.slice(zone.length + 1)) - 1
     this.spread = register.spreadOf(zone)
@@ -122,5 +122,6 @@ export class BridgeSession extends Session {
 
 /** For `Sessions.makers`. */
 export const makeBridgeSession =
-  (register: BridgeRegister) => (clientId: string, services: SessionServices, owner: SessionOwner): BridgeSession =>
-    new BridgeSession(clientId, services, owner, register)
+  (register: BridgeRegister) =>
+  (clientId: string, services: SessionServices, registry: SessionRegistry): BridgeSession =>
+    new BridgeSession(clientId, services, registry, register)

@@ -2,7 +2,7 @@
 // names of EMQX.
 // Invariant: only the callers that `http.open_metrics` names may read metrics without credentials.
 import { Effect } from "effect"
-import { isLoopback } from "../../access/addresses.ts"
+import { isLoopback } from "../../platform/addresses.ts"
 import type { HttpSettings, Settings } from "../../config/Settings.ts"
 import { comesFromElsewhere } from "../../http/forwardedClient.ts"
 import type { Family } from "../../metrics/Family.ts"

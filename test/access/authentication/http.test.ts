@@ -1,6 +1,6 @@
 import { createServer } from "node:http"
 import type { AddressInfo, Socket } from "node:net"
-import { isNearby } from "../../../src/access/addresses.ts"
+import { isNearby } from "../../../src/platform/addresses.ts"
 import { runtimeName } from "../../../src/platform/runtimeName.ts"
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { assert, describe, it } from "@effect/vitest"

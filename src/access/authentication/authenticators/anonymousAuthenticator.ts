@@ -3,7 +3,7 @@
 // authenticators check the clients that give a name.
 import type { AnonymousAccess } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { isLoopback } from "../../addresses.ts"
+import { isLoopback } from "../../../platform/addresses.ts"
 import { allow, type Authenticator, type Deny, ignore } from "../Authenticator.ts"
 
 /**

@@ -5,7 +5,7 @@ import { HttpClientRequest } from "effect/http"
 import type { AuthJwtSettings } from "../../../../config/Settings.ts"
 import { readSecret } from "../../../../config/Secret.ts"
 import { HttpBackend } from "../../../http/HttpBackend.ts"
-import { isLoopback } from "../../../addresses.ts"
+import { isLoopback } from "../../../../platform/addresses.ts"
 import {
   AuthenticationInvalid,
   type AuthenticatorFactory,

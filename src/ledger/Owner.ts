@@ -1,0 +1,24 @@
+// Decides who is charged for what a client makes the broker hold.
+// Invariant: a client cannot choose its owner. Client ids and unverified user names do not count.
+import type { Origin } from "../mqtt/Origin.ts"
+import { networkKey } from "../platform/addresses.ts"
+
+/** The store, other nodes, the log and the API have the same text. */
+export type Owner = `user ${string}` | `key ${string}` | `address ${string}` | typeof noOwner
+
+/** The broker itself, its bridges, message rules and plugins, and data of earlier releases. It has no quota. */
+export const noOwner = ""
+
+/** The verified user name, the API key, or else the address. It makes a new text, so keep the result. */
+export const ownerOf = (origin: Origin): Owner => {
+  if (typeof origin === "string") return noOwner
+  const { address, by, owner, userName } = origin
+  if (owner !== undefined) return parseOwner(owner)
+  if (userName !== undefined && by !== "anonymous") return `user ${userName}`
+  return address === undefined ? noOwner : `address ${networkKey(address)}`
+}
+
+const isOwner = (text: string): text is Owner => /^(user|key|address) /.test(text)
+
+/** For a text from the store or from another node. */
+export const parseOwner = (text: string | undefined): Owner => text !== undefined && isOwner(text) ? text : noOwner
