@@ -16,7 +16,8 @@ const union = (values: ReadonlyArray<string | number>): string => values.map((on
 const otherTypes: ReadonlyMap<string, string> = new Map([
   ["sources", `ReadonlyArray<{ readonly type: ${union(sourceTypes)}; readonly path?: string }>`],
   ["publish_qos", "0 | 1 | 2 | string"],
-  ["publish_retain", "boolean | string"]
+  ["publish_retain", "boolean | string"],
+  ...Object.keys(sections.quotas.fields).map((key) => [key, "string | number"] as const)
 ])
 
 const valueType = (setting: Setting): string => {

@@ -6,10 +6,11 @@ import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import { nodeLimitsOf, queueMemory, retainWithin } from "./memoryGuard.ts"
 
 export const changeLimits = (
-  { memory, nodeLimits, retainer, router }: ConnectionServices,
+  { ledger, memory, nodeLimits, retainer, router }: ConnectionServices,
   clusteredNode: ClusteredNode | undefined,
   settings: Settings
 ): void => {
+  ledger.change(settings)
   Object.assign(nodeLimits, nodeLimitsOf(settings))
   memory.limit = queueMemory(settings)
   retainer.changeLimits(retainWithin(settings))

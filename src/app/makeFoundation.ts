@@ -53,7 +53,7 @@ export const makeFoundation = (settings: Settings): Effect.Effect<Foundation, ne
       log,
       sink,
       counters,
-      ledger: new Ledger(),
+      ledger: new Ledger(settings),
       scheduler,
       slowActors,
       overload,
@@ -69,6 +69,7 @@ const topicTable = ({ router }: Settings) => new TopicTable({ slots: router.topi
 export const withSettings = (foundation: Foundation, settings: Settings): Foundation => {
   foundation.log.changeLevel(settings.log.level)
   foundation.overload.change(settings)
+  foundation.ledger.change(settings)
   return { ...foundation, settings, topics: topicTable(settings) }
 }
 

@@ -30,6 +30,7 @@ import { outbound } from "./sections/outbound.ts"
 import { overload } from "./sections/overload.ts"
 import { plugins, pluginSettings } from "./sections/plugins.ts"
 import { queue } from "./sections/queue.ts"
+import { quotas } from "./sections/quotas.ts"
 import { retain } from "./sections/retain.ts"
 import { rewrite } from "./sections/rewrite.ts"
 import { router } from "./sections/router.ts"
@@ -108,6 +109,7 @@ const declared = {
   auth_ldap: authLdap,
   authorization,
   limits,
+  quotas,
   bans,
   connection,
   session,

@@ -12,6 +12,7 @@ import { describeValue } from "./settingCodecs.ts"
 import { defaultListener, defaultSettings, sections, type Settings } from "./Settings.ts"
 import { knownKeys, SettingsSchema } from "./SettingsSchema.ts"
 import { mergeTrees, type Path, type SettingsSource, type Tree, valueAt, withoutPaths } from "./SettingsSource.ts"
+import { quotaFaults } from "./quotaFaults.ts"
 import { streamFaults } from "./streamFaults.ts"
 import { nearest } from "./suggest.ts"
 import { topicFaults } from "./topicFaults.ts"
@@ -107,6 +108,7 @@ const faultsAcross = (settings: Settings): ReadonlyArray<FaultAcross> => {
     ...clusterFaults(settings),
     ...streamFaults(settings),
     ...topicFaults(settings),
+    ...quotaFaults(settings),
     ...bridgeFaults(settings)
   ]
   for (const zone of ["", ...settings.zones.map(({ name }) => name)]) {

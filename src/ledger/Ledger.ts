@@ -1,5 +1,8 @@
 // What each owner makes this process hold, and its quotas. Plain state. The part that holds a resource charges it here.
 // Invariant: a quota refuses only what is new. Restored and handed-over state is always charged.
+import { Record } from "effect"
+import type { Quota, QuotaSettings } from "../config/sections/quotas.ts"
+import { defaultSettings, type Settings } from "../config/Settings.ts"
 import { noOwner, type Owner } from "./Owner.ts"
 import { Tally } from "./Tally.ts"
 
@@ -19,14 +22,47 @@ const makeTallies = () => ({
 
 export type Resource = keyof ReturnType<typeof makeTallies>
 
+/** Each worker knows the whole amount of these, so it applies the whole quota. */
+const seenByAllWorkers: ReadonlySet<Quota> = new Set(["connections", "sessions", "retained_messages", "retained_bytes"])
+
+const inUse = ({ users, ...defaults }: QuotaSettings): Readonly<Record<Quota, boolean>> =>
+  Record.map(
+    defaults,
+    (value, quota) => value > 0 || users.some((user) => user[quota] !== "default" && user[quota] > 0)
+  )
+
 export class Ledger {
   readonly held = makeTallies()
+  /** Says for each quota whether any owner has it. A fast path reads this before it looks an owner up. */
+  hasQuota = inUse(defaultSettings.quotas)
+  private defaults = defaultSettings.quotas
+  private users = new Map<Owner, QuotaSettings["users"][number]>()
+  private workers = 1
+
+  constructor(settings = defaultSettings) {
+    this.change(settings)
+  }
+
+  change({ node, quotas }: Settings): void {
+    this.defaults = quotas
+    this.users = new Map(quotas.users.map((user) => [`user ${user.name}`, user]))
+    this.workers = Math.max(1, node.workers)
+    this.hasQuota = inUse(quotas)
+  }
+
   /** The part of a quota that holds in this process. Infinity: there is none. */
-  quotaOf: (resource: Resource, owner: Owner) => number = () => Infinity
+  quotaOf(quota: Quota, owner: Owner): number {
+    if (!this.hasQuota[quota] || owner === noOwner) return Infinity
+    const user = this.users.get(owner)
+    const own = user?.[quota] ?? "default"
+    const whole = own !== "default" ? own : user?.exempt === true ? 0 : this.defaults[quota]
+    if (whole === 0) return Infinity
+    return seenByAllWorkers.has(quota) ? whole : Math.ceil(whole / this.workers)
+  }
 
   /** Returns the name of the quota that `amount` more would exceed, for the log. */
-  exceededQuota(resource: Resource, owner: Owner, amount: number): string | undefined {
-    if (amount <= 0 || owner === noOwner) return undefined
+  exceededQuota(resource: Resource & Quota, owner: Owner, amount: number): string | undefined {
+    if (amount <= 0 || !this.hasQuota[resource]) return undefined
     return this.held[resource].of(owner) + amount > this.quotaOf(resource, owner) ? `quotas.${resource}` : undefined
   }
 }

@@ -900,6 +900,48 @@ export interface BrokerSettings {
     /** Addresses whose rate is remembered, 16 to 10,000,000, about 200 bytes each. Above it the address that was inactive longest is forgotten. */
     readonly tracked_addresses?: number | undefined
   } | undefined
+  /** Limits for each owner: a verified user name, an API key, or else an address (docs/quotas.md). 0 = no quota. The workers of a node get equal parts of a quota for each node. A lower quota deletes nothing. */
+  readonly quotas?: {
+    /** MQTT connections in the whole cluster, 0 to 100,000,000. Above it: CONNACK 0x97 (3.x: 3). */
+    readonly connections?: number | undefined
+    /** Sessions in the whole cluster, with and without a connected client, 0 to 100,000,000. Above it: CONNACK 0x97 (3.x: 3). */
+    readonly sessions?: number | undefined
+    /** Subscriptions on each node, 0 to 100,000,000. A long or deep filter counts as several. Above it: SUBACK 0x97 (3.1.1: 0x80). */
+    readonly subscriptions?: number | undefined
+    /** The size of the messages that wait for the owner's sessions on each node, in memory or on disk, "0B" to "16TiB". */
+    readonly queued_bytes?: string | number | undefined
+    /** Retained messages on each node, 0 to 100,000,000. */
+    readonly retained_messages?: number | undefined
+    /** The size of the retained messages on each node, "0B" to "16TiB". */
+    readonly retained_bytes?: string | number | undefined
+    /** Delayed messages that wait on each node, 0 to 100,000,000. */
+    readonly delayed_messages?: number | undefined
+    /** Messages per second that the owner publishes on each node, over MQTT and HTTP together, 0 to 100,000,000. */
+    readonly message_rate?: number | undefined
+    /** One table for each user with other quotas. */
+    readonly users?: ReadonlyArray<{
+      /** The user name. Required. The table applies only to clients whose name an authenticator has verified. */
+      readonly name?: string | undefined
+      /** true: the defaults of [quotas] do not apply to this user. The values in this table still do. */
+      readonly exempt?: boolean | undefined
+      /** Replaces quotas.connections for this user. 0 = no quota. */
+      readonly connections?: string | number | undefined
+      /** Replaces quotas.sessions for this user. 0 = no quota. */
+      readonly sessions?: string | number | undefined
+      /** Replaces quotas.subscriptions for this user. 0 = no quota. */
+      readonly subscriptions?: string | number | undefined
+      /** Replaces quotas.queued_bytes for this user. 0 = no quota. */
+      readonly queued_bytes?: string | number | undefined
+      /** Replaces quotas.retained_messages for this user. 0 = no quota. */
+      readonly retained_messages?: string | number | undefined
+      /** Replaces quotas.retained_bytes for this user. 0 = no quota. */
+      readonly retained_bytes?: string | number | undefined
+      /** Replaces quotas.delayed_messages for this user. 0 = no quota. */
+      readonly delayed_messages?: string | number | undefined
+      /** Replaces quotas.message_rate for this user. 0 = no quota. */
+      readonly message_rate?: string | number | undefined
+    }> | undefined
+  } | undefined
   /** Banned clients: `emqttd ctl bans add|remove|list`. Bans are kept in the store. */
   readonly bans?: {
     /** Limit of bans, 0 to 10,000,000, about 500 bytes each. Above it a new ban is rejected. */

@@ -1,0 +1,69 @@
+// `[quotas]`: how much one owner may hold. The properties have the names of the ledger's resources.
+import { codec, integer, mqttText, size, trueOrFalse, type ValueCodec } from "../settingCodecs.ts"
+import { section, setting, tableList } from "../table.ts"
+
+const count = integer(0, 100_000_000)
+const bytes = size("0B", "16TiB")
+
+const amounts = {
+  connections: setting("connections", count, 0)`
+    MQTT connections in the whole cluster, {range}. Above it: CONNACK 0x97 (3.x: 3).`,
+  sessions: setting("sessions", count, 0)`
+    Sessions in the whole cluster, with and without a connected client, {range}. Above it: CONNACK 0x97 (3.x: 3).`,
+  subscriptions: setting("subscriptions", count, 0)`
+    Subscriptions on each node, {range}. A long or deep filter counts as several. Above it: SUBACK 0x97 (3.1.1: 0x80).`,
+  queued_bytes: setting("queued_bytes", bytes, "0B")`
+    The size of the messages that wait for the owner's sessions on each node, in memory or on disk, {range}.`,
+  retained_messages: setting("retained_messages", count, 0)`
+    Retained messages on each node, {range}.`,
+  retained_bytes: setting("retained_bytes", bytes, "0B")`
+    The size of the retained messages on each node, {range}.`,
+  delayed_messages: setting("delayed_messages", count, 0)`
+    Delayed messages that wait on each node, {range}.`,
+  message_rate: setting("message_rate", count, 0)`
+    Messages per second that the owner publishes on each node, over MQTT and HTTP together, {range}.`
+}
+
+export type Quota = keyof typeof amounts
+
+const ofUser = <Written>(key: Quota, { read, write }: ValueCodec<number, Written>, expected: string) => {
+  const orDefault = codec<number | "default", Written | "default">(`${expected}, 0 for no quota, or "default"`, {
+    shape: { kind: "other" },
+    read: (input) => input === "default" ? input : read(input),
+    write: (value) => value === "default" ? value : write(value)
+  })
+  return setting(key, orDefault, "default")`
+    Replaces quotas.${key} for this user. 0 = no quota.`
+}
+
+const countOfUser = (key: Quota) => ofUser(key, count, "a whole number up to 100,000,000")
+const bytesOfUser = (key: Quota) => ofUser(key, bytes, `a size up to "16TiB"`)
+
+const userFields = {
+  name: setting("name", mqttText, "")`
+    The user name. Required. The table applies only to clients whose name an authenticator has verified.`,
+  exempt: setting("exempt", trueOrFalse, false)`
+    true: the defaults of [quotas] do not apply to this user. The values in this table still do.`,
+  connections: countOfUser("connections"),
+  sessions: countOfUser("sessions"),
+  subscriptions: countOfUser("subscriptions"),
+  queued_bytes: bytesOfUser("queued_bytes"),
+  retained_messages: countOfUser("retained_messages"),
+  retained_bytes: bytesOfUser("retained_bytes"),
+  delayed_messages: countOfUser("delayed_messages"),
+  message_rate: countOfUser("message_rate")
+}
+
+export const quotas = section({
+  isLive: true,
+  explanation: `
+    Limits for each owner: a verified user name, an API key, or else an address (docs/quotas.md). 0 = no quota. The
+    workers of a node get equal parts of a quota for each node. A lower quota deletes nothing.`,
+  fields: {
+    ...amounts,
+    users: tableList("users", "a list of tables with name and quotas", userFields)`
+      One table for each user with other quotas.`
+  }
+})
+
+export type QuotaSettings = typeof quotas.defaults
