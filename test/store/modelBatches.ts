@@ -75,6 +75,8 @@ export class RandomBatches {
     return random.one([
       session(number),
       session(number, { connected: false, expiresAt: now + 1_000, userName: null }),
+      session(number, { owner: "address 10.0.0.7" }),
+      session(number, { owner: 'user "ä"]', will: { packet: this.bytes(), delaySeconds: 0, dueAt: now, by: '["a"]' } }),
       session(number, { outdated: true, will: { packet: this.bytes(), delaySeconds: 5, dueAt: now } }),
       { ...whole, session: number }
     ])

@@ -11,6 +11,7 @@ import type {
   StoredDelivery,
   SubscriptionRow
 } from "../Engine.ts"
+import { joinOwner, splitOwner } from "./ownerInRow.ts"
 import type { RecordReader } from "./RecordReader.ts"
 import type { RecordWriter } from "./RecordWriter.ts"
 
@@ -19,7 +20,7 @@ export type RetainedMessage = Omit<MessageRow, "message">
 /** Fields of later versions are at the end, each with its own flag. A row without them has the original layout. */
 export const writeSession = (to: RecordWriter, row: SessionRow) => {
   const { clientId, connected, expiresAt, expiryMillis, token = 0, userName, will, zone = "" } = row
-  const by = will?.by ?? ""
+  const by = joinOwner(will?.by ?? "", row.owner ?? "")
   to.uint8(
     (connected ? 1 : 0) | (will === null ? 0 : 2) | (zone === "" ? 0 : 4) | (by === "" ? 0 : 8) |
       userNameFlag(userName) |
@@ -49,7 +50,7 @@ export const readSession = (from: RecordReader, session: number): SessionRow => 
   const clientId = from.text()
   const will = (flags & 2) === 0 ? null : { delaySeconds: from.float64(), dueAt: from.float64(), packet: from.data() }
   const zone = (flags & 4) === 0 ? undefined : from.text()
-  const by = (flags & 8) === 0 ? undefined : from.text()
+  const [by, owner] = splitOwner((flags & 8) === 0 ? "" : from.text())
   const userName = (flags & 16) !== 0 ? from.text() : (flags & 32) !== 0 ? null : undefined
   const token = (flags & 64) === 0 ? 0 : from.float64()
   return {
@@ -58,11 +59,12 @@ export const readSession = (from: RecordReader, session: number): SessionRow => 
     expiryMillis,
     expiresAt,
     connected: (flags & 1) !== 0,
-    will: will === null || by === undefined ? will : { ...will, by },
+    will: will === null || by === "" ? will : { ...will, by },
     ...(zone === undefined ? {} : { zone }),
     ...(userName === undefined ? {} : { userName }),
     ...(token === 0 ? {} : { token }),
-    ...((flags & 128) === 0 ? {} : { outdated: true })
+    ...((flags & 128) === 0 ? {} : { outdated: true }),
+    ...(owner === "" ? {} : { owner })
   }
 }
 

@@ -52,7 +52,8 @@ const Line = Schema.Union([
       zone: Schema.optionalKey(Schema.String),
       user_name: Schema.optionalKey(Schema.NullOr(Schema.String)),
       token: Schema.optionalKey(Number0),
-      outdated: Schema.optionalKey(Schema.Boolean)
+      outdated: Schema.optionalKey(Schema.Boolean),
+      owner: Schema.optionalKey(Schema.String)
     })
   }),
   Schema.Struct({
@@ -104,7 +105,7 @@ const base64 = (bytes: Uint8Array): string =>
 const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "base64"))
 
 export const sessionLine = (
-  { clientId, connected, expiresAt, expiryMillis, outdated, session, token, userName, will, zone }: SessionRow
+  { clientId, connected, expiresAt, expiryMillis, outdated, owner, session, token, userName, will, zone }: SessionRow
 ): Line => ({
   session: {
     session,
@@ -121,7 +122,8 @@ export const sessionLine = (
     ...(zone === undefined ? {} : { zone }),
     ...(userName === undefined ? {} : { user_name: userName }),
     ...(token === undefined ? {} : { token }),
-    ...(outdated === true ? { outdated } : {})
+    ...(outdated === true ? { outdated } : {}),
+    ...(owner === undefined ? {} : { owner })
   }
 })
 
@@ -140,7 +142,8 @@ export const sessionOf = ({ session: row }: Extract<Line, { session: unknown }>)
   ...(row.zone === undefined ? {} : { zone: row.zone }),
   ...(row.user_name === undefined ? {} : { userName: row.user_name }),
   ...(row.token === undefined ? {} : { token: row.token }),
-  ...(row.outdated === true ? { outdated: true } : {})
+  ...(row.outdated === true ? { outdated: true } : {}),
+  ...(row.owner === undefined ? {} : { owner: row.owner })
 })
 
 export const subscriptionLine = (row: SubscriptionRow): Line => ({
