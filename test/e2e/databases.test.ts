@@ -1,13 +1,13 @@
 // All databases behind one broker, as a user runs it: each link lets its own user in, over socket files; SIGHUP reads the rules again.
 import { afterAll, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
-import { MariaDbServer, missingMariaDb } from "../support/MariaDbServer.ts"
+import { mariaDb, MysqlServer } from "../support/MysqlServer.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../support/RedisServer.ts"
 import { missingSlapd, SlapdServer, suffix } from "../support/SlapdServer.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { BrokerProcess } from "./support/BrokerProcess.ts"
 
-const missing = missingPostgres ?? missingMariaDb ?? missingRedis ?? missingSlapd
+const missing = missingPostgres ?? mariaDb.missing ?? missingRedis ?? missingSlapd
 
 const entry = `dn: uid=lea,${suffix}\nobjectClass: inetOrgPerson\ncn: Lea\nsn: L\nuid: lea\nuserPassword: sesame-4\n`
 const userTable =
@@ -23,7 +23,7 @@ let addRule: (topic: string) => void = () => {}
 
 beforeAll(async () => {
   if (missing !== undefined) return
-  const starting = MariaDbServer.start()
+  const starting = MysqlServer.start(mariaDb)
   const postgres = PostgresDatabase.create()
   for (const sql of [userTable, aclTable, row("pia", "sesame-1"), rule("pia", "pg/%u")]) postgres.query(sql)
   addRule = (topic) => void postgres.query(rule("pia", topic))

@@ -2,6 +2,7 @@
 import type { ChildProcess } from "node:child_process"
 import * as fs from "node:fs"
 import * as net from "node:net"
+import * as os from "node:os"
 import * as path from "node:path"
 import { setTimeout as delay } from "node:timers/promises"
 
@@ -10,6 +11,13 @@ export const programAt = (name: string): string | undefined =>
   [...(process.env["PATH"] ?? "").split(path.delimiter), "/usr/sbin", "/sbin"]
     .map((folder) => path.join(folder, name))
     .find((file) => fs.existsSync(file))
+
+/** Finds a program that `.ci/run` has installed from conda-forge into this folder of its cache. */
+export const condaProgram = (folder: string, name: string): string | undefined => {
+  const cache = process.env["XDG_CACHE_HOME"] || path.join(os.homedir(), ".cache")
+  const file = path.join(cache, "emqttd", folder, "bin", name)
+  return fs.existsSync(file) ? file : undefined
+}
 
 const connects = (socket: string): Promise<boolean> =>
   new Promise((resolve) => {

@@ -7,13 +7,13 @@ import { makeBackend } from "../../../src/access/backends/makeBackend.ts"
 import { type BackendSettings, defaultSettings } from "../../../src/config/Settings.ts"
 import { runtimeName } from "../../../src/platform/runtimeName.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
-import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
+import { mariaDb, MysqlServer } from "../../support/MysqlServer.ts"
 import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import { freePort } from "../../support/freePort.ts"
 import { host, made, names } from "./backendLog.ts"
 
-const missing = opensslMissing ?? missingPostgres ?? missingMariaDb ?? missingRedis
+const missing = opensslMissing ?? missingPostgres ?? mariaDb.missing ?? missingRedis
 const stops: Array<() => unknown> = []
 let postgresUrl = ""
 let mysqlUrl = ""
@@ -24,7 +24,7 @@ beforeAll(async () => {
   const made = certificates()
   const files = { ca: made.file("ca.crt"), cert: made.file("server.crt"), key: made.file("server.key") }
   const port = await freePort()
-  const starting = MariaDbServer.start(files)
+  const starting = MysqlServer.start(mariaDb, files)
   const postgres = PostgresServer.start({ ...files, port })
   stops.push(() => postgres.stop())
   postgresUrl = `postgres://emqttd@localhost:${port}/postgres`

@@ -1,12 +1,12 @@
 // The sink for MySQL, with MariaDB: statements of many shapes, and the classes of errors.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
+import { mariaDb, MysqlServer } from "../../support/MysqlServer.ts"
 import { reasonsOf, results, verdictOf, withSink, writeOnce } from "./withSink.ts"
 
-describe.skipIf(missingMariaDb !== undefined)("the sink for MySQL", () => {
-  let server: MariaDbServer
+describe.skipIf(mariaDb.missing !== undefined)("the sink for MySQL", () => {
+  let server: MysqlServer
   beforeAll(async () => {
-    server = await MariaDbServer.start()
+    server = await MysqlServer.start(mariaDb)
     server.query("SET GLOBAL max_allowed_packet = 1048576")
   })
   afterAll(() => server.stop())

@@ -2,7 +2,7 @@
 // reason.
 import { afterAll, beforeAll, describe, it } from "@effect/vitest"
 import { InfluxServer, missingInflux } from "../../support/InfluxServer.ts"
-import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
+import { mariaDb, MysqlServer } from "../../support/MysqlServer.ts"
 import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import { isReleaseCheck } from "../../support/releaseCheck.ts"
@@ -120,7 +120,7 @@ describe.skipIf(missingPostgres !== undefined)("a round trip through PostgreSQL"
   }, 180_000)
 })
 
-describe.skipIf(missingMariaDb !== undefined)("a round trip through MariaDB that is not strict", () => {
+describe.skipIf(mariaDb.missing !== undefined)("a round trip through MariaDB that is not strict", () => {
   const columns: ReadonlyArray<Column> = [
     ["text", text, `"ö🙂"`, `"a\\u0000b"`, bigId, "true", `""`, "null"],
     ["tinytext", text, `"a "`],
@@ -150,9 +150,9 @@ describe.skipIf(missingMariaDb !== undefined)("a round trip through MariaDB that
     ["datetime(3)", time, `"2025-03-01T08:30:15.123"`],
     ["timestamp NULL", time, `"2025-03-01 08:30:15"`]
   ]
-  let server: MariaDbServer
+  let server: MysqlServer
   beforeAll(async () => {
-    server = await MariaDbServer.start()
+    server = await MysqlServer.start(mariaDb)
     server.query("SET GLOBAL sql_mode = 'EMPTY_STRING_IS_NULL'")
   })
   afterAll(() => server.stop())

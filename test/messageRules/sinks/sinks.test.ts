@@ -8,7 +8,7 @@ import { join } from "node:path"
 import { canSkipVerification } from "../../../src/platform/fetchAuthority.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
-import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
+import { mariaDb, MysqlServer } from "../../support/MysqlServer.ts"
 import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import { withService } from "../withService.ts"
@@ -57,9 +57,9 @@ describe.skipIf(missingPostgres !== undefined)("PostgreSQL", () => {
   })
 })
 
-describe.skipIf(missingMariaDb !== undefined)("MariaDB", () => {
+describe.skipIf(mariaDb.missing !== undefined)("MariaDB", () => {
   it("takes batches, and refuses bad rows", async () => {
-    const server = await MariaDbServer.start()
+    const server = await MysqlServer.start(mariaDb)
     try {
       server.query("CREATE DATABASE d CHARACTER SET utf8mb4; CREATE TABLE d.t (name text, n int) CHARACTER SET utf8mb4")
       await withSink(

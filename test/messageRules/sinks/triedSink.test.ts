@@ -10,7 +10,7 @@ import { columnsOf } from "../../../src/messageRules/sql/Scope.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { freePort } from "../../support/freePort.ts"
 import { InfluxServer, missingInflux } from "../../support/InfluxServer.ts"
-import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
+import { mariaDb, MysqlServer } from "../../support/MysqlServer.ts"
 import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import { type GivenSink, writeOnce } from "./withSink.ts"
@@ -61,7 +61,7 @@ const startPostgres = async (): Promise<Database> => {
 }
 
 const startMariaDb = async (): Promise<Database> => {
-  const server = await MariaDbServer.start(serverFiles())
+  const server = await MysqlServer.start(mariaDb, serverFiles())
   server.query("CREATE USER sink@'%'; GRANT ALL ON emqttd.* TO sink@'%'")
   return {
     sink: encrypted("mysql", `mysql://sink@localhost:${server.port}/emqttd`),
@@ -73,7 +73,7 @@ const startMariaDb = async (): Promise<Database> => {
 for (
   const [type, missing, start, seconds] of [
     ["postgres", missingPostgres, startPostgres, `extract(epoch FROM "timestamp")::numeric(13, 3)`],
-    ["mysql", missingMariaDb, startMariaDb, "UNIX_TIMESTAMP(`timestamp`)"]
+    ["mysql", mariaDb.missing, startMariaDb, "UNIX_TIMESTAMP(`timestamp`)"]
   ] as const
 ) {
   describe.skipIf(missing ?? opensslMissing)(type, () => {
