@@ -115,6 +115,7 @@ describe("an export", () => {
     ...["=1+1", " @x", "'quoted", "-5.25", "-1+1", 'a,"b"\r\nc', "\ufeff21 °C", "nul\0", ""].map((one) =>
       Buffer.from(one)
     ),
+    ...["x;=1+1;y", "x\n @A1", 'x\t"+A1', "x;-5;y"].map((one) => Buffer.from(one)),
     // Its base64 begins with a plus sign.
     Buffer.from([0xfb, 0xff, 0xfe, 0x00])
   ]
@@ -141,6 +142,13 @@ describe("an export", () => {
       payloads
     )
   })
+})
+
+it("an export has no formula for a spreadsheet that splits at semicolons or tabs", async () => {
+  await publish("=sum/a;=3*3;", "x", { contentType: "x;=4*4;" })
+  const cells = (await (await request("/home/export", { filter: "=sum/#", format: "csv" })).text()).split(/[;\t\r\n]/)
+  assert.deepStrictEqual(cells.filter((cell) => /^[\s"]*[=+\-@]/.test(cell)), ["-5"])
+  assert.include(cells, "'=3*3")
 })
 
 describe("a long export", () => {

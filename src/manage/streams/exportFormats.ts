@@ -1,5 +1,6 @@
 // The formats in which the messages of a stream are exported: JSON lines and CSV [RFC4180]. Pure.
 // Invariants: a reader can restore every payload byte for byte. No cell of the CSV is a formula for a spreadsheet.
+import { startsAsFormula, withoutInnerFormulas } from "../../platform/spreadsheetText.ts"
 import type { ExportQuery, KeptMessage } from "./api.ts"
 
 export interface ExportFormat {
@@ -9,12 +10,12 @@ export interface ExportFormat {
   readonly line: (message: KeptMessage) => string
 }
 
-/** A text that begins with an apostrophe gets one too, so a reader can always remove the first. */
-const needsApostrophe = /^(?:['\t\r]|\s*[=+\-@＝＋－＠])/
 const signedNumber = /^[+-]\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i
 
+/** A text that begins with an apostrophe gets one too, so a reader can always remove the first. */
 const textCell = (text: string): string => {
-  const safe = needsApostrophe.test(text) && !signedNumber.test(text) ? `'${text}` : text
+  const needsApostrophe = text.startsWith("'") || (startsAsFormula(text) && !signedNumber.test(text))
+  const safe = withoutInnerFormulas(needsApostrophe ? `'${text}` : text)
   return /[",;\s]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe
 }
 
@@ -22,13 +23,13 @@ const textCell = (text: string): string => {
 const controlCharacter = /[^\P{Cc}\t\r\n]/u
 
 const payloadCells = ({ payload, payload_encoding }: KeptMessage): ReadonlyArray<string> =>
-  payload_encoding === "text" && controlCharacter.test(payload)
+  payload_encoding === "text" && (controlCharacter.test(payload) || withoutInnerFormulas(payload) !== payload)
     ? [textCell(Buffer.from(payload).toString("base64")), "base64"]
     : [textCell(payload), payload_encoding]
 
 const csvLine = (message: KeptMessage): string => {
   const { properties, publisher, qos, retain, time, topic } = message
-  const propertiesCell = properties === undefined ? "" : textCell(JSON.stringify(properties))
+  const propertiesCell = properties === undefined ? "" : textCell(JSON.stringify(properties).replaceAll(";", "\\u003b"))
   const cells = [
     new Date(time).toISOString(),
     textCell(topic),

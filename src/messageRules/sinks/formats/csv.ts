@@ -1,13 +1,14 @@
 // Writes lines of CSV (RFC 4180). Pure. Invariant: a value adds no column and no row, and no spreadsheet runs it as a
 // formula.
+import { startsAsFormula, withoutInnerFormulas } from "../../../platform/spreadsheetText.ts"
 import { numericOf } from "../../sql/numbers.ts"
 import type { ValueMap } from "../../sql/Value.ts"
 import { filled, type Template } from "../../template.ts"
 import { exactText, isOnlyValue } from "./filledRaw.ts"
 
-/** A spreadsheet shows a cell that begins with ' as text. A number such as -5 is no formula. */
-const withoutFormula = (text: string): string =>
-  /^(?:\s*[=+\-@]|[\t\r])/.test(text) && numericOf(text) === undefined ? `'${text}` : text
+/** A number such as -5 is no formula. */
+const withoutFormula = (text: string, separator?: string): string =>
+  withoutInnerFormulas(startsAsFormula(text) && numericOf(text) === undefined ? `'${text}` : text, separator)
 
 const quoted = (text: string): string => `"${text.replaceAll(`"`, `""`)}"`
 
@@ -57,6 +58,6 @@ export const looksLikeCsv = (cells: CsvTemplate): boolean =>
 export const csvLine = (cells: CsvTemplate, fields: ValueMap): string =>
   cells.map((cell) => {
     const text = filled(cell, fields, exactText)
-    const safe = cell.paths.length === 0 ? text : withoutFormula(text)
+    const safe = cell.paths.length === 0 ? text : withoutFormula(text, cells[0]?.end || ",")
     return (cell.isQuoted ? quoted(safe) : cell.paths.length === 0 ? safe : quotedIfNeeded(safe)) + cell.end
   }).join("")
