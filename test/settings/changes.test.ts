@@ -55,6 +55,18 @@ describe("a change", () => {
     assert.deepStrictEqual(openListeners(node), ["tcp"])
   })
 
+  it("confirms only a few guesses of a stored secret, and logs them", async () => {
+    await change({ set: { sinks: { guessed: { type: "redis", url: "redis://127.0.0.1:1", password: "right" } } } })
+    const guess = (password: string) => ({ set: { "sinks.guessed.password": password }, dry_run: true })
+    for (let n = 0; n < 100; n++) assert.strictEqual((await change(guess(`wrong ${n}`))).status, 200)
+    const refusal = await change(guess("right"))
+    assert.strictEqual(refusal.status, 409)
+    assert.deepStrictEqual(await change(guess("wrong")), refusal)
+    assert.deepStrictEqual(await change({ ...guess("right"), dry_run: false }), refusal)
+    assert.match(node.lines.join("\n"), /too many values for a stored secret.*key administrator-key/)
+    assert.strictEqual((await patch(node, guess("local"))).status, 200)
+  })
+
   it("that changes nothing makes no revision", async () => {
     const { body } = await change({ set: { "limits.message_rate": 5 } })
     assert.deepInclude((await change({ set: { "limits.message_rate": "5" } })).body, {

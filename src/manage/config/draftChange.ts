@@ -9,8 +9,10 @@ import type { Revision, StoredValues } from "../../config/stored/Revision.ts"
 import { hasHiddenPart, shownValue } from "../../config/stored/shownValues.ts"
 import { faultLine, fixedAt, withStored } from "../../config/stored/withStored.ts"
 import { usableSettings } from "../../app/settings/usableSettings.ts"
+import type { Caller } from "../Caller.ts"
 import { Invalid, type KeyFault, Refused } from "../faults.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
+import { limitGuesses } from "./limitGuesses.ts"
 
 export interface Draft extends ChangedValues {
   /** The revision that the change begins with. */
@@ -42,11 +44,12 @@ export const draftChange = Effect.fnUntraced(function* (
   node: ManagedNode,
   change: Change,
   restored?: StoredValues
-): Effect.fn.Return<Draft, Invalid | Refused> {
+): Effect.fn.Return<Draft, Invalid | Refused, Caller> {
   const message = readOnlyBecause(node)
   if (message !== undefined) return yield* new Refused({ message, code: "switched_off" })
   const { inForce: { base }, revisions: { latest: parent } } = node.nodeSettings
   const changed = yield* Effect.mapError(Effect.fromResult(changeValues(restored ?? parent.values, change)), invalid)
+  yield* limitGuesses(node, changed)
   const fixed = fixedFaults(base, changed.setKeys, change.unset ?? [], parent.values)
   if (fixed.length > 0) return yield* refused("set_elsewhere", fixed)
   const after = yield* Effect.mapError(Effect.fromResult(withStored(base, changed.values)), invalid)

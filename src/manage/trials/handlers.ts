@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
+import type { Caller } from "../Caller.ts"
 import { draftChange } from "../config/draftChange.ts"
 import { Invalid, Refused } from "../faults.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
@@ -41,7 +42,10 @@ const bounded = <A, E, R>(node: ManagedNode, trial: Effect.Effect<A, E, R>): Eff
 }
 
 /** A table without a change can be tried even if stored settings are switched off. */
-const settingsOf = (node: ManagedNode, draft: BridgeDraft | SinkDraft): Effect.Effect<Settings, Invalid | Refused> =>
+const settingsOf = (
+  node: ManagedNode,
+  draft: BridgeDraft | SinkDraft
+): Effect.Effect<Settings, Invalid | Refused, Caller> =>
   Object.keys(draft.set ?? {}).length + (draft.unset?.length ?? 0) === 0
     ? Effect.succeed(node.currentSettings)
     : Effect.map(draftChange(node, draft), ({ after }) => after.settings)
