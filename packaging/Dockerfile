@@ -15,7 +15,7 @@ LABEL org.opencontainers.image.title="emqttd" \
 
 RUN groupadd --gid 1000 emqttd && \
     useradd --uid 1000 --gid 1000 --no-create-home --home-dir /var/lib/emqttd --shell /usr/sbin/nologin emqttd && \
-    install -d -o emqttd -g emqttd -m 0750 /var/lib/emqttd
+    install -d -o emqttd -g emqttd -m 0700 /var/lib/emqttd
 
 COPY --chmod=0755 ${BINARY} /usr/bin/emqttd
 COPY LICENSE dist/papers/THIRD-PARTY-LICENSES /usr/share/doc/emqttd/

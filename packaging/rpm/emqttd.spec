@@ -26,7 +26,7 @@ getent passwd emqttd >/dev/null || useradd -r -g emqttd -d /var/lib/emqttd -s /s
 exit 0
 
 %post
-install -d -o emqttd -g emqttd -m 0750 /var/lib/emqttd
+install -d -o emqttd -g emqttd -m 0700 /var/lib/emqttd
 # With the setgid bit, new files in this directory, such as password files, belong to the service's group, so the
 # service can read them.
 chown root:emqttd /etc/emqttd && chmod g+s,go-w /etc/emqttd

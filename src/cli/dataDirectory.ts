@@ -25,9 +25,9 @@ export class DataDirectoryUnusable extends Data.TaggedError("DataDirectoryUnusab
 const reasonOf = (error: unknown): string =>
   errorCode(error) === "EEXIST" ? "it is not a directory" : fileErrorReason(error)
 
-/** Only this user and its group may read the clients' data, as with the packages. */
+/** Only this user may read the clients' data. */
 const createIfMissing = (directory: string): void => {
-  if (fs.mkdirSync(directory, { recursive: true, mode: 0o750 }) === undefined) return
+  if (fs.mkdirSync(directory, { recursive: true, mode: 0o700 }) === undefined) return
   try {
     keepPrivate(directory, "directory")
   } catch (error) {

@@ -110,7 +110,7 @@ export const createDataFile = (file: string, content: string | Uint8Array = "", 
  * handle, because another user may replace the path in the meantime.
  */
 export const createDataFolder = (folder: string): void => {
-  if (fs.mkdirSync(folder, { recursive: true, mode: 0o750 }) === undefined) return
+  if (fs.mkdirSync(folder, { recursive: true, mode: 0o700 }) === undefined) return
   const { gid, uid } = fs.statSync(path.dirname(folder))
   const named = fs.lstatSync(folder)
   if (!named.isDirectory() || named.uid !== 0 || uid === 0) return
