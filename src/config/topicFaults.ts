@@ -12,10 +12,18 @@ type Fault = readonly [key: string, message: string]
 /** Patterns match the bytes of UTF-8, as in the original. Throws RegexRefused. */
 export const regexOf = ({ pattern }: RewriteRule): Regex => compileRegex(Buffer.from(pattern).toString("latin1"), true)
 
-export const topicFaults = ({ auto_subscribe, rewrite }: Settings): ReadonlyArray<FaultAcross> => [
+export const topicFaults = ({ auto_subscribe, rewrite, zones }: Settings): ReadonlyArray<FaultAcross> => [
   ...located(["rewrite", "rules"], rewrite.rules.map(rewriteRuleFault)),
-  ...located(["auto_subscribe", "topics"], auto_subscribe.topics.map(subscriptionFault))
+  ...located(
+    ["auto_subscribe", "topics"],
+    auto_subscribe.topics.map((one) => subscriptionFault(one) ?? unknownZone(one.zones, zones))
+  )
 ]
+
+const unknownZone = (names: ReadonlyArray<string>, zones: Settings["zones"]): Fault | undefined => {
+  const unknown = names.find((name) => !zones.some((zone) => zone.name === name))
+  return unknown === undefined ? undefined : ["zones", `there is no table [zones.${unknown}]`]
+}
 
 const located = (list: ReadonlyArray<string>, faults: ReadonlyArray<Fault | undefined>): ReadonlyArray<FaultAcross> =>
   faults.flatMap((fault, index) => {

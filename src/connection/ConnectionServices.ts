@@ -33,7 +33,8 @@ export interface ConnectionServices extends SessionServices {
 export const publishLimitsOf = ({ connection }: Settings): PublishLimits => ({
   maximumTopicAlias: connection.topicAliasMaximum,
   maximumTopicLevels: connection.maxTopicLevels,
-  maximumTopicLength: connection.maxTopicLength
+  maximumTopicLength: connection.maxTopicLength,
+  refusesControl: connection.refusesControl
 })
 
 /** `settings` are the settings of the node. */

@@ -246,6 +246,8 @@ export interface BrokerSettings {
       readonly max_topic_levels?: number | undefined
       /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same answers as with max_topic_levels. */
       readonly max_topic_length?: number | undefined
+      /** true: refuse control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
+      readonly refuse_control_characters?: boolean | undefined
       /** Topic aliases that an MQTT 5 client may set, 0 to 65,535. The client is told this value. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
       readonly topic_alias_maximum?: number | undefined
       /** Topic aliases that the broker uses for messages to a client, 0 to 65,535, but never more than the client allows. 0 = none. */
@@ -974,6 +976,8 @@ export interface BrokerSettings {
     readonly max_topic_levels?: number | undefined
     /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same answers as with max_topic_levels. */
     readonly max_topic_length?: number | undefined
+    /** true: refuse control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
+    readonly refuse_control_characters?: boolean | undefined
     /** Topic aliases that an MQTT 5 client may set, 0 to 65,535. The client is told this value. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
     readonly topic_alias_maximum?: number | undefined
     /** Topic aliases that the broker uses for messages to a client, 0 to 65,535, but never more than the client allows. 0 = none. */
@@ -1100,6 +1104,10 @@ export interface BrokerSettings {
       readonly retain_as_published?: boolean | undefined
       /** The client gets the retained messages at each connect (0), only if its session lacks the subscription (1), or never (2). */
       readonly retain_handling?: 0 | 1 | 2 | undefined
+      /** Only clients with one of these user names get the subscription. [] = all. */
+      readonly users?: ReadonlyArray<string> | undefined
+      /** Only clients in one of these zones get the subscription. [] = all. */
+      readonly zones?: ReadonlyArray<string> | undefined
     }> | undefined
   } | undefined
   /** A birth of Sparkplug B gives the metrics of a node or device their names and types. The broker remembers the last birth of each, for the dashboard and for message rules (docs/sparkplug.md). */

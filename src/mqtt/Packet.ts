@@ -102,6 +102,8 @@ export interface Subscribe {
   readonly userProperties: UserProperties
   /** Set by the connection if the client may read only some of the messages that match. */
   readonly filtered?: true
+  /** Set if `[auto_subscribe]` has made it. */
+  readonly isAutomatic?: true
 }
 
 export interface Unsubscribe {

@@ -1,5 +1,6 @@
 import type { Buffer } from "node:buffer"
 import { fittingMark, type Mark, readMark } from "./bridgeMark.ts"
+import { controlCharacter, hasControl } from "./controlCharacters.ts"
 import type { FrameReader } from "./FrameReader.ts"
 import { Message } from "./Message.ts"
 import type { Origin } from "./Origin.ts"
@@ -18,6 +19,7 @@ export interface PublishLimits {
   readonly maximumTopicLevels: number
   /** In bytes. */
   readonly maximumTopicLength?: number
+  readonly refusesControl?: boolean
 }
 
 /**
@@ -154,6 +156,9 @@ export class PublishDecoder {
         `a topic name of ${topicName.levels} levels, more than connection.max_topic_levels`
       )
     }
+    if (topicName.hasControl && this.limits.refusesControl === true) {
+      throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT5-1.5.4", `a topic name with ${controlCharacter}`)
+    }
     const maximum = this.limits.maximumTopicLength
     if (maximum !== undefined && length > maximum) {
       throw new ProtocolError(
@@ -241,12 +246,12 @@ export class PublishDecoder {
         case Property.ContentType:
           next = stringEnd(buffer, at + 1, end)
           // [MQTT-3.3.2-19]
-          checkText(buffer, at + 3, next)
+          checkText(buffer, at + 3, next, this.limits)
           break
         case Property.ResponseTopic:
           next = stringEnd(buffer, at + 1, end)
           // [MQTT-3.3.2-13] [MQTT-3.3.2-14]
-          if ((checkText(buffer, at + 3, next) & sawWildcard) !== 0) {
+          if ((checkText(buffer, at + 3, next, this.limits) & sawWildcard) !== 0) {
             throw protocolError("MQTT-3.3.2-14", "a response topic with a wildcard")
           }
           if (next === at + 3) throw protocolError("MQTT-4.7.3-1", "an empty response topic")
@@ -256,8 +261,8 @@ export class PublishDecoder {
           next = stringEnd(buffer, value, end)
           const mark: Mark | undefined = this.mark === undefined ? readMark(buffer, at, next) : undefined
           if (mark === undefined) {
-            checkText(buffer, at + 3, value)
-            checkText(buffer, value + 2, next)
+            checkText(buffer, at + 3, value, this.limits)
+            checkText(buffer, value + 2, next, this.limits)
           } else {
             this.mark = mark
             this.markFrom = at
@@ -290,12 +295,15 @@ const stringEnd = (buffer: Buffer, at: number, end: number): number => {
   return next
 }
 
-const checkText = (buffer: Buffer, start: number, end: number): number => {
+const checkText = (buffer: Buffer, start: number, end: number, limits: PublishLimits): number => {
   const seen = scanUtf8(buffer, start, end)
   // [MQTT-1.5.4-1] [MQTT-1.5.7-1]
   if (seen === illFormed) throw malformed("MQTT-1.5.4-1", "a property that is not UTF-8")
   // [MQTT-1.5.4-2]
   if ((seen & sawNull) !== 0) throw malformed("MQTT-1.5.4-2", "a property with U+0000")
+  if (limits.refusesControl === true && hasControl(buffer.toString("utf8", start, end))) {
+    throw malformed("MQTT5-1.5.4", `a property with ${controlCharacter}`)
+  }
   return seen
 }
 

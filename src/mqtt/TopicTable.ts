@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer"
+import { hasControl } from "./controlCharacters.ts"
 import { malformed, ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { illFormed, sawNonAscii, sawNull, sawWildcard, scanUtf8 } from "./scanUtf8.ts"
@@ -70,6 +71,7 @@ export class TopicName {
   readonly isSystem: boolean
   /** True for the topic of a birth of Sparkplug B. */
   readonly isBirth: boolean
+  readonly hasControl: boolean
   /** The router caches its answer here. Only the router sets this field. */
   route: unknown
   /** The cluster caches here which peers match. Only the cluster uses this field. */
@@ -84,6 +86,7 @@ export class TopicName {
     this.levels = levels
     this.isSystem = isSystemTopic(text)
     this.isBirth = isBirthTopic(text)
+    this.hasControl = hasControl(text)
     this.route = undefined
     this.remote = undefined
     this.hooked = undefined

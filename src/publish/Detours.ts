@@ -10,6 +10,7 @@ import type { Settings } from "../config/Settings.ts"
 import type { ClientNames, TopicFault } from "../config/TopicTemplate.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
+import { controlCharacter, hasControl } from "../mqtt/controlCharacters.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { levelsOf, validateTopicName } from "../mqtt/Topic.ts"
@@ -123,8 +124,9 @@ export class Detours {
   }
 
   private faultOf(topic: string): string | undefined {
-    const { maxTopicLength, maxTopicLevels } = this.rules.limits
+    const { maxTopicLength, maxTopicLevels, refusesControl } = this.rules.limits
     if (topic === "") return "the new topic is empty"
+    if (refusesControl && hasControl(topic)) return `the new topic has ${controlCharacter}`
     if (Buffer.byteLength(topic) > maxTopicLength) return "the new topic is longer than connection.max_topic_length"
     return levelsOf(topic) > maxTopicLevels ? "the new topic is deeper than connection.max_topic_levels" : undefined
   }

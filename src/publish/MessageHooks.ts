@@ -72,6 +72,8 @@ export const whenHookAnswers = (hooks: HookPlace, source: object, done: () => vo
   hooks.messages?.whenAnswered(source, done) ?? hooks.preparer?.whenPrepared(source, done)
 
 export interface HookPlace {
+  /** The last message whose topic had a control character, for `emqttd ctl attention`. */
+  lastWithControl?: Pick<Message, "publisher" | "receivedAt" | "topic">
   /** Null until the core has started. */
   births: BirthKeeper | null
   /** Null: the node has no message rules. */

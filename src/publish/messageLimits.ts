@@ -3,23 +3,30 @@
 // Invariant: such a message is never larger or deeper than one that a client of some zone may send. Pure.
 import { Buffer } from "node:buffer"
 import type { Settings } from "../config/Settings.ts"
+import { controlCharacter } from "../mqtt/controlCharacters.ts"
 import type { Message } from "../mqtt/Message.ts"
 
-export type MessageLimits = Pick<Settings["connection"], "maxPacketSize" | "maxTopicLength" | "maxTopicLevels">
+type Maximum = "maxPacketSize" | "maxTopicLength" | "maxTopicLevels"
+export type MessageLimits = Pick<Settings["connection"], Maximum | "refusesControl">
 
 /** Returns the highest limits of the node and its zones. */
 export const messageLimitsOf = ({ connection, zones }: Pick<Settings, "connection" | "zones">): MessageLimits => {
-  const highest = (name: keyof MessageLimits): number =>
+  const highest = (name: Maximum): number =>
     Math.max(connection[name], ...zones.map((zone) => zone.connection[name] ?? 0))
   return {
     maxPacketSize: highest("maxPacketSize"),
     maxTopicLength: highest("maxTopicLength"),
-    maxTopicLevels: highest("maxTopicLevels")
+    maxTopicLevels: highest("maxTopicLevels"),
+    refusesControl: connection.refusesControl && zones.every((zone) => zone.connection.refusesControl !== false)
   }
 }
 
 /** Returns the reason if the topic is above a limit. */
-export const topicExcess = ({ topic, topicName: { levels } }: Message, limits: MessageLimits): string | undefined => {
+export const topicExcess = (
+  { topic, topicName: { hasControl, levels } }: Message,
+  limits: MessageLimits
+): string | undefined => {
+  if (hasControl && limits.refusesControl) return `its topic has ${controlCharacter}`
   if (levels > limits.maxTopicLevels) return `its topic has ${levels} levels, more than connection.max_topic_levels`
   const bytes = Buffer.byteLength(topic)
   return bytes > limits.maxTopicLength

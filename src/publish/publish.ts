@@ -155,6 +155,9 @@ export const makePublish = (parts: PublishParts): Publish => {
 
     if (hooks.counter !== null) hooks.counter.count(message)
     if (message.topicName.isBirth) hooks.births?.published(message)
+    if (message.topicName.hasControl) {
+      hooks.lastWithControl = { publisher: message.publisher, receivedAt: message.receivedAt, topic: message.topic }
+    }
 
     // 5. Retain: [MQTT-3.3.1-12] [MQTT5-3.3.1-8] Without RETAIN nothing is stored, removed or replaced. `Sys` itself
     // keeps the messages under `$SYS`.

@@ -61,6 +61,8 @@ interface Warning {
   rejected: number
 }
 
+const mostWithControl = 100
+
 export class Retainer extends MailboxActor<Message> {
   /** Null if there are no other nodes. Set before the broker listens. */
   replicas: RetainedReplicas | null = null
@@ -82,6 +84,8 @@ export class Retainer extends MailboxActor<Message> {
    * overwritten and must be written again.
    */
   private readonly rejectedNow = new Set<string>()
+  /** The latest topics with a control character. Their messages may be gone. */
+  readonly topicsWithControl = new Set<string>()
   /** How often the tree was rebuilt after a crash. */
   rebuilds = 0
 
@@ -228,6 +232,7 @@ export class Retainer extends MailboxActor<Message> {
     this.changing = true
     tree.set(message, this.expiryOf(message))
     this.changing = false
+    if (message.topicName.hasControl) this.noteControl(message.topic)
     if (this.rejectedNow.has(message.topic)) this.options.journal?.retain(message.topic, message)
     if (tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
   }
@@ -265,7 +270,13 @@ export class Retainer extends MailboxActor<Message> {
   /** Loads a stored message before the broker listens. */
   restore(message: Message): void {
     this.tree.set(message, this.expiryOf(message))
+    if (message.topicName.hasControl) this.noteControl(message.topic)
     if (this.tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
+  }
+
+  private noteControl(topic: string): void {
+    const [oldest = ""] = this.topicsWithControl.add(topic)
+    if (this.topicsWithControl.size > mostWithControl) this.topicsWithControl.delete(oldest)
   }
 
   private reject(limit: RetainLimit, message: Message): void {

@@ -20,6 +20,8 @@ export interface Subscription {
   readonly subscriptionIdentifier: number
   /** Set if the subscription reads a stream. It has no route then, because its messages come from the stream. */
   readonly stream?: StreamPlace
+  /** Set if `[auto_subscribe]` has made it, and so may replace it. */
+  readonly isAutomatic?: true
 }
 
 export interface StreamPlace {

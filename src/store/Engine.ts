@@ -62,6 +62,7 @@ export interface SubscriptionRow {
   readonly subscriptionIdentifier: number
   /** For a subscription that reads a stream: its filter and position. Only `session/` reads this text. */
   readonly streamPlace?: string
+  readonly isAutomatic?: true
 }
 
 /** The bytes of a PUBLISH as in `Message`. All sessions that must get the message share one row. */

@@ -78,6 +78,11 @@ describe("a broker with two workers after emqttd init", () => {
     assert.strictEqual(changed.code, 0, changed.stderr)
   })
 
+  it("refuses control characters, and keeps other users out of its data", async () => {
+    assert.include((await run(["ctl", "config", "export"], { cwd })).stdout, "refuse_control_characters = true")
+    assert.strictEqual(fs.statSync(`${cwd}/data`).mode & 0o777, 0o700)
+  })
+
   it("lets MQTT.js in with the password, over TLS and over WebSocket without a path", async () => {
     for (const url of [`mqtts://localhost:${port}`, `ws://127.0.0.1:${port + 2}`]) {
       assert.strictEqual(await connect(url, password), "connected")

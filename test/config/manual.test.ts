@@ -38,7 +38,9 @@ const complete: Settings = {
     topics: [{ ...bridgeTopicDefaults, filter: "a" }]
   }],
   rewrite: { rules: [{ action: "all", filter: "a", pattern: "", to: "a" }] },
-  auto_subscribe: { topics: [{ filter: "a", qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 }] },
+  auto_subscribe: {
+    topics: [{ filter: "a", qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0, users: [], zones: [] }]
+  },
   streams: [{ ...streamDefaults, name: "sensors" }],
   message_rules: [{ ...messageRuleDefaults, name: "temperatures", sql: "" }],
   sinks: [{ ...sinkDefaults, name: "database", type: "postgres" }],

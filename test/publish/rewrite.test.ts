@@ -9,7 +9,7 @@ import { parseAclConfig } from "../../src/access/rules/parseAclConfig.ts"
 import { nobodyKnown } from "../../src/access/rules/Rule.ts"
 import { atOnce } from "../../src/otp/inSlices.ts"
 import { adminCall } from "../support/adminCall.ts"
-import type { InnerBroker } from "../support/innerBroker.ts"
+import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"
 import { answerTo, decodeToml, logged, passTime, topicsOf, usingBroker, withTopics } from "./detourBroker.ts"
 
@@ -201,6 +201,50 @@ describe.concurrent("subscriptions at connect", () => {
       assert.deepStrictEqual([filtersOf(at, plain), filtersOf(at, greedy)], [["new/a", "all"], ["all"]])
       assert.match(logged(at, "subscription refused for its filter"), /no user name[^]*client id has/)
     }))
+
+  it("follow the settings after a restart, but leave the client's own ones alone", () => {
+    const withQos = (qos: number) =>
+      withTopics(subscription("own", `qos = ${qos}`) + subscription("given", `qos = ${qos}`))
+    return usingBroker({ change: withQos(0) }, async (first) => {
+      await (await first.connect(4, { clientId: "valve", clean: false })).subscribe("own", 1)
+      await first.end()
+      const second = await startInnerBroker(() => withQos(2)(first.broker.services.settings))
+      try {
+        const [valve, source] = [await second.connect(4, { clientId: "valve", clean: false }), await second.connect(4)]
+        await unsubscribe(source, "own", "given")
+        await valve.ping()
+        for (const [topic, qos] of [["own", 1], ["given", 2]] as const) {
+          await source.publish(topic, "", { qos: 2 })
+          await valve.receive("publish", { topic, qos })
+        }
+      } finally {
+        await second.stop()
+      }
+    })
+  })
+
+  it("can be limited to users and zones", () => {
+    const toml = subscription("ann", 'users = ["ann"]') + subscription("field", 'zones = ["field"]') +
+      subscription("office", 'zones = ["office"]')
+    assert.isTrue(Result.isFailure(decodeToml(toml)))
+    const { auto_subscribe, zones } = Result.getOrThrow(decodeToml(`${toml}[zones.field]\n[zones.office]`))
+    const change = (settings: Settings) => {
+      const listeners = settings.listeners.map((one) => ({ ...one, zone: "field" }))
+      return { ...settings, auto_subscribe, listeners, zones }
+    }
+    return usingBroker({ change }, async (at) => {
+      for (
+        const [options, filters] of [[{ username: "ann" }, "ann,field"], [{ username: "bob" }, "field"], [
+          {},
+          "field"
+        ]] as const
+      ) {
+        const client = await at.connect(5, options)
+        await client.ping()
+        assert.strictEqual(filtersOf(at, client).join(), filters)
+      }
+    })
+  })
 
   it("keep messages for a session whose client is away", () =>
     usingBroker({ change: withTopics(subscription("to/%c", "qos = 1")) }, async (at) => {

@@ -1,6 +1,7 @@
 // The topics of one bridge: which local topics go to the peer and under which names, and the reverse. Pure, except for
 // its memory of the last answers. Invariant: if several mappings match a topic, the first one in the settings counts.
 import type { BridgeTopic } from "../../config/Settings.ts"
+import { controlCharacter, hasControl } from "../../mqtt/controlCharacters.ts"
 import type { QoS, SubscriptionRequest } from "../../mqtt/Packet.ts"
 import type { PublishLimits } from "../../mqtt/PublishDecoder.ts"
 import { levelsOf, matches } from "../../mqtt/Topic.ts"
@@ -95,6 +96,7 @@ const faultAtPeer = (limits: PeerLimits, topic: string): string | undefined => {
 
 const faultHere = (limits: PublishLimits | undefined, topic: string): string | undefined => {
   const { maximumTopicLength = 65_535, maximumTopicLevels = Infinity } = limits ?? {}
+  if (limits?.refusesControl === true && hasControl(topic)) return `has ${controlCharacter}`
   if (levelsOf(topic) > maximumTopicLevels) return "has more levels than connection.max_topic_levels"
   return Buffer.byteLength(topic) > maximumTopicLength ? "is longer than connection.max_topic_length" : undefined
 }

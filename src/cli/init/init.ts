@@ -23,6 +23,9 @@ import { reportOf } from "./report.ts"
 
 type Values = Readonly<Record<string, Schema.Json>>
 
+/** As defaults of the broker, these could lock out clients at an upgrade. */
+const forNewBrokers: Values = { "connection.refuse_control_characters": true }
+
 /** Returns the settings that the broker would have with these stored values. */
 const tryValues = (base: LoadedSettings, set: Values) =>
   Result.gen(function* () {
@@ -58,8 +61,9 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
   const { settings, stored } = yield* tryValues(base, { ...given, ...tls?.set })
   const forUsers = planForUsers(settings, { total: userNames.length + 1, names: [user, ...userNames] })
   const forRules = planForAccessRules(settings, { total: ruleCount, stored })
-  const wanted: Values = { ...given, ...tls?.set, ...forUsers.set, ...forRules.set }
   const isFree = (key: string): boolean => fixedAt(base, key) === undefined
+  const defaults = Record.filter(forNewBrokers, (_, key) => isFree(key))
+  const wanted: Values = { ...defaults, ...given, ...tls?.set, ...forUsers.set, ...forRules.set }
 
   const firstUser = storedUser(yield* makeUser(user, password, false, settings.auth_scram))
   yield* storeSettings(engine, base, {

@@ -1,5 +1,5 @@
 // `[auto_subscribe]`: the subscriptions that each client gets when it connects.
-import { choice, mqttText, trueOrFalse } from "../settingCodecs.ts"
+import { choice, mqttText, textList, trueOrFalse } from "../settingCodecs.ts"
 import { section, setting, tableList } from "../table.ts"
 
 const topicFields = {
@@ -14,7 +14,11 @@ const topicFields = {
     true: messages keep the RETAIN flag of their publisher.`,
   retainHandling: setting("retain_handling", choice([0, 1, 2]), 0)`
     The client gets the retained messages at each connect (0), only if its session lacks the subscription (1), or never
-    (2).`
+    (2).`,
+  users: setting("users", textList("user names"), [])`
+    Only clients with one of these user names get the subscription. [] = all.`,
+  zones: setting("zones", textList("names of zones"), [])`
+    Only clients in one of these zones get the subscription. [] = all.`
 }
 
 export const autoSubscribe = section({

@@ -32,6 +32,10 @@ export const connection = section({
     maxTopicLength: setting("max_topic_length", integer(1, 65_535), 65_535, "uniform")`
       Length of a topic name or filter in bytes, {range} (MQTT's own limit). A longer one gets the same answers as with
       max_topic_levels.`,
+    refusesControl: setting("refuse_control_characters", trueOrFalse, false)`
+      true: refuse control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and
+      client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81
+      for a property (3.x: closed).`,
     topicAliasMaximum: setting("topic_alias_maximum", integer(0, 65_535), 64)`
       Topic aliases that an MQTT 5 client may set, {range}. The client is told this value. A higher alias gets
       DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use

@@ -5,6 +5,7 @@ import { randomUUID } from "node:crypto"
 import type { Awaited } from "../../access/authentication/Authentication.ts"
 import { checkedUserName } from "../../access/authentication/Authenticator.ts"
 import { isReservedClientId } from "../../config/sessionIds.ts"
+import { controlCharacter, hasControl, haveControl } from "../../mqtt/controlCharacters.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { hasMoreBytes, hasMoreLevels } from "../../mqtt/Topic.ts"
 import { mountedConnect, mountpointFor } from "../../session/mountpoint.ts"
@@ -28,6 +29,7 @@ export const connectChecks: ReadonlyArray<Check> = [
   checkWillQoS,
   checkWillRetain,
   checkWillTopic,
+  checkControlCharacters,
   checkBans, // checks the client id and the address
   authenticate,
   checkGivenClientId,
@@ -129,6 +131,17 @@ function checkWillTopic({ connect: { will }, connection: { services: { settings 
       ReasonCode.TopicNameInvalid,
       "the will topic is above connection.max_topic_levels or connection.max_topic_length"
     )
+    : undefined
+}
+
+/** The client id becomes a part of topics and properties. */
+function checkControlCharacters({ clientId, connect: { will }, connection }: ConnectAttempt): CheckResult {
+  if (!connection.services.settings.connection.refusesControl) return undefined
+  if (hasControl(clientId)) return refuse(ReasonCode.ClientIdentifierNotValid, `the client id has ${controlCharacter}`)
+  if (will === undefined) return undefined
+  if (hasControl(will.topic)) return refuse(ReasonCode.TopicNameInvalid, `the will topic has ${controlCharacter}`)
+  return haveControl(will.properties)
+    ? refuse(ReasonCode.MalformedPacket, `a property of the will has ${controlCharacter}`)
     : undefined
 }
 

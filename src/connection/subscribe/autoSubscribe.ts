@@ -15,12 +15,16 @@ const templateOf = (topic: { readonly filter: string }): TopicTemplate => {
   return template
 }
 
+const isAmong = (names: ReadonlyArray<string>, name: string | undefined): boolean =>
+  names.length === 0 || (name !== undefined && names.includes(name))
+
 /** Returns undefined if there is nothing to subscribe to. */
 export const autoSubscribe = (client: Parameters<typeof logUnfit>[0]): Subscribe | undefined => {
-  const { counters, settings: { auto_subscribe: { topics } } } = client.services
+  const { counters, settings: { auto_subscribe: { topics } }, zone } = client.services
   if (topics.length === 0) return undefined
   const subscriptions = topics.flatMap((topic) => {
-    const { filter, ...options } = topic
+    const { filter, users, zones, ...options } = topic
+    if (!isAmong(users, client.subject.userName) || !isAmong(zones, zone)) return []
     const topicFilter = templateOf(topic).fill(client.subject)
     if (typeof topicFilter === "string") return [{ ...options, topicFilter }]
     counters.subscriptions_refused_total++
@@ -32,6 +36,7 @@ export const autoSubscribe = (client: Parameters<typeof logUnfit>[0]): Subscribe
     packetIdentifier: withoutAnswer,
     subscriptions,
     subscriptionIdentifier: 0,
-    userProperties: []
+    userProperties: [],
+    isAutomatic: true
   }
 }

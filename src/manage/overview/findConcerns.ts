@@ -39,6 +39,7 @@ export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
     ...ofRemoved(node),
     ...yield* runInSlices(node, () => ofQueues(node.sessions)),
     ...ofGroups(node),
+    ...ofControlCharacters(node),
     ...ofConnections(node)
   ]
   return concernKinds.flatMap((kind) => found.filter((one) => one.kind === kind).slice(0, mostOfKind))
@@ -187,6 +188,26 @@ function* ofQueues(sessions: Sessions): Work<ReadonlyArray<Found>> {
     client_id: clientId,
     message: `${owed} messages wait, because the client ${isAway ? "is away" : "reads too slowly"}.`
   }))
+}
+
+/** Strict subscribers disconnect at such a topic. A retained message comes again at each reconnect. */
+function* ofControlCharacters({ currentSettings, services }: ManagedNode): Iterable<Found> {
+  const { publish: { hooks: { lastWithControl: last } }, retainer, scheduler: { clock, now } } = services
+  const retained = [...retainer.topicsWithControl].flatMap((topic) => retainer.get(topic) ?? [])
+  const isRecent = last !== undefined && now - last.receivedAt < recentMillis &&
+    !retainer.topicsWithControl.has(last.topic)
+  for (const one of isRecent ? [...retained, last] : retained) {
+    const publisher = shownId(one.publisher)
+    yield {
+      kind: "reconnecting",
+      subject: `topic ${JSON.stringify(one.topic.slice(0, 200))}`,
+      client_id: publisher || undefined,
+      message: `It has a control character, at which strict subscribers disconnect. Its publisher is "${publisher}".` +
+        (one === last ? "" : " Delete its retained message.") +
+        (currentSettings.connection.refusesControl ? "" : " Set connection.refuse_control_characters = true."),
+      since: clock.toSystemTime(one.receivedAt)
+    }
+  }
 }
 
 const addressOf = ({ address, facts: { peer = "" } }: LostConnection): string =>

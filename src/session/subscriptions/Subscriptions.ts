@@ -92,12 +92,16 @@ export const storedSubscription = (row: Omit<SubscriptionRow, "session">): Reado
     retainHandling,
     subscriptionIdentifier
   }
-  return [row.streamPlace === undefined ? plain : { ...plain, ...readPlace(row.streamPlace) }]
+  return [automaticAs(row, row.streamPlace === undefined ? plain : { ...plain, ...readPlace(row.streamPlace) })]
 }
 
 export const subscriptionRow = (subscription: Subscription): Omit<SubscriptionRow, "session"> => {
   const { filter, noLocal, qos, retainAsPublished, retainHandling, stream, subscriptionIdentifier, topicFilter } =
     subscription
   const row = { topicFilter, qos, noLocal, retainAsPublished, retainHandling, subscriptionIdentifier }
-  return stream === undefined ? row : { ...row, streamPlace: writePlace(stream, filter) }
+  return automaticAs(subscription, stream === undefined ? row : { ...row, streamPlace: writePlace(stream, filter) })
 }
+
+/** Other subscriptions go without the field, which saves memory. */
+export const automaticAs = <A>({ isAutomatic }: Pick<Subscription, "isAutomatic">, made: A): A =>
+  isAutomatic ? { ...made, isAutomatic } : made

@@ -7,7 +7,7 @@ import { hasMoreBytes, hasMoreLevels, hasWildcard, parseSharedFilter, validateTo
 import type { Subscription } from "../../router/Subscriber.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { mostStreamSubscriptions, placeFor } from "../streams/streamPlaces.ts"
-import type { Subscriptions } from "./Subscriptions.ts"
+import { automaticAs, type Subscriptions } from "./Subscriptions.ts"
 
 /**
  * Returns the granted subscription, or the reason code of the refusal [MQTT-3.8.4-5] [MQTT5-3.8.4-6] [MQTT5-3.8.4-7].
@@ -114,15 +114,16 @@ export const grantSubscriptions = (
       reasonCodes.push(refuseAtLimit(services, clientId, topicFilter, limit))
       continue
     }
-    const judged = request.stream === undefined
+    const wanted = request.stream === undefined
       ? plain
       : { ...plain, topicFilter, stream: placeFor(services.streams, request.stream, previous?.stream) }
+    const judged = packet.isAutomatic && existed && !previous.isAutomatic ? previous : automaticAs(packet, wanted)
     subscriptions.set(judged) // [MQTT-3.8.4-3] [MQTT5-3.8.4-3] the same filter again replaces it
     granted.push(judged)
     before.push(previous)
     // [MQTT-3.3.1-6] [MQTT5-3.8.4-4] [MQTT5-3.3.1-9] [MQTT5-3.3.1-10] [MQTT5-3.3.1-11] Retain Handling. A shared
     // subscription gets no retained messages.
-    const wantsRetained = judged.retainHandling === 0 || (judged.retainHandling === 1 && !existed)
+    const wantsRetained = wanted.retainHandling === 0 || (wanted.retainHandling === 1 && !existed)
     if (judged.stream !== undefined || (judged.group === undefined && wantsRetained)) replays.push(judged)
     reasonCodes.push(judged.qos)
   }

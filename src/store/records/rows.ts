@@ -71,7 +71,9 @@ export const readSession = (from: RecordReader, session: number): SessionRow => 
 export const writeSubscription = (to: RecordWriter, row: SubscriptionRow): void => {
   const { noLocal, qos, retainAsPublished, retainHandling, streamPlace } = row
   to.uint8(
-    qos | (noLocal ? 4 : 0) | (retainAsPublished ? 8 : 0) | (retainHandling << 4) | (streamPlace === undefined ? 0 : 64)
+    qos | (noLocal ? 4 : 0) | (retainAsPublished ? 8 : 0) | (retainHandling << 4) |
+      (streamPlace === undefined ? 0 : 64) |
+      (row.isAutomatic ? 128 : 0)
   )
   to.uint32(row.subscriptionIdentifier)
   to.text(row.topicFilter)
@@ -91,7 +93,8 @@ export const readSubscription = (from: RecordReader, session: number): Subscript
     retainAsPublished: (flags & 8) !== 0,
     retainHandling: qualities[(flags >> 4) & 3] ?? 0,
     subscriptionIdentifier,
-    ...((flags & 64) === 0 ? {} : { streamPlace: from.text() })
+    ...((flags & 64) === 0 ? {} : { streamPlace: from.text() }),
+    ...((flags & 128) === 0 ? {} : { isAutomatic: true })
   }
 }
 

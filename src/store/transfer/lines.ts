@@ -65,7 +65,8 @@ const Line = Schema.Union([
       retain_as_published: Schema.Boolean,
       retain_handling: Schema.Literals([0, 1, 2]),
       subscription_identifier: Number0,
-      stream_place: Schema.optionalKey(Schema.String)
+      stream_place: Schema.optionalKey(Schema.String),
+      automatic: Schema.optionalKey(Schema.Literal(true))
     })
   }),
   Schema.Struct({
@@ -155,7 +156,8 @@ export const subscriptionLine = (row: SubscriptionRow): Line => ({
     retain_as_published: row.retainAsPublished,
     retain_handling: row.retainHandling,
     subscription_identifier: row.subscriptionIdentifier,
-    ...(row.streamPlace === undefined ? {} : { stream_place: row.streamPlace })
+    ...(row.streamPlace === undefined ? {} : { stream_place: row.streamPlace }),
+    ...(row.isAutomatic && { automatic: true })
   }
 })
 
@@ -167,7 +169,8 @@ export const subscriptionOf = ({ subscription: row }: Extract<Line, { subscripti
   retainAsPublished: row.retain_as_published,
   retainHandling: row.retain_handling,
   subscriptionIdentifier: row.subscription_identifier,
-  ...(row.stream_place === undefined ? {} : { streamPlace: row.stream_place })
+  ...(row.stream_place === undefined ? {} : { streamPlace: row.stream_place }),
+  ...(row.automatic && { isAutomatic: true })
 })
 
 const messageFields = (row: RetainedMessage) => ({
