@@ -27,7 +27,7 @@ TEST_NODE ?= node
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all release-check test-release conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
+.PHONY: help help-all release-check test-release test-valkey conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
 
 # A description follows `##` if `make help` shows the target, and `#-` if only `make help-all` does.
 describe = awk -F ':.*$(1) ' '/^[a-z0-9-]+:.*$(1) / { printf "  %-14s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -58,6 +58,9 @@ release-check: ## run the slow checks that a release needs beside CI: packages, 
 
 test-release: dist/emqttd #- run the test files of the release check on Bun
 	@TEST_PART=release RELEASE_CHECK=1 HELM_PODS=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $(ARGS)
+
+test-valkey: dist/emqttd #- run the tests of Redis against Valkey
+	@TEST_VALKEY=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $$(grep -rl RedisServer.start test) $(ARGS)
 
 conformance: $(READY) #- run the conformance tests over each transport on Bun and Deno, into docs/conformance.md
 	@$(BUN) scripts/conformance/runPairs.ts; status=$$?; $(BUN) scripts/conformance/build.ts && exit $$status

@@ -4,15 +4,18 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { ended, programAt, type ServerCertificates, untilSocket } from "./serverProcess.ts"
+import { condaProgram, ended, programAt, type ServerCertificates, untilSocket } from "./serverProcess.ts"
 import { freePort } from "./freePort.ts"
 
-const server = programAt("redis-server")
-const client = programAt("redis-cli")
+/** `make test-valkey` runs the same tests against Valkey. */
+const isValkey = process.env["TEST_VALKEY"] === "1"
+const program = (name: string) => isValkey ? condaProgram("valkey", `valkey-${name}`) : programAt(`redis-${name}`)
+const server = program("server")
+const client = program("cli")
 
 /** The reason to skip the tests, if Redis is not installed. */
 export const missingRedis = server === undefined || client === undefined
-  ? "Redis is missing: apt-get install redis-server"
+  ? isValkey ? "Valkey is missing: .ci/run --release --install" : "Redis is missing: apt-get install redis-server"
   : undefined
 
 export class RedisServer {

@@ -1,5 +1,6 @@
 // Turns a Redis command with placeholders (`HGET mqtt_user:%u password`) into a list of arguments.
 // Invariant: a value is part of one argument, even if it contains spaces or line ends.
+import { commandWords } from "./commandWords.ts"
 import { cutTemplate, fill, type Names, type Piece, type Placeholder, placeholdersIn } from "./placeholders.ts"
 
 export interface CommandTemplate {
@@ -9,7 +10,9 @@ export interface CommandTemplate {
 
 /** Returns a text that says what is wrong, if the template has a fault. */
 export const parseCommandTemplate = (template: string): CommandTemplate | string => {
-  const words = template.trim().split(/\s+/).filter((word) => word !== "").map(cutTemplate)
+  const split = commandWords(template)
+  if (typeof split === "string") return split
+  const words = split.map(({ text }) => cutTemplate(text))
   const [name] = words
   if (name === undefined) return "empty"
   if (placeholdersIn(name).size > 0) return "the command's name cannot be a placeholder"

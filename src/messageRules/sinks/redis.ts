@@ -1,10 +1,12 @@
 // Sends a command to Redis or Valkey for each result, such as `XADD readings * temp ${temp}`. A value is one argument,
 // whatever it contains.
 import { Effect, Result } from "effect"
+import { type CommandWord, commandWords } from "../../access/backends/commandWords.ts"
 import { openRedis } from "../../access/backends/openRedis.ts"
 import { templateFields } from "../Envelope.ts"
 import type { OpenSink } from "../Sink.ts"
-import { invalidTemplate, type Parsed, parseTemplate, type Template } from "../template.ts"
+import { parseJson } from "../sql/Value.ts"
+import { filledText, invalidTemplate, type Parsed, parseTemplate, type Template } from "../template.ts"
 import { databaseFailure, type Judge } from "./databaseFailure.ts"
 import { eachAlone, together } from "./eachResult.ts"
 import { filledRaw } from "./formats/filledRaw.ts"
@@ -38,12 +40,23 @@ const judge = (hasFixedKey: boolean): Judge => ({ code, text }) => {
   return [code === "NOPERM" && hasFixedKey ? "setting" : verdict, meaning]
 }
 
-/** Words are separated by spaces. A word in double quotes may contain spaces. */
-const wordsOf = (template: string): Parsed<ReadonlyArray<Template>> => {
-  const words = template.match(/"[^"]*"|[^\s"]+/g) ?? []
+type Word = Template & Pick<CommandWord, "isJson">
+
+const wordOf = ({ isJson, text }: CommandWord, index: number): Parsed<Word> =>
+  Result.flatMap(
+    parseTemplate(text),
+    (template) =>
+      isJson && parseJson(template.texts.join("1")) === undefined
+        ? invalidTemplate(`word ${index + 1} is not valid JSON. Correct it, or write it as "a ""quoted"" word"`)
+        : Result.succeed({ ...template, isJson })
+  )
+
+const wordsOf = (template: string): Parsed<ReadonlyArray<Word>> => {
+  const words = commandWords(template)
+  if (typeof words === "string") return invalidTemplate(words)
   if (words.length === 0) return invalidTemplate("a command is needed, as in HSET ${clientid} temp ${temp}")
-  if (words[0]?.includes("${") === true) return invalidTemplate("the name of the command must not be a placeholder")
-  return Result.all(words.map((word) => parseTemplate(word.replace(/^"(.*)"$/s, "$1"))))
+  if (words[0]?.text.includes("${")) return invalidTemplate("the name of the command must not be a placeholder")
+  return Result.all(words.map(wordOf))
 }
 
 /** These commands have keys after their first argument. */
@@ -91,7 +104,7 @@ export const openSink: OpenSink = (settings) =>
             write: (results) =>
               writeFitting(name, results, (result) => {
                 const fields = templateFields(result)
-                return words.map((word) => filledRaw(word, fields))
+                return words.map((word) => word.isJson ? filledText(word, fields) : filledRaw(word, fields))
               }, send)
           }
         })

@@ -119,6 +119,19 @@ describe("Redis", () => {
     ])
   })
 
+  it("quotes keep a word together, and unclear quotes are refused", () => {
+    assert.deepStrictEqual(words(`JSON.GET "user %u" $["a b"] "" it's`), [
+      "JSON.GET",
+      "user bob",
+      `$["a b"]`,
+      "",
+      "it's"
+    ])
+    for (const word of [`"a`, `a"b`, `"a"b`, `{"a":1`, `{"a":1}}`, `'a b'`, `'{"a":1}'`, `"{\\"a\\":1}"`]) {
+      assert.match(String(words(`GET ${word}`)), /of word 2 do not enclose one argument/, word)
+    }
+  })
+
   it("nothing is asked for nobody; a command has a name", () => {
     assert.isUndefined(words("HGET mqtt_user:%u password", { ...names, userName: undefined }))
     assert.strictEqual(words(" "), "empty")

@@ -1,5 +1,5 @@
 // The sink for Redis: errors that concern one key, and errors that concern all.
-import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { afterAll, assert, beforeAll, describe, expect, it } from "@effect/vitest"
 import { Redacted } from "effect"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import { reasonsOf, results, verdictOf, withSink, writeOnce } from "./withSink.ts"
@@ -19,6 +19,24 @@ describe.skipIf(missingRedis !== undefined)("the sink for Redis", () => {
     assert.deepStrictEqual([failure?.trouble, ...reasonsOf(failure).map(([index]) => index)], ["data", 1])
     assert.strictEqual(server.command("LRANGE", "open:a", "0", "-1"), "0\n2")
   })
+
+  it("writes a word with quotes as one argument, and escapes values only in JSON", async () => {
+    const words = {
+      '{"n":${n}}': '{"n":4}',
+      '{ "a": [${text}, "} ${text}"], "b": ${none} }': '{ "a": ["x\\" y", "} x\\" y"], "b": null }',
+      '[${n}, "a"]': '[4, "a"]',
+      "{${text}}:tag": '{x" y}:tag',
+      "[a": "[a",
+      '"say ""${"a b"}"" \\"': 'say "5" \\',
+      'n="${n} m"': 'n="4 m"',
+      '${"a b"}': "5"
+    }
+    await writeOnce(sink(), `RPUSH open:words ${Object.keys(words).join(" ")}`, { n: 4, text: 'x" y', "a b": 5 })
+    assert.deepStrictEqual(server.command("LRANGE", "open:words", "0", "-1").split("\n"), Object.values(words))
+  })
+
+  it("refuses a template with invalid JSON", () =>
+    expect(writeOnce(sink(), 'RPUSH open:a {"n" ${n}}', {})).rejects.toThrow("word 3 is not valid JSON"))
 
   it("sets nothing aside if no result can be written", async () => {
     for (
