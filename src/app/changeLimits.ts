@@ -13,7 +13,7 @@ export const changeLimits = (
   ledger.change(settings)
   Object.assign(nodeLimits, nodeLimitsOf(settings))
   memory.limit = queueMemory(settings)
-  retainer.changeLimits(retainWithin(settings))
+  retainer.settings = retainWithin(settings)
   router.changeStrategy(settings.shared.strategy)
   clusteredNode?.routes.changeStrategy(settings.shared.strategy)
 }

@@ -14,7 +14,8 @@ import { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
 import { Detours } from "../publish/Detours.ts"
 import { makePublish } from "../publish/publish.ts"
 import { SparkplugBirths } from "../publish/SparkplugBirths.ts"
-import { limitNames, Retainer } from "../retain/Retainer.ts"
+import { ownerOf } from "../ledger/Owner.ts"
+import { Retainer } from "../retain/Retainer.ts"
 import { Router, type RouterOptions } from "../router/Router.ts"
 import { GroupQueues } from "../session/groups/GroupQueues.ts"
 import { Arena } from "../session/outgoing/Outlet.ts"
@@ -108,11 +109,12 @@ export const startCore = Effect.fn("startCore")(function* (
 })
 
 const makeRetainer = (
-  { log, scheduler, settings }: Foundation,
+  { ledger, log, scheduler, settings }: Foundation,
   { journal }: DurableStore,
   wheel: TimerWheel<Timed>
 ): Retainer =>
   new Retainer({
+    ledger,
     scheduler,
     settings: retainWithin(settings),
     wheel,
@@ -120,7 +122,8 @@ const makeRetainer = (
     warnMillis: settings.log.repeatIntervalMillis,
     onLimit: (limit, rejected, message) =>
       log.warning("message not retained", {
-        limit: limitNames[limit],
+        limit,
+        owner: ownerOf(message.origin) || undefined,
         rejected,
         topic: message.topic,
         client_id: message.publisher
@@ -171,7 +174,7 @@ const makeServices = (
   const { counters, ledger, log, scheduler, settings, topics } = foundation
   const { node, sys } = settings
   const direct = makePublish({ ...made, journal: store.journal, counters, log })
-  const delayed = new DelayedMessages({ journal: store.journal, topics, counters, log }, settings.delayed)
+  const delayed = new DelayedMessages({ journal: store.journal, topics, counters, ledger, log }, settings.delayed)
   const detours = new Detours({ direct, delayed, topics, clock: scheduler.clock, counters, log }, settings)
   const { publish } = detours
   return {

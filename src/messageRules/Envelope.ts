@@ -17,6 +17,8 @@ export interface Envelope {
   readonly topic: string
   /** The number of rules that this message has passed. */
   readonly hops: number
+  /** Who is charged if the result becomes a retained or delayed message. Results for sinks have none. */
+  readonly owner?: string | undefined
   readonly fields: ValueMap
   /** True if a stored result has bytes that are not UTF-8 among its fields. */
   readonly hasBytes?: boolean
@@ -39,8 +41,11 @@ export const labelOf = (text: string): string =>
  * The form in which a result is stored as JSON. Bytes are in base64, and `bytes` has their positions among all texts of
  * the fields. A broker that does not know that key reads them as texts.
  */
-export const storedForm = ({ clientId, fields, hops, id, topic }: Envelope): ValueMap => {
-  if (!hasBytes(fields)) return { id, clientId, topic, hops, fields }
+export const storedForm = ({ clientId, fields, hops, id, owner, topic }: Envelope): ValueMap => {
+  const plain: ValueMap = owner === undefined
+    ? { id, clientId, topic, hops, fields }
+    : { id, clientId, topic, hops, fields, owner }
+  if (!hasBytes(fields)) return plain
   const bytes: Array<number> = []
   let position = 0
   const encoded = withSequences(fields, (one) => {
@@ -48,7 +53,7 @@ export const storedForm = ({ clientId, fields, hops, id, topic }: Envelope): Val
     position++
     return textOf(one)
   })
-  return { id, clientId, topic, hops, fields: encoded, bytes }
+  return { ...plain, fields: encoded, bytes }
 }
 
 const decoded = (fields: ValueMap, bytes: ReadonlyArray<Value>): ValueMap => {
@@ -84,7 +89,7 @@ export const opened = ({ buffer, end, payloadLength }: WithPayload): Envelope | 
 
 export const envelopeOf = (value: Value): Envelope | undefined => {
   if (!isMap(value)) return undefined
-  const { bytes, clientId, fields = null, hops, id, topic } = value
+  const { bytes, clientId, fields = null, hops, id, owner, topic } = value
   if (!isMap(fields)) return undefined
   const isEncoded = isList(bytes) && bytes.length > 0
   return {
@@ -92,6 +97,7 @@ export const envelopeOf = (value: Value): Envelope | undefined => {
     clientId: textOf(clientId ?? null),
     topic: textOf(topic ?? null),
     hops: typeof hops === "number" ? hops : 0,
+    owner: typeof owner === "string" ? owner : undefined,
     fields: isEncoded ? decoded(fields, bytes) : fields,
     hasBytes: isEncoded
   }

@@ -1,6 +1,7 @@
 // Publishes the results of a message rule again, under another topic. Each message counts how many rules it has passed.
 // So rules that feed each other cannot loop for ever.
 import { Effect } from "effect"
+import { originWithOwner } from "../ledger/messageOwner.ts"
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
@@ -91,7 +92,7 @@ export const republishing = (
         payload: template === "" ? bytesOf(jsonOf(fields)) : filledBytes(payload, fields),
         qos,
         retain,
-        publisher: `rule:${name}`,
+        publisher: originWithOwner(`rule:${name}`, result.owner),
         properties: null,
         now: parts.now()
       })
@@ -124,8 +125,10 @@ export const republishing = (
           refused.set(index, message)
           return answered()
         }
-        publishAcknowledged(parts, parts.queue, message, ({ reasonCode }) => {
-          if (reasonCode === ReasonCode.QuotaExceeded) busyFrom = Math.min(busyFrom, index)
+        publishAcknowledged(parts, parts.queue, message, ({ quota, reasonCode }) => {
+          // A retry would hold up the results of all other owners.
+          if (quota !== undefined) refused.set(index, `${result.owner} has reached ${quota}`)
+          else if (reasonCode === ReasonCode.QuotaExceeded) busyFrom = Math.min(busyFrom, index)
           else if (reasonCode >= 0x80) refused.set(index, `the broker refuses it: ${reasonName(reasonCode)}`)
           answered()
         })

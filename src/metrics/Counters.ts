@@ -207,10 +207,7 @@ export class Counters {
 
   /** How often the broker stopped reading from a client until the store had saved its changes. */
   connections_held_total = 0
-  /**
-   * Messages that were delivered but not retained. They exceeded retain.mailbox_capacity, or store.max_pending during a
-   * failure of the store.
-   */
+  /** Messages that were delivered but not retained, because of a limit, a quota or the store. */
   retained_rejected_total = 0
   /** Births of Sparkplug B that did not fit into `sparkplug.births_memory`. */
   sparkplug_births_forgotten_total = 0

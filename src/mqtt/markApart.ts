@@ -9,7 +9,7 @@ import { withoutProperty } from "./withoutProperty.ts"
  * nodes need this. Returns a copy, or the message itself if there is no mark.
  */
 export const markApart = (message: Message): Message => {
-  const { buffer, end, expiresAt, payloadLength, publisher, receivedAt, shape, start, topicName } = message
+  const { buffer, end, expiresAt, origin, payloadLength, receivedAt, shape, start, topicName } = message
   if ((shape & Shape.Version5) === 0) return message
   const first = propertiesStart(message)
   const payload = end - payloadLength
@@ -20,7 +20,7 @@ export const markApart = (message: Message): Message => {
     const copy = withoutProperty(buffer, start, end, first, payload, at, next)
     const apart = new Message(
       topicName,
-      publisher,
+      origin,
       copy.buffer,
       copy.start,
       copy.end,

@@ -5,6 +5,7 @@ import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
 import type { Decision } from "../access/rules/Rule.ts"
 import { unmountedTopic } from "../access/rules/Rule.ts"
+import { messageOwner } from "../ledger/messageOwner.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
@@ -37,6 +38,8 @@ export interface PublishResult {
   readonly isRepeated: boolean
   /** The store's record of the delivered message. A plugin may have replaced the published message with this one. */
   readonly recorded: Recorded | undefined
+  /** The quota that refused the message. Messages of other owners may still pass. */
+  readonly quota?: string
 }
 
 export interface Publish {
@@ -90,10 +93,14 @@ export const unstorable: PublishResult = refusedWith(ReasonCode.QuotaExceeded)
 const overQuota = refusedWith(ReasonCode.QuotaExceeded)
 const payloadInvalid = refusedWith(ReasonCode.PayloadFormatInvalid)
 
+/** Undefined if this setting is a limit of the node. */
+export const refusedByQuota = (limit: string): PublishResult | undefined =>
+  limit.startsWith("quotas.") ? { ...overQuota, quota: limit } : undefined
+
 export interface PublishParts {
   readonly router: Pick<Router, "marks" | "match" | "publish" | "publishHere" | "remote">
-  readonly retainer: Pick<Retainer, "limitFor" | "store" | "storeAccepted">
-  readonly journal: Pick<Journal, "changes" | "failing" | "batch" | "isOverQuota">
+  readonly retainer: Pick<Retainer, "limitFor" | "store">
+  readonly journal: Pick<Journal, "changes" | "failing" | "batch" | "isOverQuota" | "withoutQuota">
   readonly counters: Counters
   readonly log: Pick<EventLog, "about">
 }
@@ -164,7 +171,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     if (message.retain && !message.topicName.isSystem) {
       // A will was accepted with its CONNECT.
       const isAccepted = journal.isOverQuota && source.answer === Answer.None
-      if (!(isAccepted ? retainer.storeAccepted(message) : retainer.store(message))) counters.retained_rejected_total++
+      if (!(isAccepted ? retainAccepted(parts, message) : retainer.store(message))) counters.retained_rejected_total++
     }
 
     // 6. Router
@@ -205,6 +212,9 @@ const decisionOf = (
   { qos, retain, topic, topicName }: Message
 ): Decision => topicName.isSystem ? brokersOwn : permissions.publish(unmountedTopic(mountpoint, topic), qos, retain)
 
+const retainAccepted = ({ journal, retainer }: PublishParts, message: Message): boolean =>
+  journal.withoutQuota(() => retainer.store(message))
+
 const refuse = (counters: Counters, result: PublishResult): PublishResult => {
   counters.messages_refused_total++
   counters.quota_exceeded_total++
@@ -227,9 +237,10 @@ const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message):
   log.about(message.publisher, "warning", "retained message refused", {
     client_id: message.publisher,
     topic: message.topic,
-    limit
+    limit,
+    owner: messageOwner(message) || undefined
   })
-  return refuse(counters, overQuota)
+  return refuse(counters, refusedByQuota(limit) ?? overQuota)
 }
 
 /**

@@ -17,6 +17,8 @@ export interface Acknowledgement {
   readonly receivers: number
   /** The access rule that refused the message. */
   readonly denied: Decision | undefined
+  /** The quota that refused the message. */
+  readonly quota?: string
 }
 
 export interface AcknowledgedParts {
@@ -31,8 +33,9 @@ export const publishAcknowledged = (
   message: Message,
   acknowledged: (acknowledgement: Acknowledgement) => void
 ): void =>
-  queue.push(message, ({ batch, denied, forward, reasonCode, receivers, recorded }) => {
+  queue.push(message, ({ batch, denied, forward, quota, reasonCode, receivers, recorded }) => {
     const acknowledgement = { reasonCode, receivers, denied }
+    if (quota !== undefined) return acknowledged({ ...acknowledgement, quota })
     // A publisher of retained messages with QoS 0 waits only while the store has no room.
     const waitsFor = message.qos > 0 || parts.journal.isFull ? batch : 0
     if (forward === null && waitsFor <= parts.journal.committed) return acknowledged(acknowledgement)

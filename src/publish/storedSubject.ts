@@ -4,9 +4,13 @@
 import { RuleSet } from "../access/rules/RuleSet.ts"
 import { anyQoS, nobodyKnown, type RuleFile, type Subject } from "../access/rules/Rule.ts"
 import { unmountedTopic } from "../access/rules/Rule.ts"
+import { ownerOf } from "../ledger/Owner.ts"
 import type { Will } from "../mqtt/Packet.ts"
 
 type Published = Pick<Will, "judgedTopics" | "qos" | "retain" | "topic">
+
+const nodeField = 8
+const ownerField = 9
 
 /** "" means that only the client id is known. */
 export const subjectText = (subject: Subject | undefined, mountpoint: string, message: Published): string => {
@@ -23,11 +27,13 @@ export const subjectText = (subject: Subject | undefined, mountpoint: string, me
   if (own !== undefined) fields.push(own)
   // When the message is published, the broker asks again whether the client is still a superuser.
   if (superuser && subject?.by !== undefined) fields.push(...own === undefined ? [null] : [], subject.by)
+  // The other fields show neither an API key nor that a user name is unverified.
+  if (subject?.owner !== undefined || (subject?.by === "anonymous" && userName !== undefined)) {
+    fields[ownerField] = ownerOf(subject)
+  }
   const says = own !== undefined || fields.some((field) => field !== null && field !== false && field !== "")
   return says ? JSON.stringify(fields) : ""
 }
-
-const nodeField = 8
 
 /** Adds the node of the will's connection. Only a will that has moved to another node needs it. */
 export const withNode = (text: string, node: string | undefined): string =>
@@ -55,7 +61,8 @@ export const storedSubject = (
     certificateName: at(3),
     superuser: fields[4] === true,
     rules: typeof fields[6] === "boolean" ? decided(fields[6]) : undefined,
-    by: at(7)
+    by: at(7),
+    ...(at(ownerField) === undefined ? {} : { owner: at(ownerField) })
   }
   return { subject, mountpoint: at(5) ?? "" }
 }

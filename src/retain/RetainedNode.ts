@@ -1,11 +1,14 @@
 // One level of the retained topics, with its message and the levels below it. Only RetainedTree changes it. A
 // node keeps a single child in a field, and several children in a Map. A Map is never turned back into a field, so its
 // iterators stay valid.
+import { noOwner, type Owner } from "../ledger/Owner.ts"
 import type { Message } from "../mqtt/Message.ts"
 
 export class RetainedNode {
   readonly level: string
   message: Message | undefined = undefined
+  /** Who is charged for the message. */
+  owner: Owner = noOwner
   /** When the message expires, in milliseconds since the epoch; 0 = never. */
   expiresAt = 0
   only: RetainedNode | undefined = undefined

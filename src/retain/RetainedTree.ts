@@ -1,18 +1,27 @@
 // The retained messages of a node as a tree of topic levels, so that a wildcard subscription visits only branches that
 // can match. Pure. The Retainer owns it; other code only reads.
-// Invariant: each node has a message, or one of the nodes below it has one. `size`, `payloadBytes`, `packetBytes` and
-// `expiring` are the sums over all messages in the tree.
+// Invariant: each node has a message, or one of the nodes below it has one. `size`, `payloadBytes`, `expiring` and
+// the tallies are the sums over all messages in the tree.
+import type { Ledger } from "../ledger/Ledger.ts"
+import { messageOwner } from "../ledger/messageOwner.ts"
+import { noOwner, type Owner } from "../ledger/Owner.ts"
+import { Tally } from "../ledger/Tally.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { RetainedCursor } from "./RetainedCursor.ts"
 import { RetainedNode } from "./RetainedNode.ts"
 import { RetainedWalk } from "./RetainedWalk.ts"
 
+type Tallies = Pick<Ledger["held"], "retained_bytes" | "retained_messages">
+
+/** The whole packet, with topic and properties. A topic alias does not make the topic free. */
+export const retainedSize = ({ end, payloadLength, start, topic }: Message): number =>
+  Math.max(end - start, topic.length + payloadLength)
+
 export class RetainedTree {
   /** Number of messages, including expired ones that `sweep` has not removed yet. */
   size = 0
   payloadBytes = 0
-  /** Bytes of the whole packets, with topics and properties. */
-  packetBytes = 0
+  readonly tallies: Tallies
   /** Number of messages with an expiry. */
   expiring = 0
   /** Number of nodes below the root. */
@@ -24,7 +33,8 @@ export class RetainedTree {
   private sweepWalk: RetainedWalk | undefined = undefined
 
   /** `clock` returns milliseconds since the epoch. A coarse clock is enough. */
-  constructor(clock: () => number, sequence = 0) {
+  constructor(clock: () => number, tallies?: Tallies, sequence = 0) {
+    this.tallies = tallies ?? { retained_bytes: new Tally(), retained_messages: new Tally() }
     this.clock = clock
     this.sequence = sequence
   }
@@ -33,9 +43,10 @@ export class RetainedTree {
   set(message: Message, expiresAt: number = message.expiresAt): Message | undefined {
     const node = this.grow(message.topic)
     const replaced = node.message
+    const owner = replaced?.origin === message.origin ? node.owner : messageOwner(message)
     if (replaced !== undefined) this.subtract(node, replaced)
     message.sequence = ++this.sequence
-    this.put(node, message, expiresAt)
+    this.put(node, message, expiresAt, owner)
     return replaced
   }
 
@@ -47,6 +58,7 @@ export class RetainedTree {
     if (node === undefined || message === undefined) return undefined
     this.subtract(node, message)
     node.message = undefined
+    node.owner = noOwner
     node.expiresAt = 0
     for (let depth = path.length - 1; depth > 0; depth--) {
       const child = path[depth]
@@ -64,9 +76,9 @@ export class RetainedTree {
     return node.message
   }
 
-  /** Like `get`, but also returns an expired message: the one that `set` would replace. */
-  held(topic: string): Message | undefined {
-    return this.find(topic)?.message
+  /** Has the message that `set` would replace, also an expired one. */
+  held(topic: string): Pick<RetainedNode, "message" | "owner"> | undefined {
+    return this.find(topic)
   }
 
   *topics(): Iterable<string> {
@@ -118,7 +130,9 @@ export class RetainedTree {
    * changed.
    */
   salvage(): RetainedTree {
-    const tree = new RetainedTree(this.clock, this.sequence)
+    this.tallies.retained_messages.clear()
+    this.tallies.retained_bytes.clear()
+    const tree = new RetainedTree(this.clock, this.tallies, this.sequence)
     const walk = new RetainedWalk(this.root, undefined)
     for (let faults = 0; !walk.done && faults < 100;) {
       try {
@@ -126,7 +140,7 @@ export class RetainedTree {
         const message = node?.message
         if (node === undefined || message === undefined) continue
         // The payload is read first, because an unreadable message may have caused the damage.
-        if (message.payloadLength > 0) tree.put(tree.grow(message.topic), message, node.expiresAt)
+        if (message.payloadLength > 0) tree.put(tree.grow(message.topic), message, node.expiresAt, node.owner)
       } catch {
         faults++
       }
@@ -134,19 +148,22 @@ export class RetainedTree {
     return tree
   }
 
-  private put(node: RetainedNode, message: Message, expiresAt: number): void {
+  private put(node: RetainedNode, message: Message, expiresAt: number, owner: Owner): void {
+    node.owner = owner
     node.message = message
     node.expiresAt = expiresAt
     this.size++
     this.payloadBytes += message.payloadLength
-    this.packetBytes += message.end - message.start
+    this.tallies.retained_messages.add(owner, 1)
+    this.tallies.retained_bytes.add(owner, retainedSize(message))
     if (expiresAt !== 0) this.expiring++
   }
 
   private subtract(node: RetainedNode, message: Message): void {
     this.size--
     this.payloadBytes -= message.payloadLength
-    this.packetBytes -= message.end - message.start
+    this.tallies.retained_messages.add(node.owner, -1)
+    this.tallies.retained_bytes.add(node.owner, -retainedSize(message))
     if (node.expiresAt !== 0) this.expiring--
   }
 

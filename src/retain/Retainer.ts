@@ -1,8 +1,12 @@
 // The actor that owns the RetainedTree. Connections send it the messages to retain. Sessions read `cursor` and `get`
 // directly, in their own turn.
-// Invariants: the limits always hold, and each message above a limit is counted and logged. A crash loses only the
-// message that caused it.
+// Invariants: the limits decide in the publisher's turn, so a message in the mailbox will be retained. Each message above
+// a limit is counted and logged. A crash loses only the message that caused it.
 import type { RetainSettings } from "../config/Settings.ts"
+import { Ledger } from "../ledger/Ledger.ts"
+import { messageOwner } from "../ledger/messageOwner.ts"
+import { noOwner } from "../ledger/Owner.ts"
+import type { Tally } from "../ledger/Tally.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { isSystemTopic } from "../mqtt/Topic.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
@@ -11,20 +15,7 @@ import type { Journal } from "../store/Journal.ts"
 import { nothingRetained, type RetainedReading } from "./RetainedCursor.ts"
 import type { RetainedReplicas } from "./RetainedReplicas.ts"
 import type { RetainedNode } from "./RetainedNode.ts"
-import { RetainedTree } from "./RetainedTree.ts"
-
-/** The limits that can prevent a message from being retained. */
-export type RetainLimit = "max_messages" | "max_payload" | "max_total" | "mailbox" | "store" | "space"
-
-/** The settings of these limits. */
-export const limitNames: Readonly<Record<RetainLimit, string>> = {
-  max_messages: "retain.max_messages",
-  max_payload: "retain.max_payload",
-  max_total: "retain.max_total",
-  mailbox: "retain.mailbox_capacity",
-  store: "store.max_pending",
-  space: "store.max_size or the disk"
-}
+import { retainedSize, RetainedTree } from "./RetainedTree.ts"
 
 /** The broker's timer wheel, which calls `onTimer` at the deadline. */
 export interface RetainWheel {
@@ -34,13 +25,14 @@ export interface RetainWheel {
 export interface RetainerOptions {
   readonly scheduler: Scheduler
   readonly settings: RetainSettings
+  readonly ledger?: Ledger
   /** Without a wheel, expired messages are not returned, but they stay in memory. */
   readonly wheel?: RetainWheel
   /**
    * Called when a limit prevented a message from being retained, at most once in `warnMillis` for each limit.
-   * `rejected` is the number since the last call.
+   * `limit` names the setting, and `rejected` is the number since the last call.
    */
-  readonly onLimit?: (limit: RetainLimit, rejected: number, message: Message) => void
+  readonly onLimit?: (limit: string, rejected: number, message: Message) => void
   readonly warnMillis?: number
   /** Stores the changes for the next start. Without a journal nothing is stored. */
   readonly journal?: Journal
@@ -66,24 +58,20 @@ const mostWithControl = 100
 export class Retainer extends MailboxActor<Message> {
   /** Null if there are no other nodes. Set before the broker listens. */
   replicas: RetainedReplicas | null = null
-  /** Only `changeLimits` sets them. */
+  /** New limits apply to the next message. The size of the mailbox stays. */
   settings: RetainSettings
-  /** The messages that were waiting at the last change of the limits may be acknowledged. They keep their limits. */
-  private former: { readonly settings: RetainSettings; waiting: number } | undefined
+  private readonly ledger: Ledger
+  /** At least the size of the messages in the mailbox. */
+  private waitingBytes = 0
   private tree: RetainedTree
   /** The topics under `$SYS`: a few messages about this node and the others. They are not stored. */
   private readonly system: RetainedTree
   private readonly options: RetainerOptions
-  private readonly warnings = new Map<RetainLimit, Warning>()
+  private readonly warnings = new Map<string, Warning>()
   /** True while the tree changes. If it is still true after a crash, the tree is rebuilt. */
   private changing = false
   private sweepScheduled = false
   private sweepDue = false
-  /**
-   * Topics whose message was rejected in this batch. The journal entries of later messages for these topics were
-   * overwritten and must be written again.
-   */
-  private readonly rejectedNow = new Set<string>()
   /** The latest topics with a control character. Their messages may be gone. */
   readonly topicsWithControl = new Set<string>()
   /** How often the tree was rebuilt after a crash. */
@@ -93,7 +81,8 @@ export class Retainer extends MailboxActor<Message> {
     super("retainer", options.scheduler, options.settings.mailboxCapacity)
     this.options = options
     this.settings = options.settings
-    this.tree = options.tree ?? new RetainedTree(() => this.scheduler.now)
+    this.ledger = options.ledger ?? new Ledger()
+    this.tree = options.tree ?? new RetainedTree(() => this.scheduler.now, this.ledger.held)
     this.system = new RetainedTree(() => this.scheduler.now)
   }
 
@@ -144,55 +133,30 @@ export class Retainer extends MailboxActor<Message> {
 
   /**
    * Sends a message with RETAIN 1 to the retainer. An empty payload deletes the retained message. Returns false and
-   * reports the message if it cannot be retained because the mailbox or the store is full. Call `limitFor` first to
-   * learn about other limits.
+   * reports the message if it cannot be retained.
    */
   store(message: Message): boolean {
-    const { journal } = this.options
-    const isFull = journal?.failing !== null && journal?.isFull === true
-    if (isFull || (journal?.isOverQuota === true && message.payloadLength > 0)) {
-      this.warn(isFull ? "store" : "space", message)
-      return false
-    }
-    if (this.cast(message)) {
-      // Recorded in the publisher's turn, so that the acknowledgement can wait for the right batch.
-      const kept = message.payloadLength === 0 ? null : message
-      if (message.qos === 0) journal?.retainLazily(message.topic, kept)
-      else journal?.retain(message.topic, kept)
-      this.replicas?.taken(message)
-      // A later SUBSCRIBE must find this message, so the retainer runs before the queued actors.
-      this.wakeNext()
-      return true
-    }
-    this.warn("mailbox", message)
-    return false
+    const limit = this.limitFor(message)
+    return limit === undefined ? this.accept(message) : this.reject(limit, message)
   }
 
-  /** Like `store`, for a message that the broker or another node has accepted earlier. A full store takes it too. */
+  /** Like `store`, for a message that another node has acknowledged. That node has applied the limits and quotas. */
   storeAccepted(message: Message): boolean {
-    return this.options.journal?.withoutQuota(() => this.store(message)) ?? this.store(message)
-  }
-
-  /** New limits apply to the next message. The size of the mailbox stays. */
-  changeLimits(settings: RetainSettings): void {
-    this.former = { settings: this.limitsOfNext, waiting: this.mailbox.size }
-    this.settings = settings
-  }
-
-  private get limitsOfNext(): RetainSettings {
-    return this.former !== undefined && this.former.waiting > 0 ? this.former.settings : this.settings
+    return this.options.journal?.withoutQuota(() => this.accept(message)) ?? this.accept(message)
   }
 
   /** The setting that prevents this message from being retained at the moment. For the acknowledgement with 0x97. */
   limitFor(message: Message): string | undefined {
-    // Each waiting message counts as a new topic. This may reject too early, but the broker never acknowledges a
-    // message that it then cannot retain.
-    const waiting = this.mailbox.size
-    if (waiting > 0 && this.tree.size + waiting >= this.settings.maxMessages && this.get(message.topic) === undefined) {
-      return message.payloadLength > 0 ? limitNames.max_messages : undefined
-    }
-    const limit = this.mailbox.isFull ? "mailbox" : this.limitOf(message, this.settings)
-    return limit === undefined ? undefined : limitNames[limit]
+    const { ledger: { hasQuota }, mailbox, settings, tree } = this
+    if (mailbox.isFull) return "retain.mailbox_capacity"
+    if (message.payloadLength === 0) return undefined
+    if (message.payloadLength > settings.maxPayloadBytes) return "retain.max_payload"
+    const hasRoom = tree.size + mailbox.size < settings.maxMessages &&
+      tree.tallies.retained_bytes.total + this.waitingBytes + retainedSize(message) <= settings.maxTotalBytes
+    if (hasRoom && !hasQuota.retained_messages && !hasQuota.retained_bytes) return undefined
+    // The decision depends on what the waiting messages add and replace, so the retainer takes its turn now.
+    this.run()
+    return this.limitOfOwner(message)
   }
 
   /** Called by the timer wheel. */
@@ -204,25 +168,18 @@ export class Retainer extends MailboxActor<Message> {
 
   protected override receive(): void {
     super.receive()
-    this.rejectedNow.clear()
+    if (this.mailbox.size === 0) this.waitingBytes = 0
     if (this.sweepDue) this.sweep()
   }
 
   protected override handle(message: Message): void {
-    const { former, limitsOfNext, tree } = this
-    if (former !== undefined && --former.waiting <= 0) this.former = undefined
+    const { tree } = this
     if (message.payloadLength === 0) {
       // [MQTT-3.3.1-10] [MQTT-3.3.1-11] [MQTT5-3.3.1-6] [MQTT5-3.3.1-7] An empty payload deletes the retained message
       // and is not retained itself.
       this.changing = true
       tree.delete(message.topic)
       this.changing = false
-      if (this.rejectedNow.has(message.topic)) this.options.journal?.retain(message.topic, null)
-      return
-    }
-    const limit = this.limitOf(message, limitsOfNext)
-    if (limit !== undefined) {
-      this.reject(limit, message)
       return
     }
     // The message is kept, so it must not keep the received chunk in memory.
@@ -233,7 +190,6 @@ export class Retainer extends MailboxActor<Message> {
     tree.set(message, this.expiryOf(message))
     this.changing = false
     if (message.topicName.hasControl) this.noteControl(message.topic)
-    if (this.rejectedNow.has(message.topic)) this.options.journal?.retain(message.topic, message)
     if (tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
   }
 
@@ -247,18 +203,40 @@ export class Retainer extends MailboxActor<Message> {
     if (this.tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
   }
 
-  private limitOf(message: Message, settings: RetainSettings): RetainLimit | undefined {
-    const { maxMessages, maxPayloadBytes, maxTotalBytes } = settings
-    const bytes = message.payloadLength
-    if (bytes === 0) return undefined
-    if (bytes > maxPayloadBytes) return "max_payload"
-    const tree = this.tree
-    // Topics and properties also need memory.
-    const total = tree.packetBytes + message.end - message.start
-    if (tree.size < maxMessages && total <= maxTotalBytes) return undefined
+  private accept(message: Message): boolean {
+    const { journal } = this.options
+    const kept = message.payloadLength === 0 ? null : message
+    if (journal?.failing !== null && journal?.isFull === true) return this.reject("store.max_pending", message)
+    if (journal?.isOverQuota === true && kept !== null) return this.reject("store.max_size or the disk", message)
+    if (!this.cast(message)) return this.reject("retain.mailbox_capacity", message)
+    this.waitingBytes += retainedSize(message)
+    // Recorded in the publisher's turn, so that the acknowledgement can wait for the right batch.
+    if (message.qos === 0) journal?.retainLazily(message.topic, kept)
+    else journal?.retain(message.topic, kept)
+    this.replicas?.taken(message)
+    // A later SUBSCRIBE must find this message, so the retainer runs before the queued actors.
+    this.wakeNext()
+    return true
+  }
+
+  /** A replacement counts only with what it adds. */
+  private limitOfOwner(message: Message): string | undefined {
+    const { ledger, settings, tree } = this
+    const owner = messageOwner(message)
     const held = tree.held(message.topic)
-    if (held === undefined) return tree.size >= maxMessages ? "max_messages" : "max_total"
-    return total - (held.end - held.start) <= maxTotalBytes ? undefined : "max_total"
+    const size = retainedSize(message)
+    const addedMessages = held?.message === undefined ? 1 : 0
+    const addedBytes = held?.message === undefined ? size : size - retainedSize(held.message)
+    // Two owners must not grow without end when one makes topics and the other takes them over.
+    const isOfAnother = held !== undefined && held.owner !== owner && held.owner !== noOwner
+    const quota = ledger.exceededQuota("retained_messages", owner, isOfAnother ? 1 : addedMessages) ??
+      ledger.exceededQuota("retained_bytes", owner, isOfAnother ? size : addedBytes)
+    if (quota !== undefined) return quota
+    const { retained_bytes: bytes, retained_messages: messages } = tree.tallies
+    const admits = (tally: Tally, added: number, whole: number, limit: number): boolean =>
+      tally.admits(owner, added, limit) && !(isOfAnother && tally.of(owner) + whole > limit)
+    if (!admits(messages, addedMessages, 1, settings.maxMessages)) return "retain.max_messages"
+    return admits(bytes, addedBytes, size, settings.maxTotalBytes) ? undefined : "retain.max_total"
   }
 
   /** When a retained message expires, in ms. 0: never. */
@@ -279,14 +257,12 @@ export class Retainer extends MailboxActor<Message> {
     if (this.topicsWithControl.size > mostWithControl) this.topicsWithControl.delete(oldest)
   }
 
-  private reject(limit: RetainLimit, message: Message): void {
-    this.rejectedNow.add(message.topic)
-    // The journal has recorded the rejected message already. This records the message that is still retained.
-    this.options.journal?.retain(message.topic, this.tree.held(message.topic) ?? null)
+  private reject(limit: string, message: Message): false {
     this.warn(limit, message)
+    return false
   }
 
-  private warn(limit: RetainLimit, message: Message): void {
+  private warn(limit: string, message: Message): void {
     const { onLimit, warnMillis = 10_000 } = this.options
     if (onLimit === undefined) return
     let warning = this.warnings.get(limit)

@@ -72,7 +72,7 @@ export interface MessageRow {
   readonly packet: Uint8Array
   /** `Message.shape`, which says how to read the packet. */
   readonly shape: number
-  /** The client id. In a cluster, the place of the message may follow it (messagePlace.ts). */
+  /** The client id. The place of the message (messagePlace.ts) or its owner (storedOrigin.ts) may follow it. */
   readonly publisher: string
   readonly receivedAt: number
   /** 0 = never. */

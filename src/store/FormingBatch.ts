@@ -6,6 +6,7 @@ import { invariant } from "../otp/invariant.ts"
 import type { Changes, DeliveryRow, MessageRow, SessionRow, SubscriptionRow } from "./Engine.ts"
 import type { DurableDelivery } from "./DurableDelivery.ts"
 import { contentOf, type StoredContent } from "./storedMessage.ts"
+import { publisherWithOwner } from "./storedOrigin.ts"
 import { recordedPlace, withPlace } from "./messagePlace.ts"
 
 const noIdentifiers: ReadonlyArray<number> = []
@@ -199,7 +200,7 @@ export class FormingBatch {
   private retainedRows(contents: Contents): Changes["retained"] {
     const rows: Array<Changes["retained"][number]> = []
     this.retained.forEach((message, topic) => {
-      const content = message === null ? null : contents.of(message)
+      const content = message === null ? null : contents.of(message, publisherWithOwner(message))
       if (content !== undefined) rows.push({ topic, message: content })
     })
     return rows
@@ -221,9 +222,9 @@ class Contents {
     this.onUnstorable = onUnstorable
   }
 
-  of(message: Message): StoredContent | undefined {
+  of(message: Message, publisher?: string): StoredContent | undefined {
     try {
-      return contentOf(message)
+      return contentOf(message, publisher)
     } catch (defect) {
       this.onUnstorable(message.topic, defect)
       return undefined

@@ -8,7 +8,7 @@ import { Message } from "../mqtt/Message.ts"
 import { outgoingSize, type PublishHop, Shape, writeOutgoing } from "../mqtt/publishLayout.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
 import type { MessageRow } from "./Engine.ts"
-import { withoutPlace } from "./messagePlace.ts"
+import { storedOrigin } from "./storedOrigin.ts"
 
 export type StoredContent = Omit<MessageRow, "message">
 
@@ -37,8 +37,8 @@ export const storedSize = (message: Message): number =>
   isStoredAsReceived(message) ? message.end - message.start : outgoingSize(withMark(message), hopToStore(message))
 
 /** Returns the message's own bytes if nothing has to be replaced. */
-export const contentOf = (message: Message): StoredContent => {
-  const { buffer, end, expiresAt, publisher, receivedAt, shape, start } = message
+export const contentOf = (message: Message, publisher = message.publisher): StoredContent => {
+  const { buffer, end, expiresAt, receivedAt, shape, start } = message
   if (isStoredAsReceived(message)) {
     // The first view of a small buffer is expensive, because the runtime has to make an ArrayBuffer for it.
     const packet = end - start === buffer.length ? buffer : buffer.subarray(start, end)
@@ -93,7 +93,7 @@ export const messageOf = (content: StoredContent, topics: TopicTable): Message =
   if (payload > size) throw new RangeError("a stored message ends too early")
   const message = new Message(
     topics.lookup(buffer, topicStart, topicEnd),
-    withoutPlace(content.publisher),
+    storedOrigin(content.publisher),
     buffer,
     0,
     size,

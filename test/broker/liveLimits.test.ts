@@ -56,7 +56,7 @@ it("retain.max_messages, which keeps a message that was accepted and still waits
   await client.publish("b", "1", { retain: true, qos: 1 })
   await eventually("b is retained", () => retainer.get("b") !== undefined)
   assert.isTrue(retainer.store(message))
-  retainer.changeLimits({ ...inner.broker.currentSettings.retain, maxMessages: 1 })
+  retainer.settings = { ...inner.broker.currentSettings.retain, maxMessages: 1 }
   await eventually("a is retained again", () => retainer.get("a") !== undefined)
   assert.sameMembers([...retainer.topics()], ["a", "b"])
 })

@@ -10,6 +10,7 @@ import { Scram } from "../../src/access/scram/Scram.ts"
 import { defaultListener, defaultSettings, type ListenerSettings, type Settings } from "../../src/config/Settings.ts"
 import { checkConnect, connectChecks } from "../../src/connection/connect/checks.ts"
 import { ConnectAttempt, type Connecting } from "../../src/connection/connect/ConnectAttempt.ts"
+import { Ledger } from "../../src/ledger/Ledger.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import type { Connect, Will } from "../../src/mqtt/Packet.ts"
@@ -106,7 +107,7 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
   const marks = { ...noMarks, isOwnName: (name: string) => name === "7f3a9c01" }
   const router = new Router({ scheduler, marks, subscriptionsOfSessions: () => [] })
   const parts = { journal, counters, log, topics: new TopicTable({ slots: 2 }) }
-  const delayed = new DelayedMessages(parts, settings.delayed)
+  const delayed = new DelayedMessages({ ...parts, ledger: new Ledger() }, settings.delayed)
   const detours = new Detours(
     { ...parts, clock: { toSystemTime: (at) => at }, delayed, direct: fakePublish().publish },
     settings

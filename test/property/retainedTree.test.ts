@@ -64,7 +64,7 @@ describe("RetainedTree against a map of topics", () => {
               payload: `${step}`,
               ...(seconds === undefined ? {} : { expirySeconds: seconds })
             })
-            const held = tree.held(topic)
+            const held = tree.held(topic)?.message
             holds(tree.set(message) === held, label)
             if (model.has(topic)) holds(held === model.get(topic), label)
             forget(topic)

@@ -111,7 +111,7 @@ describe("RetainedTree", () => {
     now = 10_000
     assert.deepStrictEqual(drain(open), ["a/2"])
     assert.isUndefined(tree.get("a/1"))
-    assert.strictEqual(tree.held("a/1")?.topic, "a/1")
+    assert.strictEqual(tree.held("a/1")?.message?.topic, "a/1")
     assert.strictEqual(tree.size, 3)
     const expired: Array<string> = []
     let calls = 1

@@ -130,8 +130,8 @@ describe("Retainer", () => {
       yield* turns(scheduler)
       assert.deepStrictEqual(topicsOf(retainer), ["a", "c"])
       assert.strictEqual(retainer.get("a"), again)
-      assert.strictEqual(counters.rejected.get("max_messages"), 1)
-      assert.deepStrictEqual(limits, ["max_messages 1 c"])
+      assert.strictEqual(counters.rejected.get("retain.max_messages"), 1)
+      assert.deepStrictEqual(limits, ["retain.max_messages 1 c"])
     }))
 
   it.effect("max_payload: refuses only larger payloads", () =>
@@ -142,8 +142,8 @@ describe("Retainer", () => {
       yield* turns(scheduler)
       assert.deepStrictEqual(topicsOf(retainer), ["a"])
       assert.isDefined(retainer.limitFor(messageOn("a", { payload: "12345" })))
-      assert.strictEqual(counters.rejected.get("max_payload"), 1)
-      assert.deepStrictEqual(limits, ["max_payload 1 b"])
+      assert.strictEqual(counters.rejected.get("retain.max_payload"), 1)
+      assert.deepStrictEqual(limits, ["retain.max_payload 1 b"])
     }))
 
   it.effect("max_total: counts whole packets, and only the difference for a replacement", () =>
@@ -152,6 +152,7 @@ describe("Retainer", () => {
       const { counters, retainer, scheduler } = yield* supervised({ maxTotalBytes: 2 * (end - start) })
       retainer.store(messageOn("a", { payload: "12345" }))
       retainer.store(messageOn("b", { payload: "12345" }))
+      assert.strictEqual(retainer.limitFor(messageOn("c")), "retain.max_total", "waiting messages count")
       retainer.store(messageOn("c", { payload: "1" }))
       retainer.store(messageOn("a", { payload: "123456" }))
       retainer.store(messageOn("b", { payload: "123" }))
@@ -159,14 +160,14 @@ describe("Retainer", () => {
       yield* turns(scheduler)
       assert.deepStrictEqual(topicsOf(retainer), ["a", "b"])
       assert.strictEqual(retainer.payloadBytes, 10)
-      assert.strictEqual(counters.rejected.get("max_total"), 2)
+      assert.strictEqual(counters.rejected.get("retain.max_total"), 2)
       assert.isDefined(retainer.limitFor(messageOn("c")))
     }))
 
   it.effect("counts messages rejected by a full mailbox, and logs them rarely for each limit, with their number", () =>
     Effect.gen(function* () {
       const { counters, limits, pass, retainer, scheduler } = yield* supervised(
-        { mailboxCapacity: 2, maxMessages: 1 },
+        { mailboxCapacity: 2, maxMessages: 2 },
         {
           warnMillis: 1_000
         }
@@ -174,14 +175,15 @@ describe("Retainer", () => {
       assert.deepStrictEqual([1, 2, 3, 4].map((n) => retainer.store(messageOn(`${n}`))), [true, true, false, false])
       assert.isDefined(retainer.limitFor(messageOn("1")))
       yield* turns(scheduler)
-      assert.strictEqual(counters.rejected.get("mailbox"), 2)
+      assert.strictEqual(counters.rejected.get("retain.mailbox_capacity"), 2)
+      retainer.store(messageOn("5"))
       retainer.store(messageOn("5"))
       yield* turns(scheduler)
-      assert.deepStrictEqual(limits, ["mailbox 1 3", "max_messages 1 2"])
+      assert.deepStrictEqual(limits, ["retain.mailbox_capacity 1 3", "retain.max_messages 1 5"])
       yield* pass(1_000)
       retainer.store(messageOn("6"))
       yield* turns(scheduler)
-      assert.deepStrictEqual(limits.slice(2), ["max_messages 2 6"])
+      assert.deepStrictEqual(limits.slice(2), ["retain.max_messages 2 6"])
     }))
 
   it.effect("[MQTT5-3.3.2-5] expired messages are not returned and their memory is freed; the default expiry applies to messages without one", () =>
@@ -278,6 +280,7 @@ describe("a retainer that crashes", () => {
       assert.deepStrictEqual(topicsOf(retainer), ["after", "half/done", "kept"])
       assert.strictEqual(retainer.get("kept"), kept)
       assert.strictEqual(retainer.count, 3, "the damaged sum is counted anew")
+      assert.strictEqual(retainer["tree"].tallies.retained_messages.total, 3)
       assert.strictEqual(cursor.next(), kept, "an open cursor goes on")
     }))
 

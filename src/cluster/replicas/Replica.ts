@@ -183,13 +183,14 @@ export class Replica<A> implements BusPart {
   private sendChanges(name: string, changes: ReadonlyArray<Change<A>>): boolean {
     const { bus, codec, frames, now } = this.options
     const at = now()
+    const peer = bus.peers.get(name)
     let index = 0
     while (index < changes.length && !bus.isCongested(name)) {
       const first = index
       const body = beginChanges()
       for (; index < changes.length && body.length < deltaBytes; index++) {
         const change = changes[index]
-        if (change !== undefined) writeChange(body, change, codec, at)
+        if (change !== undefined) writeChange(body, change, codec, at, peer)
       }
       if (!bus.send(name, frames.delta, body.written())) {
         index = first

@@ -5,7 +5,8 @@ import { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import type { RetainedReplicas } from "../../retain/RetainedReplicas.ts"
 import { contentOf, messageOf } from "../../store/storedMessage.ts"
-import { FrameKind } from "../Bus.ts"
+import { publisherWithOwner } from "../../store/storedOrigin.ts"
+import { FrameKind, reconciles } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
 
 /** The kind of the stored stamps. Each topic has one. */
@@ -55,8 +56,10 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
         return taken
       },
       codec: {
-        write: (to, message, now) => {
-          const { expiresAt, packet, publisher, receivedAt, shape } = contentOf(message)
+        write: (to, message, now, peer) => {
+          // A node of protocol 1 would take the owner for a part of the client id.
+          const publisher = reconciles(peer) ? publisherWithOwner(message) : message.publisher
+          const { expiresAt, packet, receivedAt, shape } = contentOf(message)
           to.uint32(shape).text(publisher).float64(now - receivedAt)
           to.float64(expiresAt === 0 ? Infinity : expiresAt - now).data(packet)
         },

@@ -2,6 +2,7 @@
 // link.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
+import type { Peer } from "../Bus.ts"
 import { bucketCount, type Stamp } from "./ReplicaStamps.ts"
 
 export interface Change<A> extends Stamp {
@@ -12,7 +13,7 @@ export interface Change<A> extends Stamp {
 
 /** Encodes the content of a key. `now` is in ms since 1970. Times are sent as the remaining time. */
 export interface ContentCodec<A> {
-  readonly write: (to: BodyWriter, content: A, now: number) => void
+  readonly write: (to: BodyWriter, content: A, now: number, peer?: Peer) => void
   readonly read: (from: BodyReader, now: number) => A
 }
 
@@ -28,10 +29,11 @@ export const writeChange = <A>(
   to: BodyWriter,
   { content, key, node, stamp }: Change<A>,
   codec: ContentCodec<A>,
-  now: number
+  now: number,
+  peer?: Peer
 ): void => {
   to.uint64(stamp).text(node).text(key).uint8(content === null ? 0 : 1)
-  if (content !== null) codec.write(to, content, now)
+  if (content !== null) codec.write(to, content, now, peer)
 }
 
 export const readChanges = <A>(

@@ -1,10 +1,13 @@
 // One message that waits for its time, and its record in the store. The record also carries it to another node.
 import { shownId } from "../../config/sessionIds.ts"
+import { messageOwner } from "../../ledger/messageOwner.ts"
+import type { Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import { contentOf, messageOf, smallPacket, storedSize } from "../../store/storedMessage.ts"
+import { publisherWithOwner } from "../../store/storedOrigin.ts"
 import { storedSubject } from "../storedSubject.ts"
 
 /** The key of a record is the id of its message. */
@@ -34,6 +37,7 @@ export class DelayedMessage {
   readonly payloadLength: number
   readonly publisher: string
   readonly userName: string | undefined
+  readonly owner: Owner
   /** The size that counts against the limits. */
   readonly bytes: number
   /** Undefined while only the store has it. */
@@ -57,6 +61,7 @@ export class DelayedMessage {
     this.payloadLength = message.payloadLength
     this.publisher = message.publisher
     this.userName = storedSubject(by ?? "", shownId(message.publisher)).subject.userName
+    this.owner = messageOwner(message)
     this.bytes = storedSize(message) + (by?.length ?? 0)
   }
 }
@@ -78,7 +83,7 @@ export const decodeDelayed = (record: Uint8Array, topics: TopicTable, shift = 0)
 const smallRecords = new RecordWriter()
 
 export const encodeDelayed = ({ by, dueAt, message }: DelayedContent): Uint8Array => {
-  const { expiresAt, packet, publisher, receivedAt, shape } = contentOf(message)
+  const { expiresAt, packet, publisher, receivedAt, shape } = contentOf(message, publisherWithOwner(message))
   const writer = packet.length <= smallPacket ? smallRecords : new RecordWriter(packet.length + 512)
   writer.length = 0
   writer.uint8(format)

@@ -8,6 +8,8 @@ import { Cause, Effect } from "effect"
 import { nobodyKnown } from "../../access/rules/Rule.ts"
 import type { DelayedSettings } from "../../config/sections/delayed.ts"
 import { shownId } from "../../config/sessionIds.ts"
+import type { Ledger } from "../../ledger/Ledger.ts"
+import { reserveOf, Tally } from "../../ledger/Tally.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Message, Recorded } from "../../mqtt/Message.ts"
@@ -18,8 +20,8 @@ import { type Places, Ranking } from "../../platform/Ranking.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { type PublishResult, refusedWith, unstorable } from "../publish.ts"
-import type { Source } from "../Source.ts"
+import { type PublishResult, refusedByQuota, refusedWith, unstorable } from "../publish.ts"
+import { Answer, type Source } from "../Source.ts"
 import { subjectText } from "../storedSubject.ts"
 import {
   decodeDelayed,
@@ -35,6 +37,7 @@ export interface DelayedMessagesParts {
   readonly journal: Journal
   readonly topics: TopicTable
   readonly counters: Counters
+  readonly ledger: Ledger
   readonly log: EventLog
 }
 
@@ -61,25 +64,25 @@ const places: Places<DelayedMessage> = {
   delete: (delayed) => delayed.place = undefined
 }
 
-const unused: Usage = { messages: 0, bytes: 0 }
 const accepted = refusedWith(ReasonCode.Success)
 
-/** A client can choose any number of client ids, so its checked user name counts if it has one. */
-const shareOf = ({ publisher, userName }: DelayedMessage): string =>
-  userName === undefined ? `client ${publisher}` : `user ${userName}`
+/** For the limits of each publisher. An unverified name must not use up the limits of the user with that name. */
+const publisherKey = ({ owner, publisher, userName }: DelayedMessage): string => {
+  if (userName === undefined) return `client ${publisher}`
+  return owner.startsWith("address ") ? `name ${userName}` : `user ${userName}`
+}
 
 /** Writes a number so that the order of the texts is that of the numbers. */
 const digits = (value: number, length: number): string => (value % 36 ** length).toString(36).padStart(length, "0")
 
 export class DelayedMessages {
   settings: DelayedSettings
-  bytes = 0
   /** Called when a message has been added. */
   onAdded = (): void => {}
   private readonly parts: DelayedMessagesParts
   private readonly byId = new Map<string, DelayedMessage>()
   private readonly order = new Ranking<DelayedMessage>(isDueBefore, places)
-  private readonly shares = new Map<string, Usage>()
+  private readonly byPublisher = { delayed_messages: new Tally<string>(), delayed_bytes: new Tally<string>() }
   private uncommitted: Array<Uncommitted> = []
   /** Makes the ids of this process differ from those of other nodes. */
   private readonly idEnding = digits(randomInt(36 ** 6), 6)
@@ -96,6 +99,10 @@ export class DelayedMessages {
 
   get size(): number {
     return this.byId.size
+  }
+
+  get bytes(): number {
+    return this.byPublisher.delayed_bytes.total
   }
 
   /** The next message that is due, without those that are taken. */
@@ -118,14 +125,14 @@ export class DelayedMessages {
   }
 
   /** The last step of `publish` for a delayed message. */
-  keep(message: Message, { mountpoint, permissions }: Source, dueAt: number): PublishResult {
+  keep(message: Message, { answer, mountpoint, permissions }: Source, dueAt: number): PublishResult {
     const { counters } = this.parts
     const subject = permissions === null ? undefined : permissions.subject ?? nobodyKnown(shownId(message.publisher))
     const by = subject && subjectText(subject, mountpoint, message)
     const id = [digits(Math.floor(message.receivedAt), 9), digits(++this.serial, 5), this.idEnding].join("")
     const delayed = new DelayedMessage(id, { dueAt, message, by })
     const limit = this.limitFor(delayed)
-    if (limit !== undefined) return this.refuse(delayed, limit)
+    if (limit !== undefined) return this.refuse(delayed, limit, answer)
     counters.messages_delayed_total++
     const recorded = this.store(delayed, encodeDelayed({ dueAt, message, by }), message.qos > 0)
     return message.qos === 0 ? accepted : { ...accepted, batch: recorded.batch, recorded }
@@ -279,26 +286,38 @@ export class DelayedMessages {
   }
 
   private count(delayed: DelayedMessage, sign: 1 | -1): void {
-    const share = shareOf(delayed)
-    const { bytes, messages } = this.shares.get(share) ?? unused
-    this.bytes += sign * delayed.bytes
-    if (messages + sign === 0) this.shares.delete(share)
-    else this.shares.set(share, { messages: messages + sign, bytes: bytes + sign * delayed.bytes })
+    const { byPublisher, parts: { ledger: { held } } } = this
+    const publisher = publisherKey(delayed)
+    held.delayed_messages.add(delayed.owner, sign)
+    held.delayed_bytes.add(delayed.owner, sign * delayed.bytes)
+    byPublisher.delayed_messages.add(publisher, sign)
+    byPublisher.delayed_bytes.add(publisher, sign * delayed.bytes)
   }
 
   /** Returns the limit that the message would exceed. */
   private limitFor(delayed: DelayedMessage): string | undefined {
-    const { parts: { journal }, settings } = this
-    const own = this.shares.get(shareOf(delayed)) ?? unused
-    if (own.messages >= settings.maxMessagesPerPublisher) return "delayed.max_messages_per_publisher"
-    if (own.bytes + delayed.bytes > settings.maxBytesPerPublisher) return "delayed.max_bytes_per_publisher"
-    if (this.size >= settings.maxMessages) return "delayed.max_messages"
-    if (this.bytes + delayed.bytes > settings.maxBytes) return "delayed.max_bytes"
+    const { byPublisher, parts: { journal, ledger }, settings } = this
+    const { bytes, owner } = delayed
+    const publisher = publisherKey(delayed)
+    // A modest publisher may have the address of a greedy one. New client ids are free, so it gets only half the reserve.
+    const admits = (resource: keyof typeof byPublisher, amount: number, limit: number): boolean =>
+      ledger.held[resource].admits(owner, amount, limit) ||
+      byPublisher[resource].admits(publisher, amount, limit, Math.floor(reserveOf(limit) / 2))
+    const quota = ledger.exceededQuota("delayed_messages", owner, 1)
+    if (quota !== undefined) return quota
+    if (byPublisher.delayed_messages.of(publisher) >= settings.maxMessagesPerPublisher) {
+      return "delayed.max_messages_per_publisher"
+    }
+    if (byPublisher.delayed_bytes.of(publisher) + bytes > settings.maxBytesPerPublisher) {
+      return "delayed.max_bytes_per_publisher"
+    }
+    if (!admits("delayed_messages", 1, settings.maxMessages)) return "delayed.max_messages"
+    if (!admits("delayed_bytes", bytes, settings.maxBytes)) return "delayed.max_bytes"
     if (journal.isOverQuota) return "the store is full"
     return journal.failing === null ? undefined : "the store takes no changes"
   }
 
-  private refuse({ publisher, topic, userName }: DelayedMessage, limit: string): PublishResult {
+  private refuse({ owner, publisher, topic, userName }: DelayedMessage, limit: string, answer: Answer): PublishResult {
     const { counters, log } = this.parts
     counters.delayed_refused_total++
     counters.messages_refused_total++
@@ -307,9 +326,11 @@ export class DelayedMessages {
       client_id: publisher,
       user_name: userName,
       topic,
-      limit
+      limit,
+      owner: owner || undefined
     })
     log.history.droppedFrom(publisher, topic, `it cannot be delayed: ${limit}`)
-    return unstorable
+    // Only `unstorable` keeps PUBACK from a client of MQTT 3.
+    return answer === Answer.ReasonCode ? refusedByQuota(limit) ?? unstorable : unstorable
   }
 }

@@ -174,9 +174,9 @@ export class DelayedPublisher extends Actor implements Timed {
     const { by, message: kept } = decodeDelayed(delayed.record, topics)
     const { mark, payload, properties, publisher, qos, retain, topicName: topic } = kept
     const { mountpoint, subject: before } = storedSubject(by ?? "", shownId(publisher))
-    const subject = { ...before, superuser: isStillSuperuser(before) }
+    const subject = { ...before, owner: delayed.owner, superuser: isStillSuperuser(before) }
     const permissions = by === undefined ? null : new Permissions(rules, subject, 0)
-    const origin = by === undefined ? publisher : originOf(subject, publisher)
+    const origin = by === undefined ? kept.origin : originOf(subject, publisher)
     // The expiry of the message begins now, as that of a will does.
     const message = Message.make({
       topic,

@@ -1,4 +1,5 @@
 // Checks the invariants of src/retain: the shape of the tree, its sums and the limits.
+import { retainedSize } from "../../../src/retain/RetainedTree.ts"
 import { rule, same, sum } from "./rule.ts"
 
 export const checkRetainedTree = (tree): void => {
@@ -16,7 +17,11 @@ export const checkRetainedTree = (tree): void => {
   same(tree.nodes, nodes.length, "the number of retained nodes")
   same(tree.size, full.length, "the number of retained messages")
   same(tree.payloadBytes, sum(full, ({ message }) => message.payloadLength), "the size of retained payloads")
-  same(tree.packetBytes, sum(full, ({ message }) => message.end - message.start), "the size of retained packets")
+  same(
+    tree.tallies.retained_bytes.total,
+    sum(full, ({ message }) => retainedSize(message)),
+    "the size of retained packets"
+  )
   same(tree.expiring, full.filter(({ expiresAt }) => expiresAt !== 0).length, "the number of expiring messages")
 }
 
