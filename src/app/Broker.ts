@@ -40,7 +40,7 @@ import { NodeHealth } from "./http/NodeHealth.ts"
 import { makeFoundation, withSettings } from "./makeFoundation.ts"
 import { makeListeners } from "./makeListeners.ts"
 import { ProgramParts } from "./ProgramParts.ts"
-import { hasHadStored } from "./settings/appliedFile.ts"
+import { hasHadStored, readDeferredHttp } from "./settings/appliedFile.ts"
 import { loadStoredSettings, type StoredAtStart } from "./settings/loadStoredSettings.ts"
 import { NodeSettings } from "./settings/NodeSettings.ts"
 import { SettingsPeers } from "./settings/SettingsPeers.ts"
@@ -206,7 +206,8 @@ export class Broker {
       const keysInFile = hasHttp ? yield* loadKeysFile(ofFile) : []
       // Health checks are answered from here on, because the recovery can take minutes.
       const health = new NodeHealth(early.clock.now)
-      const http = hasHttp ? yield* HttpListeners.open(early, health) : undefined
+      const deferred = yield* readDeferredHttp(ofFile.node.dataDir)
+      const http = hasHttp ? yield* HttpListeners.open(early, health, deferred) : undefined
 
       // 1. Store, and the settings in it
       const store = yield* openStore(early, openEngine)
@@ -216,7 +217,7 @@ export class Broker {
       const { settings } = foundation
       const rules = earlyRules ?? (yield* readAccessRules(foundation))
       if (hasStored && rules === earlyRules) rules.inForce.authorization = yield* rules.read(settings)
-      if (hasStored && http !== undefined) yield* http.apply(settings)
+      if ((hasStored || deferred.length > 0) && http !== undefined) yield* http.apply(settings)
       health.finished("store")
 
       // 2. Core

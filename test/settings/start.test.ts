@@ -50,6 +50,18 @@ describe("a start", () => {
     assert.deepStrictEqual(await concerns(node), [])
   })
 
+  it("never binds an HTTP port that the stored settings have closed", async () => {
+    const port = await freePort()
+    const toml = `[http_listeners.lab]\nport = ${port}`
+    await restart(toml)
+    await store({ "http_listeners.lab.enabled": false })
+    const free = await occupy(port)
+    await restart(toml).finally(free)
+    assert.notInclude(node.lines.join(), "http_listeners.lab")
+    await restart(toml, { "admin.stored_settings": "off" })
+    assert.include(node.broker.httpAddresses.map((one) => one.port), port)
+  })
+
   it("leaves out a listener whose port is in use, keeps the rest, and opens it when the port is free", async () => {
     const port = await freePort()
     const rule = {

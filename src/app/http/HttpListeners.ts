@@ -66,16 +66,19 @@ export class HttpListeners {
     }
   }
 
-  /** Opens the listeners of the settings. The end of the scope closes them. */
+  /** Opens the listeners of the settings, except for the `deferred` ones, which wait for `apply`. The end of the scope closes them. */
   static readonly open = Effect.fn("HttpListeners.open")(function* (
     foundation: Foundation,
-    health: HealthChecks
+    health: HealthChecks,
+    deferred: ReadonlyArray<string>
   ): Effect.fn.Return<HttpListeners, ListenerFailed, Scope.Scope> {
     const listeners = yield* Effect.acquireRelease(
       Effect.sync(() => new HttpListeners(foundation, health)),
       (listeners) => Effect.forEach([...listeners.opened.values()], closeNow, { discard: true })
     )
-    for (const one of enabledHttpListeners(foundation.settings)) yield* listeners.begin(one, foundation.settings)
+    for (const one of enabledHttpListeners(foundation.settings)) {
+      if (!deferred.includes(one.name)) yield* listeners.begin(one, foundation.settings)
+    }
     yield* Effect.forkScoped(listeners.watchCertificates)
     return listeners
   })

@@ -240,10 +240,10 @@ export class NodeSettings {
 
   private get noteApplied(): Effect.Effect<void> {
     const { engine, services: { settings } } = this.host
-    const { revision } = this.inForce
+    const { base, loaded, revision } = this.inForce
     return engine === undefined || revision === noRevision
       ? Effect.void
-      : writeApplied(settings.node.dataDir, revision.id)
+      : writeApplied(settings.node.dataDir, revision.id, base.settings, loaded.settings)
   }
 
   private logFaults(): void {

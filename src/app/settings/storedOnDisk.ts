@@ -73,6 +73,6 @@ export const storeSettings = Effect.fnUntraced(function* (
   const revision = revisionAfter(parent, { author, node: nodeNameOf(base.settings), time, settles: [], values })
   const record = { kind: revisionKind, key: revision.id, value: recordOf(revision) }
   yield* engine.commit({ ...noChanges, records: [...records, record] }, engine.highest.committedAt)
-  yield* writeApplied(base.settings.node.dataDir, revision.id)
+  yield* writeApplied(base.settings.node.dataDir, revision.id, base.settings, loaded.settings)
   return loaded
 })
