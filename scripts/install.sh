@@ -33,7 +33,10 @@ platform() {
     aarch64 | arm64) machine=arm64 ;;
   esac
   libc=
-  if [ "$system" = Linux ] && { [ -e "/lib/ld-musl-$(uname -m).so.1" ] || ldd --version 2>&1 | grep -qi musl; }; then libc=-musl; fi
+  # A system with glibc may have musl's loader too, but not the libraries that go with it.
+  if [ "$system" = Linux ] && ! getconf GNU_LIBC_VERSION >/dev/null 2>&1; then
+    if [ -e "/lib/ld-musl-$(uname -m).so.1" ] || ldd --version 2>&1 | grep -qi musl; then libc=-musl; fi
+  fi
   case $system-$machine$libc in
     Linux-x64 | Linux-arm64 | Linux-x64-musl) echo "linux-$machine$libc" ;;
     Darwin-x64 | Darwin-arm64) echo "macos-$machine" ;;

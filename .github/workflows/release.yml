@@ -141,6 +141,9 @@ jobs:
       packages: write
       id-token: write
       attestations: write
+    env:
+      # A tag such as v1.2.3-rc.1 never becomes the latest release or image.
+      PRERELEASE: ${{ contains(github.ref_name, '-') }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -160,7 +163,7 @@ jobs:
         run: |
           # install.sh verifies downloads with this file, even if gh is not logged in.
           cp "$BUNDLE" dist/release/attestation.jsonl
-          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/release/*
+          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes --prerelease="$PRERELEASE" dist/release/*
 
       - uses: docker/setup-qemu-action@96fe6ef7f33517b61c61be40b68a1882f3264fb8 # v4.2.0
       - uses: docker/setup-buildx-action@37fe631027851001ddb9b187196cc803df7f5f0e # v4.3.0
@@ -179,7 +182,9 @@ jobs:
               --build-arg "BINARY=dist/targets/${target#*:}/emqttd" --build-arg "VERSION=$version" \
               -t "$image:$version-${target%:*}" .
           done
-          docker buildx imagetools create -t "$image:$version" -t "$image:latest" "$image:$version-amd64" "$image:$version-arm64"
+          tags=(-t "$image:$version")
+          [ "$PRERELEASE" = true ] || tags+=(-t "$image:latest")
+          docker buildx imagetools create "${tags[@]}" "$image:$version-amd64" "$image:$version-arm64"
           digest=$(docker buildx imagetools inspect "$image:$version" --format '{{json .Manifest}}' | jq -er .digest)
           echo "name=$image" >>"$GITHUB_OUTPUT"
           echo "digest=$digest" >>"$GITHUB_OUTPUT"

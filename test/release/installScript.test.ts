@@ -11,7 +11,6 @@ import { skipUnless } from "../support/applicable.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
 
 const script = path.join(projectRoot, "scripts/install.sh")
-// The script picks musl's where musl's loader is; here it is enough to have an archive of each kind.
 const linux = targets.filter(({ name }) => name.startsWith("linux-"))
 
 let folder = ""
@@ -65,6 +64,18 @@ const files = () =>
     : []
 
 describe("scripts/install.sh", () => {
+  it("takes the build for musl only without glibc", () => {
+    const program = (name: string, body: string) =>
+      fs.writeFileSync(path.join(folder, "bin", name), `#!/bin/sh\n${body}\n`, { mode: 0o755 })
+    fs.mkdirSync(path.join(folder, "bin"))
+    for (const name of fs.readdirSync(from)) if (name.includes("musl")) fs.rmSync(path.join(from, name))
+    program("ldd", "echo musl libc")
+    program("getconf", "echo glibc 2.36")
+    assert.strictEqual(install("--from", from).status, 0)
+    program("getconf", "exit 1")
+    assert.include(install("--from", from).stderr, "-musl")
+  })
+
   it("installs from a folder and from a file:// URL, a newer one over an older one, and removes it again", () => {
     const first = install("--from", from)
     assert.deepStrictEqual([first.status, first.stderr], [0, ""])

@@ -139,6 +139,17 @@ describe("the workflows", () => {
     assert.match(parsed("release.yml").jobs["release-check"]?.steps.at(-1)?.run ?? "", / make release-check$/)
   })
 
+  it.each([true, false])("publish no prerelease as the latest one: PRERELEASE=%s", (isPrerelease) => {
+    const scripts = parsed("release.yml").jobs["publish"]?.steps.flatMap(({ run }) => run ?? []) ?? []
+    const stubs = ["cp", "gh", "docker", "jq"].map((name) => `${name}() { echo ${name} "$@" >&2; }`)
+    const { stderr } = spawnSync("bash", ["-c", [...stubs, ...scripts].join("\n")], {
+      encoding: "utf8",
+      env: { PRERELEASE: String(isPrerelease), GITHUB_OUTPUT: "/dev/null" }
+    })
+    assert.include(stderr, `--prerelease=${isPrerelease}`)
+    assert.strictEqual(stderr.includes(":latest"), !isPrerelease)
+  })
+
   it("run on images of macOS that are there", () => {
     assert.notMatch(names.map(textOf).join(""), /macos-(?:1[0-4]|latest)\b/)
   })
