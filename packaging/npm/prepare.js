@@ -1,19 +1,37 @@
 // The script `prepare`. It builds dist/npm when npm packs the package or installs it from git.
 import { spawnSync } from "node:child_process"
+import { existsSync, mkdirSync, realpathSync, unlinkSync } from "node:fs"
+import path from "node:path"
 import { findBun } from "./findBun.js"
 
-/** With -g, npm gives a clone no development tools, and leaves a link to it after it has deleted it. */
-const advice =
-  process.env.npm_config_global === "true"
-    ? "npm cannot build a package during an installation with -g. Run `npm pack URL`, and install the file that it makes."
-    : "Bun, which builds the package, is missing. Run `npm ci` first."
+const { _PACOTE_NO_PREPARE_, npm_command, npm_config_global_prefix = "", npm_execpath } = process.env
 
-// `npm ci` runs this script too, but it only sets up a checkout.
-if (process.env.npm_command !== "ci") {
+const run = (program, ...args) => {
+  const { error, status } = spawnSync(program, args, { stdio: "inherit" })
+  if (error !== undefined) throw error
+  if (status !== 0) process.exit(status ?? 1)
+}
+
+/**
+ * For a package from git, npm runs `npm install` in a temporary clone, and passes -g on by mistake. That installs no
+ * development tools, and puts a link to the clone where the package belongs.
+ */
+const repairGlobalInstall = () => {
+  const target = path.join(npm_config_global_prefix, process.platform === "win32" ? "" : "lib", "node_modules/emqttd")
+  if (!existsSync(target) || realpathSync(target) !== realpathSync(".")) return
+  unlinkSync(target)
+  mkdirSync(target)
+  const local = ["--global=false", "--location=project", "--prefix=."]
+  run(process.execPath, npm_execpath, "ci", ...local, "--include=dev", "--include=optional", "--ignore-scripts")
+}
+
+// In that clone, npm runs this script again when it packs. `npm ci` runs it too, but only sets up a checkout.
+if (_PACOTE_NO_PREPARE_ !== undefined && !existsSync("node_modules")) repairGlobalInstall()
+else if (npm_command !== "ci") {
   const bun = findBun()
   if (bun === undefined) {
-    console.error(`emqttd: ${advice}`)
+    console.error("emqttd: Bun, which builds the package, is missing. Run `npm ci` first.")
     process.exit(1)
   }
-  process.exit(spawnSync(bun, ["scripts/release/npm/buildNpmPackage.ts"], { stdio: "inherit" }).status ?? 1)
+  run(bun, "scripts/release/npm/buildNpmPackage.ts")
 }

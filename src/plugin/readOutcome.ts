@@ -1,6 +1,8 @@
 // Checks what a hook has returned. Plain functions.
 // Invariant: an invalid result becomes a failure with its reason, so the broker never publishes a partly changed
 // message.
+// `instanceof` would miss the values of another realm, such as the sandbox of Jest.
+import { types } from "node:util"
 import { Buffer } from "node:buffer"
 import { isSystemTopic, validateTopicName } from "../mqtt/Topic.ts"
 import { failed, type Hook, type MessageInput, type Outcome, pass } from "./calls.ts"
@@ -9,7 +11,7 @@ import type { Properties } from "./PluginApi.ts"
 type Fields = Readonly<Record<string, unknown>>
 
 export const isFields = (value: unknown): value is Fields =>
-  typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
+  typeof value === "object" && value !== null && !Array.isArray(value) && !types.isUint8Array(value)
 
 export const isPromise = (value: unknown): value is PromiseLike<unknown> =>
   typeof value === "object" && value !== null && "then" in value && typeof value.then === "function"
@@ -23,9 +25,9 @@ const hasJson = (value: object): boolean =>
 /** Returns undefined if no payload can be made of the value. */
 export const payloadOf = (value: unknown): Uint8Array | undefined => {
   if (typeof value === "string") return Buffer.from(value)
-  if (value instanceof Uint8Array) return value
+  if (types.isUint8Array(value)) return value
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
-  if (value instanceof ArrayBuffer) return new Uint8Array(value)
+  if (types.isArrayBuffer(value)) return new Uint8Array(value)
   if (typeof value !== "object" || value === null || !hasJson(value)) return undefined
   try {
     return Buffer.from(JSON.stringify(value))
@@ -118,7 +120,7 @@ const propertyChecks: { readonly [Name in keyof Properties]-?: PropertyCheck } =
   },
   correlationData: {
     expected: "a Uint8Array of at most 65,535 bytes",
-    accepts: (value) => value instanceof Uint8Array && value.length <= 65_535
+    accepts: (value) => types.isUint8Array(value) && value.length <= 65_535
   },
   contentType: { expected: "a text of at most 65,535 bytes", accepts: isText },
   userProperties: {

@@ -139,6 +139,38 @@ describe("the npm package", { timeout: 600_000, ...onlyIf(!isDeno) }, () => {
       assert.sameMembers([...namesIn(plain.path(`node_modules/emqttd/${declarations}`))], [...types, ...values])
     })
 
+    it.each(Object.entries(runtimes))("are the same for `require` and `import` on %s", (_, [command = "", ...args]) => {
+      plain.write(
+        "both.cjs",
+        `const { createBroker } = require("emqttd")
+        import("emqttd").then((module) => console.log(module.createBroker === createBroker ? "same" : "other"))`
+      )
+      assert.strictEqual(run(plain.folder, command, ...args, "both.cjs"), "same\n")
+    })
+
+    it("work in Jest with its default settings", () => {
+      const project = new Project(path.join(folder, "jest"))
+      project.write("package.json", "{}")
+      project.install("--ignore-scripts", "jest@30.5.2", `mqtt@${packageJson.devDependencies.mqtt}`, packed)
+      project.write(
+        "broker.test.js",
+        `const { createBroker } = require("emqttd")
+        const { connectAsync } = require("mqtt")
+        test("takes promises and bytes of the sandbox", async () => {
+          const broker = await createBroker({ authenticate: async ({ clientId }) => clientId === "known" })
+          await expect(connectAsync(broker.url, { clientId: "other", reconnectPeriod: 0 })).rejects.toThrow("refused")
+          await (await connectAsync(broker.url, { clientId: "known" })).endAsync()
+          jest.useFakeTimers()
+          await broker.publish("bytes", Uint8Array.of(0, 255).buffer, { qos: 1, retain: true })
+          const { payload } = await new Promise((resolve) => broker.subscribe("bytes", resolve))
+          expect([...payload]).toEqual([0, 255])
+          await expect(broker.publish("#", "")).rejects.toThrow()
+          await broker.close()
+        }, 120_000)`
+      )
+      run(project.folder, "npx", "--no-install", "jest")
+    })
+
     it("have types that need no other package", () => {
       plain.write(
         "use.ts",
@@ -188,7 +220,7 @@ describe("the npm package", { timeout: 600_000, ...onlyIf(!isDeno) }, () => {
       return tryCommand(project)
     })
 
-    it("does the same after an installation from git", () => {
+    it("does the same after an installation from git, also with -g", async () => {
       const repository = path.join(folder, "repository")
       const files = run(
         projectRoot,
@@ -208,7 +240,11 @@ describe("the npm package", { timeout: 600_000, ...onlyIf(!isDeno) }, () => {
       run(repository, "git", "-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "-qm", "test")
       const project = new Project(path.join(folder, "git"))
       project.install(`git+file://${repository}`)
-      return tryCommand(project)
+      await tryCommand(project)
+      for (const round of ["first installation", "upgrade"]) {
+        project.install("-g", "--prefix", project.path("global"), `git+file://${repository}`)
+        assert.include(run(folder, project.path("global/bin/emqttd"), "--version"), packageJson.version, round)
+      }
     })
   })
 })
