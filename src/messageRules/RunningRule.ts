@@ -159,12 +159,17 @@ export class RunningRule {
     return none
   }
 
+  private ownerOf({ columns }: Scope): string | undefined {
+    return this.settings.sink === "" ? columns.owner : undefined
+  }
+
   /** Throws RuleLimit if the result is too large. */
   private sealOne(result: ValueMap, scope: Scope, hops: number, now: number): Message {
     const { clientId, topic } = messageLabelOf(scope.columns)
     const id = textOf(scope.get("id"))
     const fields = this.rule.forTemplates(result, this.paths, scope)
-    const message = sealed({ id, clientId: labelOf(clientId), topic, hops, fields }, now, this.settings.maxAgeMillis)
+    const envelope = { id, clientId: labelOf(clientId), topic, hops, fields, owner: this.ownerOf(scope) }
+    const message = sealed(envelope, now, this.settings.maxAgeMillis)
     this.limitResults(message.payloadLength)
     return message
   }
@@ -176,7 +181,8 @@ export class RunningRule {
     const id = textOf(scope.get("id"))
     const topic = labelOf(label.topic)
     const clientId = labelOf(label.clientId)
-    const labelBytes = sql.length + topic.length + clientId.length
+    const owner = this.ownerOf(scope)
+    const labelBytes = sql.length + topic.length + clientId.length + (owner?.length ?? 0)
     const proportional = proportionalBytes(messageSize(scope.columns), results.length, labelBytes)
     let bytes = 0
     const messages: Array<Message> = []
@@ -185,7 +191,7 @@ export class RunningRule {
       // Each result needs its own id. Otherwise a sink would treat the results as duplicates.
       const own = `${id}-${messages.length + 1}`
       const fields = partOf(selected, "id") === id ? { ...selected, id: own } : selected
-      const message = sealed({ id: own, clientId, topic, hops, fields }, now, maxAgeMillis)
+      const message = sealed({ id: own, clientId, topic, hops, fields, owner }, now, maxAgeMillis)
       bytes += message.payloadLength
       this.limitResults(bytes)
       if (bytes > proportional) throw new RuleLimit("each result of FOREACH repeats a large part of the message")

@@ -1,4 +1,5 @@
 // Checks the invariants of src/retain: the shape of the tree, its sums and the limits.
+import { ownerOf } from "../../../src/ledger/Owner.ts"
 import { retainedSize } from "../../../src/retain/RetainedTree.ts"
 import { rule, same, sum } from "./rule.ts"
 
@@ -22,6 +23,9 @@ export const checkRetainedTree = (tree): void => {
     sum(full, ({ message }) => retainedSize(message)),
     "the size of retained packets"
   )
+  for (const [owner, own] of Map.groupBy(full, ({ message }) => ownerOf(message.origin))) {
+    same(tree.tallies.retained_messages.of(owner), own.length, "the retained messages of an owner")
+  }
   same(tree.expiring, full.filter(({ expiresAt }) => expiresAt !== 0).length, "the number of expiring messages")
 }
 
