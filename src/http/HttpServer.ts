@@ -10,7 +10,7 @@ import type { HttpLimits } from "./HttpLimits.ts"
 import type { HttpRequest } from "./parseRequest.ts"
 import { Places, tooManyConnections } from "./Places.ts"
 import type { RequestFault } from "./RequestFault.ts"
-import type { Holder } from "./Shares.ts"
+import type { Holder } from "./callerLimits.ts"
 
 /** The client of a request. */
 export interface HttpPeer {

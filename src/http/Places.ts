@@ -1,11 +1,12 @@
 // Divides the connections, the requests and the memory for bodies of one HTTP server among its callers. The head of a
-// request shows who its caller is. A known caller has a share of each limit (Shares.ts). All strangers have one share
+// request shows who its caller is. A known caller has a share of each limit (callerLimits.ts). All strangers have one share
 // together, and the oldest of them makes room when it is needed.
 // Invariant: a stranger never ends a request of a known caller.
+import { Tally } from "../ledger/Tally.ts"
 import { networkKey } from "../platform/addresses.ts"
+import { admitsStrangers, admitsWithin, type Holder, type Wanted } from "./callerLimits.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
 import type { RequestFault } from "./RequestFault.ts"
-import { type Holder, Shares } from "./Shares.ts"
 import { Strangers } from "./Strangers.ts"
 
 /** A connection, as far as it matters here. */
@@ -24,9 +25,16 @@ interface Visit {
   bodyBytes: number
 }
 
-const strangers: Holder = { name: "strangers", role: "none" }
+const strangers = "strangers"
 /** Their passwords take time to check. They have a share of their own, so they do not block health checks. */
-const unchecked: Holder = { name: "strangers with a password", role: "none" }
+const unchecked = "strangers with a password"
+
+/** A text is a group of strangers. Returns false, and takes nothing, if there is no room. */
+const take = (tally: Tally<string>, holder: Holder | string, wanted: Wanted): boolean => {
+  const fits = typeof holder === "string" ? admitsStrangers(tally, holder, wanted) : admitsWithin(tally, holder, wanted)
+  if (fits) tally.add(typeof holder === "string" ? holder : holder.name, wanted.amount ?? 1)
+  return fits
+}
 
 const tooMuch = (what: string, limit: string, caller?: Holder): RequestFault => ({
   status: 503,
@@ -46,10 +54,10 @@ export class Places<A extends Occupant> {
   private readonly unknown = new Strangers<A>()
   private readonly unknownWithBody = new Strangers<A>()
   /** Connections of known callers during a request or a stream. */
-  private readonly connections = new Shares()
-  private readonly requests = new Shares()
-  private readonly uncheckedByNetwork = new Shares()
-  private readonly bodies = new Shares()
+  private readonly connections = new Tally<string>()
+  private readonly requests = new Tally<string>()
+  private readonly uncheckedByNetwork = new Tally<string>()
+  private readonly bodies = new Tally<string>()
 
   constructor(limits: () => HttpLimits) {
     this.limits = limits
@@ -85,7 +93,7 @@ export class Places<A extends Occupant> {
 
   /** Called when the head of a request is there. Returns a fault if its caller has too many connections. */
   begin(connection: A, caller: Holder | undefined, address: string): RequestFault | undefined {
-    if (caller !== undefined && !this.connections.take(caller, this.limits().maxConnections)) {
+    if (caller !== undefined && !take(this.connections, caller, { limit: this.limits().maxConnections })) {
       return tooMuch("connections", "http.max_connections", caller)
     }
     this.close(connection)
@@ -106,7 +114,7 @@ export class Places<A extends Occupant> {
     if (visit === undefined || bytes === 0) return undefined
     const { caller, network } = visit
     const { maxBodyBytes, maxBodyMemoryBytes } = this.limits()
-    while (!this.bodies.take(caller ?? strangers, maxBodyMemoryBytes, bytes, maxBodyBytes)) {
+    while (!take(this.bodies, caller ?? strangers, { limit: maxBodyMemoryBytes, amount: bytes, unit: maxBodyBytes })) {
       const other = this.unknownWithBody.firstToGo(network, (one) => one !== connection && one.waitsForClient)
       if (other === undefined) return tooManyBodyBytes(caller)
       other.evict(tooManyBodyBytes())
@@ -123,18 +131,17 @@ export class Places<A extends Occupant> {
   work(connection: A, mayHavePassword: boolean): (() => void) | RequestFault {
     const { caller, network = "" } = this.visits.get(connection) ?? {}
     const { maxRequests } = this.limits()
-    const holder = caller ?? (mayHavePassword ? unchecked : strangers)
+    const name = caller?.name ?? (mayHavePassword ? unchecked : strangers)
     const refusal = () => tooMuch("requests", "http.max_requests", caller)
-    if (!this.requests.take(holder, maxRequests)) return refusal()
-    if (holder !== unchecked) return () => this.requests.giveBack(holder)
-    const ofNetwork = { name: network, role: "none" }
-    if (!this.uncheckedByNetwork.take(ofNetwork, Math.ceil(maxRequests / 2))) {
-      this.requests.giveBack(holder)
+    if (!take(this.requests, caller ?? name, { limit: maxRequests })) return refusal()
+    if (name !== unchecked) return () => this.requests.add(name, -1)
+    if (!take(this.uncheckedByNetwork, network, { limit: Math.ceil(maxRequests / 2) })) {
+      this.requests.add(name, -1)
       return refusal()
     }
     return () => {
-      this.requests.giveBack(holder)
-      this.uncheckedByNetwork.giveBack(ofNetwork)
+      this.requests.add(name, -1)
+      this.uncheckedByNetwork.add(network, -1)
     }
   }
 
@@ -144,10 +151,10 @@ export class Places<A extends Occupant> {
     if (visit === undefined) return
     const { bodyBytes, caller } = visit
     this.visits.delete(connection)
-    this.bodies.giveBack(caller ?? strangers, bodyBytes)
+    this.bodies.add(caller?.name ?? strangers, -bodyBytes)
     this.unknownWithBody.delete(connection)
     if (caller === undefined) return
-    this.connections.giveBack(caller)
+    this.connections.add(caller.name, -1)
     this.idle.add(connection)
   }
 }

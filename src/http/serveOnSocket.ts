@@ -8,7 +8,6 @@ import { HttpServer } from "./HttpServer.ts"
 
 const owner = { name: "owner", role: "administrator" }
 
-/** The owner is one caller, so it gets half of each common limit (Shares.ts): 64 requests at the same time. */
 const limits: HttpLimits = {
   isFixed: true,
   maxConnections: 128,

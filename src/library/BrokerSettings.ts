@@ -73,7 +73,7 @@ export interface BrokerSettings {
     readonly frame_ancestors?: ReadonlyArray<string> | undefined
     /** Memory for the dashboard's topic tree and rates of clients, "64KiB" to "4GiB". The broker uses it only after the tree was opened. Above it new topics are left out, and the page says so. */
     readonly topic_tree_memory?: string | number | undefined
-    /** This limit and the following ones apply to each HTTP listener. One caller may take half of the connections, requests, memory for bodies and streams that the others have left (docs/http.md). Connections at the same time, 1 to 100,000. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most an eighth of the files that the process may open (ulimit -n). */
+    /** This limit and the following ones apply to each HTTP listener. One caller may take nine tenths of the connections, requests and memory for bodies (docs/http.md). Connections at the same time, 1 to 100,000. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most an eighth of the files that the process may open (ulimit -n). */
     readonly max_connections?: number | undefined
     /** Requests that are answered at the same time, 1 to 100,000. Others get status 503. */
     readonly max_requests?: number | undefined
@@ -87,7 +87,7 @@ export interface BrokerSettings {
     readonly max_publish_list?: number | undefined
     /** Messages that one API key may publish in a second, 0 to 10,000,000; 0 = no limit. Above it a request gets 429. MQTT users have the rates of [limits]. */
     readonly max_publish_rate?: number | undefined
-    /** Event streams (GET /api/v1/messages) at the same time, 0 to 100,000. Others get status 503. The same limit applies to open dashboards. */
+    /** Event streams (GET /api/v1/messages) at the same time, 0 to 100,000. Others get status 503. The same limit applies to open dashboards. A tenth more is reserved for callers that have few. */
     readonly max_streams?: number | undefined
     /** Messages that wait for the reader of one event stream, "16KiB" to "1GiB". If there are more, new messages are dropped, and the stream says how many. */
     readonly stream_buffer?: string | number | undefined
@@ -1048,7 +1048,7 @@ export interface BrokerSettings {
     readonly bridged_messages?: number | undefined
   } | undefined
   readonly retain?: {
-    /** Retained messages of this node, 0 to 100,000,000. At this limit, a message for a new topic is rejected: MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 or 2. If the client cannot be told, the message is delivered but not retained, and counted. Existing retained messages can still be replaced and deleted. */
+    /** Retained messages of this node, 0 to 100,000,000. At this limit, a message for a new topic is rejected: MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 or 2. If the client cannot be told, the message is delivered but not retained, and counted. Existing retained messages can still be replaced and deleted. A tenth more is reserved for owners that hold little (docs/quotas.md). */
     readonly max_messages?: number | undefined
     /** Bytes of one payload, "0B" to "256MiB". Larger messages are treated as with max_messages. */
     readonly max_payload?: string | number | undefined
@@ -1063,7 +1063,7 @@ export interface BrokerSettings {
     /** The longest Will Delay Interval, "0s" to "3650d" or "never" (any). A longer one is reduced to it. */
     readonly max_delay?: string | number | undefined
   } | undefined
-  /** The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/topics.md). The messages wait on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3 client is disconnected. The limits hold for each node, or for each of its workers. */
+  /** The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/topics.md). The messages wait on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3 client is disconnected. The limits hold for each node, or for each of its workers. Publishers that hold little may exceed max_messages and max_bytes by up to 15 % together (docs/quotas.md). */
   readonly delayed?: {
     /** false: topics that begin with $delayed/ are ordinary topics. Messages that wait already are still published. */
     readonly enabled?: boolean | undefined

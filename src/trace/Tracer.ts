@@ -3,7 +3,8 @@
 // Invariants: a trace ends when its reader disconnects or its time is over. A trace takes a limited number of lines in
 // each tenth of a second, however fast its clients are.
 import { Buffer } from "node:buffer"
-import { type Holder, Shares } from "../http/Shares.ts"
+import { admitsCaller, type Holder } from "../http/callerLimits.ts"
+import { Tally } from "../ledger/Tally.ts"
 import type { ClientEvents, EventFacts, EventFollower } from "../metrics/ClientEvents.ts"
 import { describeEvent } from "../metrics/describeEvent.ts"
 import { PacketType } from "../mqtt/Packet.ts"
@@ -16,8 +17,8 @@ import type { PayloadForm } from "./PayloadForm.ts"
 import type { TraceFilter } from "./TraceFilter.ts"
 import { aboutTrace, type TraceLine, TraceQueue } from "./TraceQueue.ts"
 
-/** The traces of one caller. All callers together have twice as many. */
-export const mostTraces = 4
+/** The traces of all callers, without the reserves. */
+export const mostTraces = 8
 /** The reader gets its lines at this interval. */
 const takeMillis = 100
 /** A trace without lines sends an empty comment at this interval, so that no proxy closes the connection. */
@@ -114,7 +115,7 @@ export class Tracer implements PacketFollower, EventFollower {
   private traces: ReadonlyArray<Trace> = []
   /** This number changes with the set of traces. A client stores it if no trace follows that client. */
   private serial = 0
-  private readonly shares = new Shares()
+  private readonly byCaller = new Tally<string>()
   private readonly parts: TracerParts
 
   constructor(parts: TracerParts) {
@@ -127,9 +128,10 @@ export class Tracer implements PacketFollower, EventFollower {
 
   /** Returns an event stream, or undefined if the caller has used its share of the traces. */
   start(wishes: TraceWishes): ReadableStream<Uint8Array> | undefined {
-    if (!this.shares.take(wishes.caller, 2 * mostTraces)) return undefined
+    if (!admitsCaller(this.byCaller, wishes.caller, mostTraces)) return undefined
+    this.byCaller.add(wishes.caller.name, 1)
     const trace = new Trace(this.parts, wishes, (ended) => {
-      if (this.traces.includes(ended)) this.shares.giveBack(wishes.caller)
+      if (this.traces.includes(ended)) this.byCaller.add(wishes.caller.name, -1)
       this.use(this.traces.filter((one) => one !== ended))
     })
     this.use([...this.traces, trace])

@@ -1,6 +1,7 @@
 // No caller of an HTTP server can use up a limit that all have in common.
 import { assert, describe, it } from "@effect/vitest"
-import { Shares } from "../../src/http/Shares.ts"
+import { admitsCaller, admitsStrangers, admitsWithin, type Holder } from "../../src/http/callerLimits.ts"
+import { Tally } from "../../src/ledger/Tally.ts"
 import { Strangers } from "../../src/http/Strangers.ts"
 import { type Client, statusOf, type TestServer, withServer } from "./TestServer.ts"
 
@@ -27,22 +28,26 @@ const slowOrOk = () => {
 }
 
 describe("a share", () => {
-  const takeAll = (shares: Shares, name: string, role = "viewer") => {
-    let count = 0
-    while (shares.take({ name, role }, 100)) count++
-    return count
+  /** Five viewers and then an administrator take what they can. */
+  const taken = (admits: (tally: Tally<string>, caller: Holder) => boolean) => {
+    const tally = new Tally<string>()
+    return [..."abcdeZ"].map((name) => {
+      while (admits(tally, { name, role: name === "Z" ? "administrator" : "viewer" })) tally.add(name, 1)
+      return tally.of(name)
+    })
   }
 
-  it("is half of what the others have left, and an administrator gets a tenth when nothing is left", () => {
-    const shares = new Shares()
-    assert.deepStrictEqual([..."abcdefgh"].map((name) => takeAll(shares, name)), [50, 25, 13, 6, 3, 2, 1, 0])
-    assert.strictEqual(takeAll(shares, "boss", "administrator"), 10)
-    shares.giveBack({ name: "a", role: "viewer" }, 50)
-    assert.strictEqual(takeAll(shares, "h"), 20)
+  it.each([
+    [100, [100, 5, 3, 1, 1, 10], [90, 5, 3, 1, 1, 10]],
+    [2, [2, 1, 0, 0, 0, 2], [1, 1, 0, 0, 0, 2]],
+    [0, [0, 0, 0, 0, 0, 0], [0, 0, 0, 0, 0, 0]]
+  ])("of a limit of %i", (limit, streams, connections) => {
+    assert.deepStrictEqual(taken((tally, caller) => admitsCaller(tally, caller, limit)), streams)
+    assert.deepStrictEqual(taken((tally, caller) => admitsWithin(tally, caller, { limit })), connections)
   })
 
-  it("of a limit of 0 is nothing, also for an administrator", () =>
-    assert.isFalse(new Shares().take({ name: "boss", role: "administrator" }, 0)))
+  it("of strangers is half of what the others have left", () =>
+    assert.deepStrictEqual(taken((tally, { name }) => admitsStrangers(tally, name, { limit: 16 })), [8, 4, 2, 1, 1, 0]))
 })
 
 it("a network with many strangers displaces its own, and another network displaces the oldest", () => {
@@ -77,8 +82,9 @@ describe("the memory for bodies", () => {
 
   it("stays with a known caller, which gets only its share", () =>
     withServer(slowOrOk().handler, async (server) => {
-      const [first] = [await sent(server, halfBody("shop", 999)), await sent(server, halfBody("shop", 999))]
-      await until(() => server.server.heldBytes === 1_998)
+      const first = await sent(server, halfBody("shop", 999))
+      for (let count = 0; count < 2; count++) await sent(server, halfBody("shop", 999))
+      await until(() => server.server.heldBytes === 2_997)
       assert.include(await server.ask(halfBody("shop", 999)), "this caller has used its share")
       for (let count = 0; count < 5; count++) await sent(server, halfBody("", 999))
       await until(() => server.refused.length === 5)

@@ -168,7 +168,7 @@ describe("GET /api/v1/messages", () => {
     assert.deepStrictEqual(await status("topic=a%23"), [400, "MessageInvalid"])
     assert.strictEqual((await status(""))[0], 400)
     assert.strictEqual((await status("topic=a", broker.as.publisher))[0], 403)
-    const streams = [await open("topic=a"), await open("topic=a")]
+    const streams = await Promise.all([1, 2, 3, 4].map(() => open("topic=a")))
     assert.strictEqual((await status("topic=a", broker.as.administrator))[0], 503)
     for (const stream of streams) stream.close()
     await allClosed()

@@ -94,9 +94,9 @@ describe("known callers", () => {
   })
 
   it.each([
-    ["streams", "GET /api/v1/messages?topic=a", "ann:pencil", "", [200, 200, 503]],
-    ["dashboards", "POST /dashboard/live", viewer, `["status"]`, [200, 200, 503]],
-    ["traces", "GET /api/v1/trace?client=a", viewer, "", [200, 200, 200, 200, 409]]
+    ["streams", "GET /api/v1/messages?topic=a", "ann:pencil", "", [200, 200, 200, 200, 503]],
+    ["dashboards", "POST /dashboard/live", viewer, `["status"]`, [200, 200, 200, 200, 503]],
+    ["traces", "GET /api/v1/trace?client=a", viewer, "", [...Array<number>(8).fill(200), 409]]
   ])("have a share of the %s", async (_, request, credentials, body, expected) => {
     for (const status of expected) assert.strictEqual(await open(request, credentials, body), status)
     assert.strictEqual(await open(request, long, body), 200)

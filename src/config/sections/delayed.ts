@@ -7,7 +7,8 @@ export const delayed = section({
   explanation: `
     The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/topics.md).
     The messages wait on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3
-    client is disconnected. The limits hold for each node, or for each of its workers.`,
+    client is disconnected. The limits hold for each node, or for each of its workers. Publishers that hold little may
+    exceed max_messages and max_bytes by up to 15 % together (docs/quotas.md).`,
   fields: {
     enabled: setting("enabled", trueOrFalse, true, "uniform")`
       false: topics that begin with $delayed/ are ordinary topics. Messages that wait already are still published.`,

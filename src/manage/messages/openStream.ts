@@ -6,7 +6,8 @@ import { awaited } from "../../access/rules/AskedRules.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
-import { Shares } from "../../http/Shares.ts"
+import { admitsCaller } from "../../http/callerLimits.ts"
+import { Tally } from "../../ledger/Tally.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
@@ -27,7 +28,7 @@ const refused = (reasonCode: number, message: string): { readonly fault: Message
   fault: { reasonCode, message }
 })
 
-const sharesOf = oncePerNode(() => new Shares())
+const openStreamsOf = oncePerNode(() => new Tally<string>())
 
 /** With `retained`, the retained messages come first. */
 export const openStream = async (
@@ -36,17 +37,18 @@ export const openStream = async (
   caller: CallerFacts
 ): Promise<OpenStream | { readonly fault: MessageFault }> => {
   const { counters, log } = node.services
-  const shares = sharesOf(node)
+  const open = openStreamsOf(node)
   const { maxStreams } = node.builtIn.settings().http
-  if (!shares.take(caller, maxStreams)) {
+  if (!admitsCaller(open, caller, maxStreams)) {
     counters.event_streams_refused_total++
     const fields = { caller: caller.name, limit: "http.max_streams", maxStreams }
     log.about(caller.name, "warning", "event stream refused: too many", fields)
     const message =
-      `there are ${shares.total} streams already, and ${caller.name} has no further share (http.max_streams)`
+      `there are ${open.total} streams already, and ${caller.name} has no further share (http.max_streams)`
     return refused(ReasonCode.ServerBusy, message)
   }
-  const reader = new StreamReader(node, caller, request.filters, () => shares.giveBack(caller))
+  open.add(caller.name, 1)
+  const reader = new StreamReader(node, caller, request.filters, () => open.add(caller.name, -1))
   const fault = await reader.subscribe(request.retained).catch((defect: unknown) => {
     reader.close()
     throw defect

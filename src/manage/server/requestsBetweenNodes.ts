@@ -7,7 +7,8 @@ import { type ApiRequests, mostAnswerBytes, mostForPeer } from "../../cluster/re
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
-import { Shares } from "../../http/Shares.ts"
+import { admitsWithin } from "../../http/callerLimits.ts"
+import { Tally } from "../../ledger/Tally.ts"
 import { type ApiHandler, type CallerFacts, roles } from "../Caller.ts"
 import type { OtherNodes } from "./OtherNodes.ts"
 import { isEventStream, SentStreams, withStream } from "./streamsBetweenNodes.ts"
@@ -24,17 +25,20 @@ export const otherNodes = (
   const { apiRequests, membership } = clusteredNode
   const { self, table } = membership
   // A node answers only some requests of this one at a time. Viewers must leave room for others.
-  const ofViewers = new Map<string, Shares>()
+  const ofViewers = new Map<string, Tally<string>>()
   const ask: OtherNodes["ask"] = async (node, request) => {
     const caller = { name: request.caller, role: request.role }
-    const shares = caller.role === "viewer" ? ofViewers.get(node) ?? new Shares() : undefined
-    if (shares !== undefined) ofViewers.set(node, shares)
-    if (shares?.take(caller, mostForPeer - forAdministrators) === false) {
-      return { node, reason: `too many requests of ${caller.name} wait for it` }
+    const waiting = caller.role === "viewer" ? ofViewers.get(node) ?? new Tally<string>() : undefined
+    if (waiting !== undefined) {
+      if (!admitsWithin(waiting, caller, { limit: mostForPeer - forAdministrators })) {
+        return { node, reason: `too many requests of ${caller.name} wait for it` }
+      }
+      waiting.add(caller.name, 1)
+      ofViewers.set(node, waiting)
     }
     const answer = await apiRequests.ask(node, request, patienceMillis)
-    shares?.giveBack(caller)
-    if (shares?.total === 0) ofViewers.delete(node)
+    waiting?.add(caller.name, -1)
+    if (waiting?.total === 0) ofViewers.delete(node)
     return "reason" in answer ? { node, ...answer } : withStream(ask, node, answer)
   }
   return {
@@ -75,7 +79,7 @@ const webRequest = ({ accept, body, contentType, method, path }: ApiRequest): Re
 const callerOf = ({ caller, role }: ApiRequest): CallerFacts => ({
   name: caller,
   role: roles.find((one) => one === role) ?? "user",
-  subject: { ...nobodyKnown(caller), superuser: role === "administrator" },
+  subject: { ...nobodyKnown(caller), owner: caller, superuser: role === "administrator" },
   mountpoint: ""
 })
 

@@ -1,7 +1,8 @@
 // Opens a cursor for the range that a request names. Pages, exports and charts all begin here.
 // Invariant: each open range counts against the share of its caller, until its scope ends.
 import { Effect } from "effect"
-import { Shares } from "../../http/Shares.ts"
+import { admitsCaller } from "../../http/callerLimits.ts"
+import { Tally } from "../../ledger/Tally.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { allTopics } from "../../stream/log/TopicChoice.ts"
 import { Position } from "../../stream/reading/Position.ts"
@@ -13,7 +14,7 @@ import { orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { MessagesQuery } from "./api.ts"
 
-const sharesOf = oncePerNode(() => new Shares())
+const openRangesOf = oncePerNode(() => new Tally<string>())
 
 export const findStream = ({ services: { streams } }: ManagedNode, name: string) =>
   orNotFound(streams.find(name), `there is no stream ${name}`)
@@ -49,7 +50,8 @@ const rangeOf = Effect.fnUntraced(
 
 const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, caller: CallerFacts) {
   const { totals } = yield* findStream(node, name)
-  if (sharesOf(node).take(caller, node.currentSettings.http.maxStreams)) return
+  const open = openRangesOf(node)
+  if (admitsCaller(open, caller, node.currentSettings.http.maxStreams)) return open.add(caller.name, 1)
   totals.readersRefused++
   const fields = { stream: name, caller: caller.name, limit: "http.max_streams" }
   node.services.log.about(caller.name, "warning", "stream: request refused, too many readers", fields)
@@ -70,6 +72,9 @@ export const openRange = Effect.fnUntraced(function* (node: ManagedNode, name: s
   }
   const range = yield* rangeOf(node, name, query)
   const caller = yield* Caller
-  yield* Effect.acquireRelease(takeShare(node, name, caller), () => Effect.sync(() => sharesOf(node).giveBack(caller)))
+  yield* Effect.acquireRelease(
+    takeShare(node, name, caller),
+    () => Effect.sync(() => openRangesOf(node).add(caller.name, -1))
+  )
   return yield* openCursor(node, { subject: { stream: name, filter }, ...range, caller: caller.name })
 })

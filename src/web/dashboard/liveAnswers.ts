@@ -6,7 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises"
 import type { ApiHandler, CallerFacts } from "../../manage/Caller.ts"
 import { readJsonBody } from "../../manage/server/readJsonBody.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { Shares } from "../../http/Shares.ts"
+import { admitsCaller } from "../../http/callerLimits.ts"
+import { Tally } from "../../ledger/Tally.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { errorAnswer } from "../answers.ts"
@@ -42,13 +43,13 @@ const isQuestions = (value: unknown): value is ReadonlyArray<string> =>
   value.every((one) => typeof one === "string" && one.length <= longestQuestion)
 
 export const liveAnswers = ({ api, counters, log, settings }: LiveParts) => {
-  const open = new Shares()
+  const open = new Tally<string>()
   return async ({ request }: SiteRequest, caller: CallerFacts): Promise<Response> => {
     const questions: unknown = await readJsonBody(request)
     if (!isQuestions(questions)) {
       return errorAnswer(400, "Invalid", `Expected a list of 1 to ${mostQuestions} paths below /api/v1/.`)
     }
-    if (!open.take(caller, settings().http.maxStreams)) {
+    if (!admitsCaller(open, caller, settings().http.maxStreams)) {
       counters.event_streams_refused_total++
       log.about(caller.name, "warning", "dashboard refused: too many", {
         caller: caller.name,
@@ -58,6 +59,7 @@ export const liveAnswers = ({ api, counters, log, settings }: LiveParts) => {
         `${open.total} dashboards are open already, and ${caller.name} has no further share (http.max_streams).`
       return errorAnswer(503, "Busy", message, { "retry-after": "5" })
     }
+    open.add(caller.name, 1)
     counters.event_streams_opened_total++
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
     const writer = writable.getWriter()
@@ -65,7 +67,7 @@ export const liveAnswers = ({ api, counters, log, settings }: LiveParts) => {
     const { signal } = ending
     // The stream only ends by an error: its reader has cancelled it, or a request has failed.
     void writer.closed.catch(() => {
-      open.giveBack(caller)
+      open.add(caller.name, -1)
       ending.abort()
     })
     for (const [index, path] of questions.entries()) {
