@@ -2,7 +2,7 @@
 // connected clients keep their service.
 import type { Settings } from "../config/Settings.ts"
 import { memoryLimit } from "../platform/memoryLimit.ts"
-import type { NodeLimits } from "../session/SessionServices.ts"
+import type { NodeLimits } from "../session/SessionTallies.ts"
 
 /** Reading the resident size costs a system call, and reading the limit several files. */
 const readEveryMillis = 1_000

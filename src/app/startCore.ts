@@ -3,6 +3,7 @@
 import { Effect, type Scope } from "effect"
 import { superuserCheck } from "../access/authentication/superuserCheck.ts"
 import { type ConnectionServices, publishLimitsOf } from "../connection/ConnectionServices.ts"
+import { OwnerRates } from "../connection/publish/OwnerRates.ts"
 import type { Overload } from "../listener/Overload.ts"
 import { RuleSessions } from "../messageRules/RuleSessions.ts"
 import { Output } from "../mqtt/Output.ts"
@@ -24,6 +25,7 @@ import { ZoneDrops } from "../session/outgoing/ZoneDrops.ts"
 import { makeBridgeSession } from "../session/bridges/BridgeSession.ts"
 import { PendingEnds } from "../session/PendingEnds.ts"
 import { Sessions } from "../session/Sessions.ts"
+import { SessionTallies } from "../session/SessionTallies.ts"
 import { ClientPresence } from "../sys/clientPresence.ts"
 import { nodePrefix } from "../sys/Sys.ts"
 import type { AccessControl } from "./access/startAccess.ts"
@@ -177,6 +179,7 @@ const makeServices = (
   const delayed = new DelayedMessages({ journal: store.journal, topics, counters, ledger, log }, settings.delayed)
   const detours = new Detours({ direct, delayed, topics, clock: scheduler.clock, counters, log }, settings)
   const { publish } = detours
+  const nodeLimits = nodeLimitsOf(settings)
   return {
     ...made,
     publish,
@@ -198,7 +201,9 @@ const makeServices = (
     reads: store.reads,
     counters,
     ledger,
-    nodeLimits: nodeLimitsOf(settings),
+    nodeLimits,
+    tallies: new SessionTallies(ledger, nodeLimits),
+    ownerRates: new OwnerRates(foundation),
     memory: new QueuedMemory(queueMemory(settings), collectGarbage),
     log,
     zoneDrops: new ZoneDrops(),

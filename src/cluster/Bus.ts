@@ -116,6 +116,11 @@ export const FrameKind = {
   TakesDelayed: 0xc8,
   DelayedParcel: 0xc9,
   DelayedAnswer: 0xca,
+  /** OwnerCounts.ts and SessionLookups.ts: quotas. 0xd0 to 0xd7 */
+  OwnerCounts: 0xd0,
+  TakesLookups: 0xd1,
+  Lookup: 0xd2,
+  LookedUp: 0xd3,
   /** Ownership by the database. 0x80 to 0x87 */
   OwnerOrder: 0x80,
   OwnerRefused: 0x81,

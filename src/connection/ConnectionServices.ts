@@ -13,10 +13,12 @@ import type { ClientHooks } from "./ClientHooks.ts"
 import type { Presence } from "../session/Presence.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
 import type { SpaceBudget } from "../store/SpaceBudget.ts"
+import type { OwnerRates } from "./publish/OwnerRates.ts"
 
 export interface ConnectionServices extends SessionServices {
   readonly authentication: AuthenticationInForce
   readonly scram: Scram
+  readonly ownerRates: OwnerRates
   readonly bans: Bans
   readonly budget: SpaceBudget
   readonly arena: Arena

@@ -51,6 +51,11 @@ export class TokenBucket {
     return this.tokens >= 1 - 1e-9 ? 0 : (1 - this.tokens) / this.perSecond * 1000
   }
 
+  isFull(now: number): boolean {
+    this.fill(now)
+    return this.tokens >= this.capacity
+  }
+
   /** Returns true if the bucket was made with these numbers. */
   sets(perSecond: number, burst: number): boolean {
     return this.perSecond === perSecond && this.burst === burst

@@ -1,5 +1,6 @@
 // The log lines and counters of one connection. A line's fields are made only when the line is written, because in a
 // flood most lines are only counted. Invariant: no password and no token gets into the log.
+import { ownerOf } from "../ledger/Owner.ts"
 import type { FollowedClientFacts } from "../metrics/EventFollower.ts"
 import type { ProtocolVersion } from "../mqtt/Packet.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
@@ -61,6 +62,7 @@ const authenticated = (connection: Logged, claimed: string | undefined): void =>
       by
     }))
   }
+  if (claimed !== undefined && connection.services.ledger.hasUser(claimed)) warnIfUnverified(connection, claimed)
   connection.services.log.debug("client authenticated", () => ({
     client_id: connection.clientId,
     user_name: userName,
@@ -68,6 +70,17 @@ const authenticated = (connection: Logged, claimed: string | undefined): void =>
     by,
     superuser: superuser ? true : undefined
   }))
+}
+
+const warnIfUnverified = ({ clientId, services: { log }, subject }: Logged, claimed: string): void => {
+  const owner = ownerOf(subject)
+  if (owner.startsWith("user ")) return
+  log.about(claimed, "warning", "quotas of a user not applied: no authenticator has verified its name", {
+    client_id: clientId,
+    user_name: claimed,
+    limit: "quotas.users",
+    owner
+  })
 }
 
 const connected = (

@@ -1,12 +1,14 @@
 // What each owner makes this process hold, and its quotas. Plain state. The part that holds a resource charges it here.
 // Invariant: a quota refuses only what is new. Restored and handed-over state is always charged.
 import { Record } from "effect"
+import { isDeepStrictEqual } from "node:util"
 import type { Quota, QuotaSettings } from "../config/sections/quotas.ts"
 import { defaultSettings, type Settings } from "../config/Settings.ts"
 import { noOwner, type Owner } from "./Owner.ts"
 import { Tally } from "./Tally.ts"
 
 const makeTallies = () => ({
+  /** The first three are filled only when they are needed (session/SessionTallies.ts). */
   connections: new Tally(),
   sessions: new Tally(),
   subscriptions: new Tally(),
@@ -33,7 +35,7 @@ const inUse = ({ users, ...defaults }: QuotaSettings): Readonly<Record<Quota, bo
 
 export class Ledger {
   readonly held = makeTallies()
-  /** Says for each quota whether any owner has it. A fast path reads this before it looks an owner up. */
+  /** Says for each quota whether any owner has it. Fast paths read it first. Each change of the quotas replaces it. */
   hasQuota = inUse(defaultSettings.quotas)
   private defaults = defaultSettings.quotas
   private users = new Map<Owner, QuotaSettings["users"][number]>()
@@ -44,10 +46,16 @@ export class Ledger {
   }
 
   change({ node, quotas }: Settings): void {
+    this.workers = Math.max(1, node.workers)
+    if (isDeepStrictEqual(quotas, this.defaults)) return
     this.defaults = quotas
     this.users = new Map(quotas.users.map((user) => [`user ${user.name}`, user]))
-    this.workers = Math.max(1, node.workers)
     this.hasQuota = inUse(quotas)
+  }
+
+  /** True if `[[quotas.users]]` has a table for this name. */
+  hasUser(name: string): boolean {
+    return this.users.size > 0 && this.users.has(`user ${name}`)
   }
 
   /** The part of a quota that holds in this process. Infinity: there is none. */

@@ -3,6 +3,7 @@
 // the connection's outlet, and calls `detached`.
 import type { Permissions } from "../access/rules/Permissions.ts"
 import type { Subject } from "../access/rules/Rule.ts"
+import type { Owner } from "../ledger/Owner.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Connect, ProtocolVersion, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"
 import type { Subscription } from "../router/Subscriber.ts"
@@ -140,6 +141,7 @@ export type SessionCommand =
 
 /** A session as its connection sees it. */
 export interface SessionHandle {
+  readonly owner: Owner
   /** Only the attached connection reads and writes it. */
   readonly awaitingPubrel: AwaitingPubrel
   /** Too many acknowledgements wait in the session. The connection stops reading until the session wakes it. */

@@ -1,6 +1,7 @@
 // Records the changes of one durable session under its number in the store. Plain state of one Session. The session
 // lends it to the parts that record changes too (Outgoing, AwaitingPubrel). Invariant: nothing is recorded after the
 // end of the session.
+import { noOwner, type Owner } from "../ledger/Owner.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Route } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscription.ts"
@@ -10,11 +11,13 @@ import type { Journal } from "../store/Journal.ts"
 import { subscriptionRow } from "./subscriptions/Subscriptions.ts"
 
 /**
- * The user name in a session's row. A row from an earlier version does not record the name. That differs from a client
- * without a user name.
+ * The user name and the owner in a session's row. A row from an earlier version does not record the name. That differs
+ * from a client without a user name.
  */
-export const userNameColumn = (userName: string | null | undefined): { readonly userName?: string | null } =>
-  userName === undefined ? {} : { userName }
+export const userColumns = (
+  { owner, userName }: { readonly owner: Owner; readonly userName: string | null | undefined }
+): Pick<SessionRow, "owner" | "userName"> =>
+  userName === undefined ? {} : owner === noOwner ? { userName } : { userName, owner }
 
 export class DurableState {
   readonly journal: Journal

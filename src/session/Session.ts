@@ -1,11 +1,12 @@
 // The session of one client: its subscriptions, the messages for the client, its will and its expiry. It may outlive
 // its connection. The router delivers to it, the attached connection hands it acknowledgements and requests, and the
 // registry (Sessions.ts) opens and ends it. The sections of this file follow the life of a session, from its inbox to
-// its end. In its own turn the registry also sets up a session, and calls `returned`, `outdate` and `forget`.
+// its end. In its own turn the registry also sets up a session, and calls `charge`, `returned`, `outdate` and
+// `forget`.
 // Invariant: at most one connection is attached, and only the session's turn attaches or detaches it.
 import { Exit } from "effect"
 import { isOfClient, kindOf, type SessionKind } from "../config/sessionIds.ts"
-import { noOwner, type Owner, ownerOf } from "../ledger/Owner.ts"
+import { noOwner, type Owner, parseOwner } from "../ledger/Owner.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { Actor } from "../otp/Actor.ts"
@@ -26,7 +27,7 @@ import {
   type SessionCommand,
   type SessionHandle
 } from "./ClientConnection.ts"
-import { DurableState, userNameColumn } from "./DurableState.ts"
+import { DurableState, userColumns } from "./DurableState.ts"
 import { type HeldAnswer, HeldAnswers } from "./HeldAnswers.ts"
 import { Inbox } from "./Inbox.ts"
 import { type DepartingSession, SessionReadout } from "./move/SessionReadout.ts"
@@ -36,6 +37,7 @@ import { Outgoing } from "./outgoing/Outgoing.ts"
 import { countDrop } from "./outgoing/ZoneDrops.ts"
 import { countDropped, recordEnd } from "./reportEnd.ts"
 import type { SessionServices } from "./SessionServices.ts"
+import type { Holding } from "./SessionTallies.ts"
 import { isForBridge } from "./subscriptions/isForBridge.ts"
 import { isShared } from "./subscriptions/isShared.ts"
 import { subscribe, subscribed, type SubscribingSession, unsubscribe } from "./subscriptions/subscriptionRequests.ts"
@@ -59,6 +61,9 @@ export interface SessionRegistry {
 
 type Attach = Extract<SessionCommand, { readonly _tag: "Attach" }>
 
+/** Only sessions in the registry are charged. A connection counts as soon as the registry has accepted its CONNECT. */
+type Charged = "nothing" | "session" | "connection"
+
 const crashesAllowed = 3
 const noReplays: ReadonlyArray<Subscription> = []
 
@@ -72,6 +77,7 @@ const sentAway = ({ peer }: ClientConnection): ConnectionEvent => ({
 
 export const sameClientId = (peer: string): string => `the same client id connected from ${peer}`
 
+/** A session has 38 fields, including those of Actor. With a 39th, Bun needs 112 bytes more for each client. */
 export class Session extends Actor
   implements DepartingSession, JudgedSession, MovingSession, SessionHandle, SubscribingSession, Timed {
   /** The id of the session. For nearly all clients this is the client id (config/sessionIds.ts). */
@@ -93,6 +99,7 @@ export class Session extends Actor
   userName: string | null | undefined = undefined
   /** The owner of its last connection. */
   owner: Owner = noOwner
+  private charged: Charged = "nothing"
   /**
    * How long the session outlives its connection, in ms. 0: it ends with its connection. Infinity: it never expires.
    */
@@ -214,6 +221,39 @@ export class Session extends Actor
   /** True while CONNACK, SUBACK or UNSUBACK has not left yet. */
   get awaitsAnswer(): boolean {
     return this.answers !== null || this.awaitsConnack
+  }
+
+  // --- the ledger --------------------------------------------------------------------------------------------------
+
+  get holding(): Holding {
+    const { charged, owner } = this
+    const sessions = charged !== "nothing" && this.isOfClient ? 1 : 0
+    const subscriptions = charged === "nothing" ? 0 : this.subscriptions?.cost ?? 0
+    return { owner, connections: charged === "connection" ? sessions : 0, sessions, subscriptions }
+  }
+
+  charge(charged: Charged): void {
+    if (charged === this.charged || this.isFinished) return
+    const { tallies } = this.services
+    if (this.charged !== "nothing") tallies.add(this.holding, -1)
+    this.charged = charged
+    if (charged !== "nothing") tallies.add(this.holding, 1)
+  }
+
+  private chargeConnection(isThere: boolean): void {
+    if (this.charged !== "nothing") this.charge(isThere ? "connection" : "session")
+  }
+
+  changeOwner(owner: Owner): void {
+    if (owner === this.owner) return
+    const { charged } = this
+    this.charge("nothing")
+    this.owner = owner
+    this.charge(charged)
+  }
+
+  chargeSubscriptions(cost: number): void {
+    if (this.charged !== "nothing") this.services.tallies.addSubscriptions(this.owner, cost)
   }
 
   // --- what others leave in the inbox ------------------------------------------------------------------------------
@@ -410,6 +450,7 @@ export class Session extends Actor
       this.connection.post(sentAway(connection))
       this.loseConnection()
     }
+    this.chargeConnection(true)
     if (hasNothingToJudge(this)) noteJudged(this, connection)
     else if (!this.judgeResumed(command, takenOver)) return
     this.resuming = null
@@ -418,7 +459,6 @@ export class Session extends Actor
     this.connection = connection
     if (this.lazyMove !== null) this.lazyMove.accepts = null
     this.userName = connection.subject.userName ?? null
-    if (this.isOfClient) this.owner = ownerOf(connection.subject)
     this.connected = true
     this.expiryMillis = expiryMillis
     this.expiresAt = Infinity
@@ -499,6 +539,7 @@ export class Session extends Actor
     this.connection?.detached?.()
     this.connection = null
     this.connected = false
+    this.chargeConnection(false)
     this.lazyOutgoing?.detach()
     this.giveBack()
   }
@@ -563,12 +604,12 @@ export class Session extends Actor
 
   /** Records the session as it is now, for the next start of the node. */
   private save(): void {
-    const { clientId, connected, durable, expiresAt, expiryMillis, userName } = this
+    const { clientId, connected, durable, expiresAt, expiryMillis } = this
     if (durable === null) return
     const { zone } = this.services
     const will = this.willRow
     const cluster = this.clusterColumns
-    durable.save({ clientId, expiryMillis, expiresAt, connected, will, zone, ...userNameColumn(userName), ...cluster })
+    durable.save({ clientId, expiryMillis, expiresAt, connected, will, zone, ...userColumns(this), ...cluster })
   }
 
   /**
@@ -580,13 +621,14 @@ export class Session extends Actor
     const { row } = stored
     this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence, stored.owedBytes)
     this.userName = row.userName
+    this.changeOwner(parseOwner(row.owner))
     this.token = row.token ?? 0
     if (row.outdated === true) this.move.isOutdated = true
     this.expiryMillis = row.expiryMillis
     this.expiresAt = row.connected ? committedAt + row.expiryMillis : row.expiresAt
     this.stored = stored.owed
     if (stored.awaitingPubrel.length > 0) this.awaitingPubrel.restore(stored.awaitingPubrel)
-    for (const subscription of subscriptions) (this.subscriptions ??= new Subscriptions()).set(subscription)
+    for (const subscription of subscriptions) (this.subscriptions ??= new Subscriptions(this)).set(subscription)
     if (row.will === null) return
     this.lastWill = LastWill.restore(row.will, row, this.services)
     // The node has crashed while the client was connected: its connection ended when the last batch was committed.
@@ -797,6 +839,7 @@ export class Session extends Actor
     counters.sessions_moved_in_total++
     this.services.log.history.record(this.clientId, { event: "session_arrived" })
     this.userName = row.userName
+    this.changeOwner(parseOwner(row.owner))
     this.expiryMillis = row.expiryMillis
     this.expiresAt = row.expiresAt
     this.move.isOutdated = row.outdated === true
@@ -815,7 +858,7 @@ export class Session extends Actor
   takeSubscriptions(rows: SessionHead["subscriptions"], done: () => void): void {
     const all = rows.flatMap(storedSubscription)
     for (const subscription of all) {
-      ;(this.subscriptions ??= new Subscriptions()).set(subscription)
+      ;(this.subscriptions ??= new Subscriptions(this)).set(subscription)
       this.durable?.subscribed(subscription)
     }
     this.readStreams()
@@ -849,6 +892,7 @@ export class Session extends Actor
   }
 
   private conclude(): void {
+    this.charge("nothing")
     this.isFinished = true
     this.stop()
   }
@@ -926,6 +970,7 @@ export class Session extends Actor
     this.services.counters.sessions_crashed_total++
     if (this.isFinished) return this.stop()
     this.crashes++
+    this.chargeConnection(false)
     const reason = "its session crashed"
     if (this.crashes > crashesAllowed) return this.terminate(ReasonCode.ImplementationSpecificError, reason)
     // [MQTT-4.8.0-2] a transient error closes the connection

@@ -23,12 +23,7 @@ import type { DropCounts, ZoneDrops } from "./outgoing/ZoneDrops.ts"
 import type { SubscribingHook } from "./access/SubscribingHook.ts"
 import type { Reconciler } from "./move/Reconciler.ts"
 import type { PendingEnds } from "./PendingEnds.ts"
-
-/** The limits for all sessions together. All zones share this object, and a change of the settings updates it. */
-export interface NodeLimits {
-  sessions: number
-  subscriptions: number
-}
+import type { NodeLimits, SessionTallies } from "./SessionTallies.ts"
 
 export interface SessionServices {
   /** The zone whose limits are in `settings`; "" means the limits of the node. */
@@ -55,6 +50,7 @@ export interface SessionServices {
   readonly counters: Counters
   readonly ledger: Ledger
   readonly nodeLimits: NodeLimits
+  readonly tallies: SessionTallies
   /** Counts the bytes of all messages that wait in sessions. */
   readonly memory: QueuedMemory
   readonly log: EventLog

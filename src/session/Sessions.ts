@@ -2,14 +2,16 @@
 // new one or resumes the one that is there, and ends a session that the client does not want. Invariant: a client id
 // names at most one session that is not over [MQTT-3.1.3-2] [MQTT5-3.1.3-2].
 // Here and in the cluster, `clientId` is the id of a session, which also gives its kind (config/sessionIds.ts).
-import { isOfClient, kindOf, sessionIdOf, sessionIdOfRow, type SessionKind } from "../config/sessionIds.ts"
+import { kindOf, sessionIdOf, sessionIdOfRow, type SessionKind } from "../config/sessionIds.ts"
 import { withMadeBridges } from "../config/madeBridges.ts"
+import type { Owner } from "../ledger/Owner.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { invariant } from "../otp/invariant.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Subscriber, Subscription } from "../router/Subscriber.ts"
 import type { StoredSession } from "../store/Engine.ts"
+import { Admission, type AdmittingRegistry } from "./Admission.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import type { ClientConnection, SessionCommand } from "./ClientConnection.ts"
 import { applyFact } from "./move/applyFact.ts"
@@ -21,7 +23,7 @@ import { decodeTaken, takenKind } from "./move/TakenDeliveries.ts"
 import { type TransferringRegistry, Transfers } from "./move/Transfers.ts"
 import { type ConnectingRegistry, WaitingConnects } from "./move/WaitingConnects.ts"
 import type { OpenRequest } from "./OpenRequest.ts"
-import { mayTakeOver, refuseOtherUser, userOf } from "./sameUser.ts"
+import { userOf } from "./sameUser.ts"
 import { sameClientId, Session, type SessionRegistry } from "./Session.ts"
 import { type SessionServices, zonedServices } from "./SessionServices.ts"
 import { userDigest } from "./userDigest.ts"
@@ -66,7 +68,7 @@ const mailboxCapacity = 1_048_576
 const unclaimed: GrantedToken = { token: 0 }
 
 export class Sessions extends MailboxActor<SessionsMessage>
-  implements ConnectingRegistry, SessionRegistry, TransferringRegistry {
+  implements AdmittingRegistry, ConnectingRegistry, SessionRegistry, TransferringRegistry {
   readonly bridges: BridgeRegister
   readonly services: SessionServices
   private readonly supervisor: Supervisor
@@ -82,6 +84,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
   private readonly zones = new Map<string, SessionServices>()
   /** Null: there are no other nodes. Set before the broker listens. */
   remote: RemoteSessions | null = null
+  readonly admission: Admission = new Admission(this)
   readonly claiming: WaitingConnects = new WaitingConnects(this)
   readonly transfers: Transfers = new Transfers(this)
 
@@ -91,6 +94,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
     this.services = services
     this.supervisor = supervisor
     this.bridges = new BridgeRegister(services.journal)
+    services.tallies.sessions = () => this.all()
   }
 
   /** The number of sessions of all kinds. */
@@ -124,6 +128,13 @@ export class Sessions extends MailboxActor<SessionsMessage>
 
   get(clientId: string): Session | undefined {
     return this.byClientId.get(clientId)
+  }
+
+  /** Also finds a session that is on its way to another node. */
+  current(clientId: string): Session | undefined {
+    const session = this.byClientId.get(clientId)
+    if (session?.isFinished === false) return session
+    return this.transfers.of(clientId).find(({ isFinished, isOutdated }) => !isFinished && !isOutdated)
   }
 
   /** Takes a client id from outside. It never finds the session of a bridge or a rule. */
@@ -211,7 +222,8 @@ export class Sessions extends MailboxActor<SessionsMessage>
       clientId,
       connection: attach.connection,
       connect: attach.connect,
-      expiryMillis: attach.expiryMillis
+      expiryMillis: attach.expiryMillis,
+      isAdmitted: true
     })
   }
 
@@ -253,8 +265,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
     switch (message._tag) {
       case "Open":
         this.opening = message.connection
-        if (this.needsClaim(message.clientId)) this.claiming.add(message)
-        else this.open(message)
+        this.onOpen(message)
         this.opening = null
         return
       case "Claimed":
@@ -304,33 +315,13 @@ export class Sessions extends MailboxActor<SessionsMessage>
 
   // --- a client connects -------------------------------------------------------------------------------------------
 
-  refused({ clientId, expiryMillis, connection }: OpenRequest): boolean {
-    const { counters, journal, log, nodeLimits } = this.services
-    const present = this.byClientId.get(clientId)
-    // A flood of new client ids must not use up the reserve of a full disk.
-    const lacksRoom = journal.isReserveLow && present === undefined && isOfClient(clientId)
-    if ((journal.failing !== null || lacksRoom) && expiryMillis > 0) {
-      counters.sessions_refused_total++
-      connection.post({
-        _tag: "Refused",
-        reasonCode: ReasonCode.QuotaExceeded,
-        reason: "the store takes no changes: no session can be kept"
-      })
-      return true
-    }
-    if (present !== undefined && !present.isFinished && !mayTakeOver(connection, present.userName)) {
-      refuseOtherUser(connection)
-      return true
-    }
-    if (present !== undefined || !isOfClient(clientId) || this.clientCount < nodeLimits.sessions) return false
-    counters.sessions_refused_total++
-    log.warning("connection refused: too many sessions", { client_id: clientId, limit: "session.max_sessions" })
-    connection.post({ _tag: "Refused", reasonCode: ReasonCode.QuotaExceeded, reason: "too many sessions" })
-    return true
+  private onOpen(request: OpenRequest): void {
+    if (this.needsClaim(request.clientId)) return this.claiming.add(request)
+    const added = this.admission.admit(request)
+    if (added !== undefined) this.open(request, added.owner, unclaimed)
   }
 
-  open(request: OpenRequest, granted = unclaimed): void {
-    if (this.refused(request)) return
+  open(request: OpenRequest, owner: Owner, granted: GrantedToken): void {
     const { clientId, connect, expiryMillis, connection } = request
     const { cluster: { reconciler }, counters } = this.services
     if (granted.isFinal !== true) applyFact(this.byClientId.get(clientId))
@@ -366,6 +357,8 @@ export class Sessions extends MailboxActor<SessionsMessage>
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-5]
       counters.sessions_resumed_total++
     }
+    session.changeOwner(owner)
+    session.charge("connection")
     if (this.remote !== null) session.token = tokenOfConnection(reconciler, this.remote, session, granted)
     if (reconciler?.isUnsettled === true && session.isOfClient) {
       reconciler.connected(clientId, session.token, connect.cleanStart)
@@ -395,11 +388,10 @@ export class Sessions extends MailboxActor<SessionsMessage>
    * Returns true if the session belongs to this user or to nobody. If a client waits here for the session, the session
    * counts as that client's.
    */
-  private isUsers(clientId: string, mark: string): boolean {
-    const session = this.byClientId.get(clientId)
+  isUsers(clientId: string, mark: string): boolean {
+    const session = this.current(clientId)
     const waiting = this.claiming.connectionOf(clientId)
-    const there = session !== undefined && !session.isFinished
-    const userName = there ? session.userName : waiting === undefined ? undefined : userOf(waiting)
+    const userName = session !== undefined ? session.userName : waiting === undefined ? undefined : userOf(waiting)
     return userName === undefined || userDigest(userName) === mark
   }
 
@@ -462,10 +454,12 @@ export class Sessions extends MailboxActor<SessionsMessage>
 
   enter(session: Session): void {
     this.byClientId.set(session.clientId, session)
+    session.charge(session.connected ? "connection" : "session")
     if (!session.isOfClient) this.ownIds.add(session.clientId)
   }
 
   remove(clientId: string): void {
+    this.byClientId.get(clientId)?.charge("nothing")
     this.byClientId.delete(clientId)
     this.ownIds.delete(clientId)
   }

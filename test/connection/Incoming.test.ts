@@ -4,6 +4,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings, type LimitsSettings, type Settings } from "../../src/config/Settings.ts"
 import { Incoming } from "../../src/connection/publish/Incoming.ts"
 import { ClientEvents } from "../../src/metrics/ClientEvents.ts"
+import { Ledger } from "../../src/ledger/Ledger.ts"
 import { FrameReader } from "../../src/mqtt/FrameReader.ts"
 import { Output } from "../../src/mqtt/Output.ts"
 import type { ProtocolVersion } from "../../src/mqtt/Packet.ts"
@@ -64,6 +65,7 @@ const setUp = ({ durable = false, limits, mountpoint = "", remote, settings, ver
     ...{ publish, counters, journal, topics },
     settings: { ...defaultSettings, ...settings },
     publishLimits: { maximumTopicAlias: 0, maximumTopicLevels: 10 },
+    ledger: new Ledger(),
     scheduler: { now: 1_000 },
     wheel: { schedule: () => ({ active: true }), cancel: () => {} },
     log: {

@@ -6,6 +6,7 @@ import { DatabaseOwnership } from "../../cluster/sessions/database/DatabaseOwner
 import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.ts"
 import type { Ownership } from "../../cluster/sessions/Ownership.ts"
 import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
+import type { SessionLookups } from "../../cluster/sessions/SessionLookups.ts"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
@@ -16,6 +17,7 @@ import type { ClusteredNode } from "./ClusteredNode.ts"
 interface OwnershipNeeds {
   readonly clusteredNode: ClusteredNode
   readonly core: Core
+  readonly lookups: SessionLookups
   readonly reconciler: ClusterReconciler
   readonly owners: OwnerTable | undefined
   readonly expectsPeers: () => boolean
@@ -74,6 +76,7 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
   new DatabaseOwnership(takeover, {
     ...sharedOptions(needs),
     table,
+    lookups: needs.lookups,
     databaseMillis: needs.core.services.settings.store.refuseAfterMillis,
     isAmongOthers: () => needs.clusteredNode.membership.seesMajority && needs.clusteredNode.standIns === 0,
     onFailure: (failure) => {

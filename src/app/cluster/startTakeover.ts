@@ -9,6 +9,7 @@ import type { Core } from "../startCore.ts"
 import { prepareOwnership } from "./prepareOwnership.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { prepareStopping } from "./prepareLeaving.ts"
+import { shareQuotas } from "./shareQuotas.ts"
 import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 
 /** Called once the store has been read. */
@@ -45,7 +46,8 @@ export const startTakeover = Effect.fnUntraced(function* (
   membership.listen(reconciler.awaited)
   membership.isRemembered = (name) => routes.others().has(name) || reconciler.awaited.has(name)
   const owners = lease?.tenure.owners
-  const ownership = yield* prepareOwnership({ clusteredNode, core, reconciler, owners, expectsPeers })
+  const lookups = shareQuotas(clusteredNode, core)
+  const ownership = yield* prepareOwnership({ clusteredNode, core, lookups, reconciler, owners, expectsPeers })
   const takeover: Takeover = new Takeover(
     {
       // The session's subscriptions and waiting messages must reach the other node before anything else is sent.

@@ -9,6 +9,7 @@ import { controlCharacter, hasControl, haveControl } from "../../mqtt/controlCha
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { hasMoreBytes, hasMoreLevels } from "../../mqtt/Topic.ts"
 import { mountedConnect, mountpointFor } from "../../session/mountpoint.ts"
+import { acceptance, fittingConnack } from "../answers.ts"
 import type { Refusal } from "../Refusal.ts"
 import { expiryOfInterval } from "../sessionExpiry.ts"
 import { checkOwnBridge } from "./checkOwnBridge.ts"
@@ -40,7 +41,8 @@ export const connectChecks: ReadonlyArray<Check> = [
   checkWillDestination,
   mountWill,
   limitSessionExpiry,
-  limitKeepAlive
+  limitKeepAlive,
+  checkConnackSize
 ]
 
 /** Runs the checks that are left. Returns undefined when all have passed: then the client may have its session. */
@@ -245,6 +247,18 @@ function limitKeepAlive(attempt: ConnectAttempt): CheckResult {
   attempt.keepAliveSeconds = most > 0 && (asked === 0 || asked > most) ? most : asked
   return undefined
 }
+
+/** A client that cannot take its CONNACK [MQTT5-3.1.2-24] must not take over a session first. */
+function checkConnackSize(attempt: ConnectAttempt): CheckResult {
+  const { connect: { maximumPacketSize }, connection: { services: { settings } } } = attempt
+  if (maximumPacketSize >= roomForAnyConnack) return undefined
+  return fittingConnack(acceptance(settings, attempt, false), maximumPacketSize) === undefined
+    ? refuse(ReasonCode.PacketTooLarge, "CONNACK is larger than the client's Maximum Packet Size")
+    : undefined
+}
+
+/** In bytes. Only `connection.response_information` can be long. */
+const roomForAnyConnack = 128 * 1024
 
 function refuse(reasonCode: number, reason: string): Refusal {
   return { reasonCode, reason }

@@ -25,6 +25,7 @@ import type { Translation } from "../../session/Translation.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { AnswerGate, type AnswerType, type WaitingAnswer } from "./AnswerGate.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
+import { rateQuota } from "./OwnerRates.ts"
 import { PublishRate, type RateOwner, sameRates } from "./PublishRate.ts"
 import type { FrameSource } from "../takeFrames.ts"
 import { type PublishHandler, type Received, WaitingPublishes } from "./WaitingPublishes.ts"
@@ -200,7 +201,8 @@ export class Incoming implements PublishHandler, RateOwner {
     if (message.retain && !services.settings.connection.retainAvailable) {
       throw new ProtocolError(ReasonCode.RetainNotSupported, "MQTT5-3.2.2-14", "connection.retain_available is false")
     }
-    const tooFast = this.rate !== null && this.isTooFast(this.rate, message, reader.end - reader.start)
+    const tooFast = (this.rate !== null && this.isTooFast(this.rate, message, reader.end - reader.start)) ||
+      (services.ledger.hasQuota.message_rate && this.isAboveQuota(qos))
     this.count(qos)
     this.arrivedAt = this.times.arrivedAt === 0 ? 0 : this.times.take(services.scheduler)
     return tooFast
@@ -320,6 +322,16 @@ export class Incoming implements PublishHandler, RateOwner {
       "limits.when_exceeded",
       "publishes faster than its limit in [limits]"
     )
+  }
+
+  /** Returns true if the message is refused. Throws if an acknowledgement of MQTT 3 would hide that. */
+  private isAboveQuota(qos: number): boolean {
+    const { ownerRates, scheduler } = this.services
+    // A repeated QoS 2 message was counted before.
+    if (qos === 2 && this.session.awaitingPubrel.has(this.decoder.packetIdentifier)) return false
+    if (ownerRates.take(this.session.owner, this.origin.clientId, 1, scheduler.now) === 0) return false
+    if (this.version === 5 || qos === 0) return true
+    throw new ProtocolError(ReasonCode.QuotaExceeded, rateQuota, `publishes faster than ${rateQuota} allows`)
   }
 
   private publish(message: Message, judgement: Judgement | undefined): PublishResult {

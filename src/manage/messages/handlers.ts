@@ -59,7 +59,7 @@ export const publishRequest = async (node: ManagedNode, request: Request, caller
   const answer = await publishMessages(node, read, caller)
   if ("fault" in answer) {
     const { fault, index } = answer
-    return refused(statusOf(fault.reasonCode), {
+    return refused(fault.retryAfterSeconds === undefined ? statusOf(fault.reasonCode) : 429, {
       ...fault,
       message: isList ? `messages[${index}]: ${fault.message}` : fault.message
     })

@@ -5,6 +5,8 @@ import type { Permissions } from "../../access/rules/Permissions.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { type ConnectionServices, publishLimitsOf } from "../../connection/ConnectionServices.ts"
+import { rateQuota } from "../../connection/publish/OwnerRates.ts"
+import { ownerOf } from "../../ledger/Owner.ts"
 import { FrameReader } from "../../mqtt/FrameReader.ts"
 import { Message } from "../../mqtt/Message.ts"
 import type { Identity } from "../../mqtt/Origin.ts"
@@ -21,7 +23,7 @@ import { renamedMessage } from "../../publish/renamedMessage.ts"
 import type { CallerFacts } from "../Caller.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import { CallerPermissions } from "./CallerPermissions.ts"
-import { CallerRates } from "./CallerRates.ts"
+import { CallerRates, type Excess } from "./CallerRates.ts"
 import type { RequestedMessage } from "./readMessages.ts"
 
 /** The reason why a message was not published. `message` is written for people. */
@@ -140,14 +142,21 @@ class Publishing implements Task {
       if (this.parts.services.scheduler.spend(stepsPerMessage)) return false
     }
     const bytes = messages.reduce((sum, { end, start }) => sum + end - start, 0)
-    const excess = this.parts.rates.excessOf(this.caller, this.settings, messages.length, bytes, this.now)
+    const excess = this.parts.rates.excessOf(this.caller, this.settings, messages.length, bytes, this.now) ??
+      this.quotaExcess()
     if (excess === undefined) return true
     const fault = {
-      reasonCode: ReasonCode.MessageRateTooHigh,
+      reasonCode: excess.setting === rateQuota ? ReasonCode.QuotaExceeded : ReasonCode.MessageRateTooHigh,
       message: `${this.caller.name} publishes faster than ${excess.setting} allows`,
       retryAfterSeconds: Math.ceil(excess.waitMillis / 1_000)
     }
     return this.end({ fault, index: 0 })
+  }
+
+  private quotaExcess(): Excess | undefined {
+    const { messages, now, origin, parts: { services } } = this
+    const waitMillis = services.ownerRates.take(ownerOf(origin), origin.clientId, messages.length, now)
+    return waitMillis === 0 ? undefined : { setting: rateQuota, waitMillis }
   }
 
   /** Returns false if the next turn has to go on. */

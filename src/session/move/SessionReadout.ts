@@ -2,13 +2,14 @@
 // session still takes messages. A durable session is read from the store, others from memory. Made by the Session in
 // its turn. Invariants: no page repeats a delivery of an earlier one. Until `finish` the session is complete and can
 // still stay on this node.
+import type { Owner } from "../../ledger/Owner.ts"
 import { Message } from "../../mqtt/Message.ts"
 import type { Route } from "../../router/Route.ts"
 import { DeliveryState, hasMore, type StoredDelivery } from "../../store/Engine.ts"
 import { contentOf } from "../../store/storedMessage.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import type { SessionCommand } from "../ClientConnection.ts"
-import { type DurableState, userNameColumn } from "../DurableState.ts"
+import { type DurableState, userColumns } from "../DurableState.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
 import type { Readout, SessionHead } from "./RemoteSessions.ts"
@@ -27,6 +28,7 @@ const longQueue = 10_000
 export interface DepartingSession extends Subscriber {
   readonly clientId: string
   readonly userName: string | null | undefined
+  readonly owner: Owner
   readonly expiresAt: number
   readonly expiryMillis: number
   readonly subscriptions: Subscriptions | null
@@ -198,6 +200,7 @@ const headOf = (
     expiryMillis,
     move,
     openReceipts,
+    owner,
     services,
     subscriptions,
     userName,
@@ -211,7 +214,7 @@ const headOf = (
     connected: false,
     will: willRow,
     zone: services.zone,
-    ...userNameColumn(userName),
+    ...userColumns({ owner, userName }),
     ...clusterColumns
   },
   subscriptions: Array.from(subscriptions?.values() ?? [], subscriptionRow),

@@ -111,6 +111,7 @@ export class Transfers {
     const present = this.living(session.clientId)
     if (present === undefined) return this.registry.enter(session)
     if (!present.isOutdated || session.isOutdated) return this.mergeAtHome(session)
+    this.registry.remove(session.clientId)
     this.registry.enter(session)
     this.mergeAtHome(present)
   }
@@ -149,6 +150,7 @@ export class Transfers {
   restoredTwice(earlier: Session, later: Session): void {
     if (earlier.isOutdated || (earlier.kind === "bridge" && earlier.token > 0)) return this.add(earlier)
     if (later.isOutdated) {
+      this.registry.remove(later.clientId)
       this.registry.enter(earlier)
       return this.add(later)
     }

@@ -1,9 +1,11 @@
 // The subscriptions of one session by topic filter, as the client wrote it. Most sessions have a handful. They are kept
 // in a short array, which takes a fifth of a Map's memory. Invariant: a topic filter is in here at most once.
+import type { Owner } from "../../ledger/Owner.ts"
 import { parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import type { SubscriptionRow } from "../../store/Engine.ts"
 import { readPlace, writePlace } from "../streams/streamPlaces.ts"
+import { subscriptionCost } from "./subscriptionCost.ts"
 
 /** Up to this number, subscriptions are searched one by one. */
 const few = 8
@@ -11,10 +13,24 @@ const few = 8
 const none: ReadonlyArray<Subscription> = []
 const noStreams: ReadonlyMap<string, Subscription> = new Map()
 
+/** The session. */
+export interface SubscriptionHolder {
+  readonly owner: Owner
+  /** A negative cost releases. */
+  chargeSubscriptions(cost: number): void
+}
+
 export class Subscriptions {
+  readonly holder: SubscriptionHolder
+  /** The sum of `subscriptionCost`. */
+  cost = 0
   private list = none
   private map: Map<string, Subscription> | null = null
   private streams: Map<string, Subscription> | null = null
+
+  constructor(holder: SubscriptionHolder) {
+    this.holder = holder
+  }
 
   get size(): number {
     return this.map === null ? this.list.length : this.map.size
@@ -29,6 +45,8 @@ export class Subscriptions {
   /** Replaces the subscription with the same topic filter. */
   set(subscription: Subscription): void {
     const { topicFilter } = subscription
+    const before = this.get(topicFilter)
+    if (before === undefined) this.charge(subscriptionCost(topicFilter))
     if (subscription.stream === undefined) this.streams?.delete(topicFilter)
     else (this.streams ??= new Map()).set(topicFilter, subscription)
     if (this.map !== null) {
@@ -36,7 +54,6 @@ export class Subscriptions {
       return
     }
     const { list } = this
-    const before = this.get(topicFilter)
     if (before !== undefined) this.list = list.with(list.indexOf(before), subscription)
     else if (list.length < few) this.list = list.length === 0 ? [subscription] : [...list, subscription]
     else {
@@ -48,12 +65,17 @@ export class Subscriptions {
 
   /** Returns false if there was none. */
   delete(topicFilter: string): boolean {
+    if (this.get(topicFilter) === undefined) return false
+    this.charge(-subscriptionCost(topicFilter))
     this.streams?.delete(topicFilter)
     if (this.map !== null) return this.map.delete(topicFilter)
-    const left = this.list.filter((one) => one.topicFilter !== topicFilter)
-    const found = left.length < this.list.length
-    this.list = left
-    return found
+    this.list = this.list.filter((one) => one.topicFilter !== topicFilter)
+    return true
+  }
+
+  private charge(cost: number): void {
+    this.cost += cost
+    this.holder.chargeSubscriptions(cost)
   }
 
   values(): Iterable<Subscription> {

@@ -1,12 +1,14 @@
 // Decides on each filter of a SUBSCRIBE: it gets a Subscription or a reason code. Plain functions. The session keeps
 // the result and tells the router.
 import type { Settings } from "../../config/Settings.ts"
+import type { Owner } from "../../ledger/Owner.ts"
 import type { StreamRequest, Subscribe, SubscriptionRequest } from "../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { hasMoreBytes, hasMoreLevels, hasWildcard, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { mostStreamSubscriptions, placeFor } from "../streams/streamPlaces.ts"
+import { subscriptionCost } from "./subscriptionCost.ts"
 import { automaticAs, type Subscriptions } from "./Subscriptions.ts"
 
 /**
@@ -63,12 +65,11 @@ const settingBehind = ({ connection }: Settings, topicFilter: string, reasonCode
 
 /** Returns the limit that forbids a further subscription. `granted` are those of the same packet. */
 const limitReached = (
-  { nodeLimits, router, settings, streams }: SessionServices,
+  { settings, streams }: SessionServices,
   subscriptions: Subscriptions,
   granted: ReadonlyArray<Subscription>,
   stream: StreamRequest | undefined
 ): string | undefined => {
-  if (router.subscriptionCount + granted.length >= nodeLimits.subscriptions) return "router.max_subscriptions"
   if (subscriptions.size >= settings.session.maxSubscriptions) return "session.max_subscriptions"
   if (stream === undefined) return undefined
   if (subscriptions.ofStreams.size >= mostStreamSubscriptions) return `${mostStreamSubscriptions} streams of a session`
@@ -94,6 +95,7 @@ export const grantSubscriptions = (
   subscriptions: Subscriptions,
   packet: Subscribe
 ): Judged => {
+  const { owner } = subscriptions.holder
   const reasonCodes: Array<number> = []
   const granted: Array<Subscription> = []
   const before: Array<Subscription | undefined> = []
@@ -109,9 +111,10 @@ export const grantSubscriptions = (
     const { topicFilter } = request.stream ?? plain
     const previous = subscriptions.get(topicFilter)
     const existed = previous !== undefined
-    const limit = existed ? undefined : limitReached(services, subscriptions, granted, request.stream)
+    const limit = existed ? undefined : services.tallies.subscriptionLimit(owner, subscriptionCost(topicFilter)) ??
+      limitReached(services, subscriptions, granted, request.stream)
     if (limit !== undefined) {
-      reasonCodes.push(refuseAtLimit(services, clientId, topicFilter, limit))
+      reasonCodes.push(refuseAtLimit(services, { clientId, owner }, topicFilter, limit))
       continue
     }
     const wanted = request.stream === undefined
@@ -158,9 +161,14 @@ const refuse = (
   return reasonCode
 }
 
-const refuseAtLimit = ({ counters, log }: SessionServices, clientId: string, topic: string, limit: string): number => {
+const refuseAtLimit = (
+  { counters, log }: SessionServices,
+  { clientId, owner }: { readonly clientId: string; readonly owner: Owner },
+  topic: string,
+  limit: string
+): number => {
   counters.quota_exceeded_total++
-  log.warning("subscription refused: too many", { client_id: clientId, topic_filter: topic, limit })
+  log.warning("subscription refused: too many", { client_id: clientId, topic_filter: topic, limit, owner })
   log.history.record(clientId, { event: "subscription_denied", topic, by: limit, reason: "too many subscriptions" })
   return ReasonCode.QuotaExceeded
 }

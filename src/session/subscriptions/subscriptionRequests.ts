@@ -22,10 +22,10 @@ import type { SessionServices } from "../SessionServices.ts"
 import { withStreamRequests } from "../streams/streamRequests.ts"
 import { grantSubscriptions, routerIsFull, takeBack } from "./grantSubscriptions.ts"
 import { isShared } from "./isShared.ts"
-import { Subscriptions } from "./Subscriptions.ts"
+import { type SubscriptionHolder, Subscriptions } from "./Subscriptions.ts"
 
 /** The session, as its requests for subscriptions see it. */
-export interface SubscribingSession extends Subscriber {
+export interface SubscribingSession extends Subscriber, SubscriptionHolder {
   readonly services: SessionServices
   readonly client: ClientConnection | null
   /** The client whose rights were checked for the subscriptions. */
@@ -49,7 +49,7 @@ export const subscribe = (session: SubscribingSession, connection: Requester, pa
   const isByClient = !(connection instanceof AdministratorRequest)
   // Another client may have taken over the session, and it may have fewer rights than this one.
   if (isByClient && connection !== client && checkedFor !== null && !isSameClient(checkedFor, connection)) return
-  const subscriptions = session.subscriptions ??= new Subscriptions()
+  const subscriptions = session.subscriptions ??= new Subscriptions(session)
   if (isByClient && packet.filtered) {
     session.outgoing.judge = new ReadJudge(connection, awaitedPermissions(connection), () => subscriptions, true)
   }

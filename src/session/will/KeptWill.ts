@@ -3,9 +3,10 @@
 // session that has lost its client. The client does not wait for the store. A CONNECT adds one row to the next batch,
 // which follows within 100 ms.
 // Invariant: the row is deleted with the session.
+import type { Owner } from "../../ledger/Owner.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { LastWill } from "./LastWill.ts"
-import { userNameColumn } from "../DurableState.ts"
+import { userColumns } from "../DurableState.ts"
 import type { SessionServices } from "../SessionServices.ts"
 
 export class KeptWill {
@@ -23,8 +24,9 @@ export class KeptWill {
   /** Returns null if there is no will or no store. */
   static of(
     { journal, zone }: Pick<SessionServices, "journal" | "zone">,
-    { clientId, token, userName }: {
+    { clientId, owner, token, userName }: {
       readonly clientId: string
+      readonly owner: Owner
       readonly token: number
       readonly userName: string | null | undefined
     },
@@ -34,7 +36,15 @@ export class KeptWill {
     if (will === null) return null
     const kept = new KeptWill(journal)
     const ends = { expiresAt: Infinity, expiryMillis: 0, connected: true }
-    journal.sessionLazily({ session: kept.session, clientId, will, zone, token, ...ends, ...userNameColumn(userName) })
+    journal.sessionLazily({
+      session: kept.session,
+      clientId,
+      will,
+      zone,
+      token,
+      ...ends,
+      ...userColumns({ owner, userName })
+    })
     return kept
   }
 

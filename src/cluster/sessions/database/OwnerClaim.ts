@@ -1,7 +1,8 @@
 // One claim of a client id in the table of owners, from top to bottom: get a token, fetch the session from its owner,
 // store it, take the row. Plain code in the cluster's turns. Owned by DatabaseOwnership.
 // Invariants: a claim is granted only if the row names this node and has the claim's token. The former owner may delete
-// its copy only after the row names this node.
+// its copy only after the row names this node. A CONNECT that only one user may make takes no token before its user is
+// checked, because a token supersedes all other claims.
 import { kindOf } from "../../../config/sessionIds.ts"
 import { isTooLateToSearch } from "../../../session/move/outdatedConnect.ts"
 import type { Reconciler } from "../../../session/move/Reconciler.ts"
@@ -10,6 +11,7 @@ import type { OwnerRow } from "../../../store/shared/OwnerTable.ts"
 import { type Bus, FrameKind } from "../../Bus.ts"
 import type { OnArrival } from "../Arrivals.ts"
 import { Wanted, writeNames } from "../orderFrames.ts"
+import type { SessionLookups } from "../SessionLookups.ts"
 import type { MoveName } from "../step.ts"
 import type { Takeover } from "../Takeover.ts"
 import type { OwnerBatches } from "./OwnerBatches.ts"
@@ -25,6 +27,7 @@ export interface ClaimParts {
   readonly takeover: Pick<Takeover, "arrivals" | "departures">
   readonly reconciler: Reconciler
   readonly batches: OwnerBatches
+  readonly lookups: Pick<SessionLookups, "ask" | "isUnsupportedBy">
   readonly checks: Pick<OwnerChecks, "held" | "judge">
   /** The client may still have a connection on another node, so the nodes have to keep facts. */
   readonly trouble: () => void
@@ -40,6 +43,8 @@ export type ClaimCause =
 type Phase =
   /** An earlier claim of the client id is still open. */
   | "queued"
+  /** The row is read, and its node says whether the session belongs to this user. */
+  | "checking"
   /** The database has not answered yet. */
   | "asking"
   /** The owner has no link to this node, or this node is still sending the session to a former claimant. */
@@ -90,10 +95,42 @@ export class OwnerClaim {
 
   /** An offer takes no new token, so it does not supersede a client that waits on another node. */
   start(): void {
-    if (this.cause._tag === "Connect") return this.ask("Claim")
+    if (this.cause._tag === "Connect") {
+      const { mark } = this.cause.request
+      // The registry has checked the user of a session on this node.
+      return mark === null || this.parts.checks.held.has(this.clientId) ? this.ask("Claim") : this.checkUser(mark)
+    }
     if (kindOf(this.clientId) !== "rule") return this.ask("Read")
     this.owner = this.cause.from
     this.fetch()
+  }
+
+  /** The node `without` has just said that it has no such session. */
+  private checkUser(mark: string, without?: string): void {
+    const { clientId, parts: { batches, bus, lookups, now, reconciler } } = this
+    this.phase = "checking"
+    batches.add({ _tag: "Read", clientId }, (row) => {
+      if (this.connect === undefined || isTooLateToSearch(reconciler, this.connect.request)) {
+        return this.finish({ _tag: "Superseded" })
+      }
+      const node = row?.node ?? bus.self.name
+      if (node === bus.self.name || node === without || lookups.isUnsupportedBy(node)) return this.ask("Claim")
+      if (this.owner === "") this.waitsSince = now()
+      this.owner = node
+      lookups.ask(node, { clientId, mark }, (result) => {
+        if (this.phase === "done") return
+        if (result === undefined) this.wait()
+        // The session may have moved on since the row was read.
+        else if (!result.exists) this.checkUser(mark, node)
+        else if (result.isOfOtherUser) this.finish({ _tag: "Refused" })
+        else this.ask("Claim")
+      })
+    }, () => this.phase === "done")
+  }
+
+  private readAgain(): void {
+    if (this.token === 0) this.start()
+    else this.ask("Read")
   }
 
   private ask(_tag: "Claim" | "Read"): void {
@@ -240,7 +277,7 @@ export class OwnerClaim {
   }
 
   linkUp(peer: string): void {
-    if (this.phase === "waiting" && peer === this.owner) this.ask("Read")
+    if (this.phase === "waiting" && peer === this.owner) this.readAgain()
   }
 
   tick(now: number): void {
@@ -255,7 +292,7 @@ export class OwnerClaim {
     const isLate = now - this.waitsSince >= this.patienceMillis && phase !== "fetching" && phase !== "storing"
     if (connect?.request.isAbandoned() === true) this.answer({ _tag: "Superseded" })
     else if (isLate) this.answer(this.unavailable)
-    else if (phase === "waiting" && now >= this.nextStepAt) this.ask("Read")
+    else if (phase === "waiting" && now >= this.nextStepAt) this.readAgain()
   }
 
   private get awaitsDatabase(): boolean {

@@ -1,0 +1,66 @@
+// Lets the quotas for connections and sessions count over the whole cluster.
+import { Predicate } from "effect"
+import { OwnerCounts } from "../../cluster/sessions/OwnerCounts.ts"
+import { SessionLookups } from "../../cluster/sessions/SessionLookups.ts"
+import { slowdownOf } from "../../config/crowding.ts"
+import { shownId } from "../../config/sessionIds.ts"
+import type { Owner } from "../../ledger/Owner.ts"
+import { readJson } from "../../platform/json/readJson.ts"
+import type { Found, OwnPart } from "../../session/OpenRequest.ts"
+import type { Core } from "../startCore.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
+
+const lookupMillis = 2_000
+
+/** Call this before the first link is up. */
+export const shareQuotas = (node: ClusteredNode, { services, sessions }: Core): SessionLookups => {
+  const { cluster, links: bus } = node
+  const { ledger, scheduler, settings, tallies } = services
+  const limitMillis = lookupMillis * slowdownOf(settings)
+  const counts = new OwnerCounts({ bus, ledger, tallies, post: (task) => cluster.post(task) })
+  const lookups = new SessionLookups({ bus, sessions, limitMillis, now: () => scheduler.now })
+  cluster.add(counts, lookups)
+
+  const ask = (peer: string, clientId: string, owner: Owner): Promise<OwnPart | undefined> =>
+    lookups.isUnsupportedBy(peer) ? askEarlierRelease(node, peer, clientId) : new Promise((resolve) => {
+      if (!cluster.post(() => lookups.ask(peer, { clientId, owner }, resolve))) resolve(nothing)
+    })
+  const find = async (clientId: string, owner: Owner): Promise<Found> => {
+    const peers = [...bus.peers.keys()]
+    const parts = await Promise.all(peers.map((peer) => ask(peer, clientId, owner)))
+    return {
+      connections: parts.some((part) => part?.connections),
+      sessions: parts.some((part) => part?.sessions),
+      silent: peers.filter((_, index) => parts[index] === undefined)
+    }
+  }
+  tallies.onChange = (owner) => counts.changed(owner)
+  sessions.admission.remote = {
+    countOf: counts.countOf.bind(counts),
+    find: (clientId, owner, done) => void find(clientId, owner).then(done)
+  }
+  return lookups
+}
+
+const nothing: OwnPart = { connections: false, sessions: false }
+
+/** Such a node knows no owners, but its management API knows its sessions. */
+const askEarlierRelease = async (
+  { apiRequests, links }: ClusteredNode,
+  peer: string,
+  clientId: string
+): Promise<OwnPart> => {
+  const response = await apiRequests.ask(peer, {
+    method: "GET",
+    path: `/api/v1/sessions/${encodeURIComponent(shownId(clientId).toWellFormed())}`,
+    contentType: "",
+    accept: "",
+    body: new Uint8Array(0),
+    caller: links.self.name,
+    role: "viewer"
+  }, lookupMillis)
+  if ("reason" in response || response.status !== 200) return nothing
+  const details = readJson(Buffer.from(response.body).toString())
+  if (!Predicate.hasProperty(details, "connected")) return nothing
+  return { connections: details.connected === true, sessions: true }
+}

@@ -1,0 +1,120 @@
+// Decides whether a CONNECT gets a session: by the store, the user of the session, the quotas and the node's limit. A part
+// of the registry, in its turns.
+// Invariant: limits and quotas are checked before the claim, because a claim ends or moves the session on another node.
+import { isOfClient } from "../config/sessionIds.ts"
+import { noOwner, type Owner, ownerOf } from "../ledger/Owner.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import type { Found, OpenRequest, OwnPart } from "./OpenRequest.ts"
+import { isByUser, mayTakeOver, refuseOtherUser } from "./sameUser.ts"
+import type { Session } from "./Session.ts"
+import type { SessionServices } from "./SessionServices.ts"
+import type { Holding } from "./SessionTallies.ts"
+
+export type ClusterResource = "connections" | "sessions"
+
+/** What owners hold on the other nodes. The cluster implements it. */
+export interface RemoteHoldings {
+  /** By the latest reports of the peers, without those in `except`. */
+  countOf(resource: ClusterResource, owner: Owner, except?: ReadonlyArray<string>): number
+  /** Asks all peers about this client id. */
+  find(clientId: string, owner: Owner, done: (found: Found) => void): void
+}
+
+/** The registry, as the admission sees it. */
+export interface AdmittingRegistry {
+  readonly services: SessionServices
+  readonly claiming: { ownerOf(clientId: string): Owner | undefined }
+  get(clientId: string): Session | undefined
+  current(clientId: string): Session | undefined
+  request(request: OpenRequest): boolean
+}
+
+export class Admission {
+  /** Null: there are no other nodes. */
+  remote: RemoteHoldings | null = null
+  private readonly registry: AdmittingRegistry
+
+  constructor(registry: AdmittingRegistry) {
+    this.registry = registry
+  }
+
+  /**
+   * Returns what the CONNECT adds to this node. Undefined: it is refused, or it comes to the registry again when the
+   * peers have responded.
+   */
+  admit(request: OpenRequest): Holding | undefined {
+    const { clientId, connection } = request
+    if (this.refusesSession(request)) return undefined
+    if (!isOfClient(clientId)) return { owner: noOwner, connections: 0, sessions: 0, subscriptions: 0 }
+    const owner = ownerOf(connection.subject)
+    const session = this.registry.get(clientId)
+    const present = session?.isFinished === false ? session.holding : undefined
+    if (request.isAdmitted !== true && this.stopsAtLimit(request, owner, present)) return undefined
+    const isOwn = present?.owner === owner
+    return { owner, connections: isOwn ? 1 - present.connections : 1, sessions: isOwn ? 0 : 1, subscriptions: 0 }
+  }
+
+  /** Returns true if it has refused the CONNECT. These reasons hold even after a claim. */
+  refusesSession(request: OpenRequest): boolean {
+    const { clientId, connection, expiryMillis } = request
+    if (this.registry.services.journal.failing !== null && expiryMillis > 0) return refuse(request, storeIsClosed)
+    if (!isByUser(connection) || mayTakeOver(connection, this.registry.current(clientId)?.userName)) return false
+    refuseOtherUser(connection)
+    return true
+  }
+
+  /** A session of an earlier release has no owner, and counts as that of its next client. */
+  ownPartOf(clientId: string, owner: Owner): OwnPart {
+    if (this.registry.claiming.ownerOf(clientId) === owner) return { connections: true, sessions: true }
+    const session = this.registry.current(clientId)
+    const isOwn = session !== undefined && (session.owner === owner || session.owner === noOwner)
+    return { connections: isOwn && session.holding.connections > 0, sessions: isOwn }
+  }
+
+  private stopsAtLimit(request: OpenRequest, owner: Owner, present: Holding | undefined): boolean {
+    const { claiming, services: { journal, ledger: { hasQuota }, log, tallies } } = this.registry
+    const { clientId, expiryMillis } = request
+    const isNew = present === undefined
+    tallies.relax()
+    // A flood of new client ids must not use up the reserve of a full disk.
+    if (isNew && journal.isReserveLow && expiryMillis > 0) return refuse(request, storeIsClosed)
+    const isFull = isNew && !tallies.admitsSession(owner) && claiming.ownerOf(clientId) === undefined
+    const limit = isFull ? "session.max_sessions" : present && tallies.takeoverLimit(owner, present)
+    if (limit !== undefined) {
+      log.warning("connection refused: too many sessions", { client_id: clientId, limit, owner })
+      return refuse(request, "too many sessions")
+    }
+    return (hasQuota.connections || hasQuota.sessions) && this.stopsAtQuota(request, owner)
+  }
+
+  private stopsAtQuota(request: OpenRequest, owner: Owner): boolean {
+    const { registry, registry: { services: { counters, log, tallies } }, remote } = this
+    const { clientId, connection, found } = request
+    const own = this.ownPartOf(clientId, owner)
+    const exceeded = (resource: ClusterResource) =>
+      own[resource] || found?.[resource] === true
+        ? undefined
+        : tallies.exceededQuota(resource, owner, 1 + (remote?.countOf(resource, owner, found?.silent) ?? 0))
+    const limit = exceeded("connections") ?? exceeded("sessions")
+    if (limit === undefined) return false
+    const refuseAtQuota = () => {
+      counters.quota_exceeded_total++
+      log.about(owner, "warning", "connection refused: quota exceeded", { client_id: clientId, limit, owner })
+      return refuse(request, `quota exceeded (${limit})`)
+    }
+    if (remote === null || found !== undefined) return refuseAtQuota()
+    remote.find(clientId, owner, (result) => {
+      // A client that has given up may have a later connection by now.
+      if (connection.hasClosed === true || !registry.request({ ...request, found: result })) refuseAtQuota()
+    })
+    return true
+  }
+}
+
+const storeIsClosed = "the store takes no changes: no session can be kept"
+
+const refuse = ({ connection }: OpenRequest, reason: string): true => {
+  connection.services.counters.sessions_refused_total++
+  connection.post({ _tag: "Refused", reasonCode: ReasonCode.QuotaExceeded, reason })
+  return true
+}

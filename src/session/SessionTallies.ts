@@ -1,0 +1,139 @@
+// Charges connections, sessions and subscriptions to the ledger, and applies the node's limits to them. Plain state.
+// An entry for each owner would cost every idle client memory and time. So without a quota, only the total is counted
+// until it reaches the node's limit.
+// Invariant: the tally of such a resource is empty, or it has all holdings.
+import type { Ledger } from "../ledger/Ledger.ts"
+import { noOwner, type Owner } from "../ledger/Owner.ts"
+import type { Tally } from "../ledger/Tally.ts"
+
+/** The limits for all sessions together. All zones share this object, and a change of the settings updates it. */
+export interface NodeLimits {
+  sessions: number
+  subscriptions: number
+}
+
+export const sessionResources = ["connections", "sessions", "subscriptions"] as const
+export type SessionResource = (typeof sessionResources)[number]
+
+export interface Holding extends Readonly<Record<SessionResource, number>> {
+  readonly owner: Owner
+}
+
+interface Count {
+  total: number
+  /** Null while only the total is counted. */
+  tally: Tally | null
+}
+
+export class SessionTallies {
+  /** The registry sets this. */
+  sessions: () => Iterable<{ readonly holding: Holding }> = () => []
+  /** Gets each owner whose connections or sessions change, while they are counted for each owner. */
+  onChange: ((owner: Owner) => void) | null = null
+  private readonly ledger: Ledger
+  private readonly limits: NodeLimits
+  private readonly counts: Record<SessionResource, Count> = {
+    connections: { total: 0, tally: null },
+    sessions: { total: 0, tally: null },
+    subscriptions: { total: 0, tally: null }
+  }
+  private readonly reserved = new Set<Holding>()
+
+  constructor(ledger: Ledger, limits: NodeLimits) {
+    this.ledger = ledger
+    this.limits = limits
+  }
+
+  /** A session calls this with -1 before its holding changes, and with 1 afterwards. */
+  add(holding: Holding, sign: 1 | -1): void {
+    const { connections, sessions, subscriptions } = this.counts
+    const { owner } = holding
+    addTo(connections, owner, sign * holding.connections)
+    addTo(sessions, owner, sign * holding.sessions)
+    addTo(subscriptions, owner, sign * holding.subscriptions)
+    if (connections.tally !== null || sessions.tally !== null) this.onChange?.(owner)
+  }
+
+  addSubscriptions(owner: Owner, cost: number): void {
+    addTo(this.counts.subscriptions, owner, cost)
+  }
+
+  /** Charges what no session holds: a CONNECT that waits for other nodes, or the filters of a reader over HTTP. */
+  reserve(holding: Holding): void {
+    this.reserved.add(holding)
+    this.add(holding, 1)
+  }
+
+  release(holding: Holding): void {
+    if (this.reserved.delete(holding)) this.add(holding, -1)
+  }
+
+  *holdings(): Iterable<Holding> {
+    yield* this.reserved
+    for (const { holding } of this.sessions()) yield holding
+  }
+
+  /** The first call reads all sessions. */
+  tallyOf(resource: SessionResource): Tally {
+    const count = this.counts[resource]
+    if (count.tally !== null) return count.tally
+    const tally = this.ledger.held[resource]
+    for (const holding of this.holdings()) tally.add(holding.owner, holding[resource])
+    return count.tally = tally
+  }
+
+  /** Returns the name of the quota that `amount` more would exceed. */
+  exceededQuota(resource: SessionResource, owner: Owner, amount: number): string | undefined {
+    if (this.ledger.hasQuota[resource]) this.tallyOf(resource)
+    return this.ledger.exceededQuota(resource, owner, amount)
+  }
+
+  admitsSession(owner: Owner): boolean {
+    const limit = this.limits.sessions
+    return this.counts.sessions.total < limit || this.tallyOf("sessions").admits(owner, 1, limit)
+  }
+
+  /** Without this check, an owner at a limit could use the reserve again and again through a second owner. */
+  takeoverLimit(owner: Owner, taken: Holding): string | undefined {
+    if (taken.owner === owner || taken.owner === noOwner) return undefined
+    const exceeds = (resource: keyof NodeLimits) => {
+      const limit = this.limits[resource]
+      const held = this.counts[resource].total > limit ? this.tallyOf(resource).of(owner) : 0
+      return held > 0 && taken[resource] > 0 && held + taken[resource] > limit
+    }
+    return exceeds("sessions")
+      ? "session.max_sessions"
+      : exceeds("subscriptions")
+      ? "router.max_subscriptions"
+      : undefined
+  }
+
+  /** Returns the setting that forbids further subscriptions of this cost. */
+  subscriptionLimit(owner: Owner, cost: number): string | undefined {
+    const limit = this.limits.subscriptions
+    const fits = this.counts.subscriptions.total + cost <= limit ||
+      this.tallyOf("subscriptions").admits(owner, cost, limit)
+    return fits ? this.exceededQuota("subscriptions", owner, cost) : "router.max_subscriptions"
+  }
+
+  /** Empties the tallies that have no quota, and are far from their limits. */
+  relax(): void {
+    const { counts: { connections, sessions, subscriptions }, ledger: { hasQuota }, limits } = this
+    if (!hasQuota.connections) dropTally(connections, Infinity)
+    if (!hasQuota.sessions) dropTally(sessions, limits.sessions)
+    if (!hasQuota.subscriptions) dropTally(subscriptions, limits.subscriptions)
+  }
+}
+
+const addTo = (count: Count, owner: Owner, amount: number): void => {
+  count.total += amount
+  count.tally?.add(owner, amount)
+}
+
+/** A client must not be able to switch a tally on and off at little cost. So the total has to fall to a tenth. */
+const dropTally = (count: Count, limit: number): void => {
+  const { tally, total } = count
+  if (tally === null || total > limit / 10) return
+  tally.clear()
+  count.tally = null
+}

@@ -1,0 +1,14 @@
+// Weighs a subscription for `router.max_subscriptions` and `quotas.subscriptions`. The unit is about 1 KiB of memory.
+
+/** A character takes up to two bytes, and the session and the router may each have a copy of it. */
+const charactersPerUnit = 256
+/** The router notes the position of each "+". Other levels cost only their characters. */
+const charactersPerPlus = 4
+
+export const subscriptionCost = (topicFilter: string): number => {
+  let characters = topicFilter.length
+  for (let at = topicFilter.indexOf("+"); at >= 0; at = topicFilter.indexOf("+", at + 1)) {
+    characters += charactersPerPlus
+  }
+  return Math.ceil(characters / charactersPerUnit)
+}
