@@ -5,6 +5,7 @@ import { Record, Result, Schema, SchemaIssue } from "effect"
 import { bridgeFaults } from "./bridgeFaults.ts"
 import { withBridgePresets } from "./bridgePresets.ts"
 import { clusterFaults, fitPacketSize } from "./clusterFaults.ts"
+import { databaseErrors } from "./database/databasesIn.ts"
 import { namesListeners, withListenerDefaults } from "./listenerDefaults.ts"
 import { httpFaults } from "./httpFaults.ts"
 import { type FaultAcross, listenerFaults } from "./listenerFaults.ts"
@@ -100,6 +101,14 @@ const missingKeys = (tree: Tree): ReadonlyArray<FaultAcross> =>
     )
   )
 
+/** Leaves out stored URLs (databasesIn.ts), and sinks whose type is missing. */
+const urlErrors = (settings: Settings, tree: Tree, storedKeys: ReadonlyArray<string>): ReadonlyArray<FaultAcross> =>
+  databaseErrors(settings).flatMap(({ key, message }) => {
+    const path = key.split(".")
+    const lacksType = path[0] === "sinks" && valueAt(tree, path.with(2, "type")) === undefined
+    return lacksType || storedKeys.includes(key) ? [] : [{ paths: [path], message }]
+  })
+
 /** Faults that depend on several settings. */
 const faultsAcross = (settings: Settings): ReadonlyArray<FaultAcross> => {
   const found = [
@@ -132,7 +141,7 @@ const faultsAcross = (settings: Settings): ReadonlyArray<FaultAcross> => {
  */
 export const decodeSettings = (
   sources: ReadonlyArray<SettingsSource>,
-  { isPart = false } = {}
+  { isPart = false, storedKeys = [] }: { readonly isPart?: boolean; readonly storedKeys?: ReadonlyArray<string> } = {}
 ): Result.Result<Settings, ReadonlyArray<SettingFault>> => {
   const lastFirst = sources.toReversed()
   const originOf = (path: Path): string | undefined => {
@@ -170,7 +179,10 @@ export const decodeSettings = (
       tree = completed(withoutPaths(tree, found.map(({ path }) => path)))
       continue
     }
-    for (const { message, paths } of isPart ? [] : [...missingKeys(tree), ...faultsAcross(decoded.success)]) {
+    const across = isPart
+      ? []
+      : [...missingKeys(tree), ...faultsAcross(decoded.success), ...urlErrors(decoded.success, tree, storedKeys)]
+    for (const { message, paths } of across) {
       if (paths.some((path) => faulty.has(path.join("."))) || isMisspelt(paths[0] ?? [], faulty)) continue
       const blamed = paths.find((path) => originOf(path) !== undefined) ?? paths[0] ?? []
       faults.push({ origin: originOf(blamed), path: (paths[0] ?? []).join("."), message })

@@ -3,7 +3,7 @@
 // for each key separately.
 import { Data, Effect, FileSystem, Result } from "effect"
 import { isWindows } from "../platform/windows/isWindows.ts"
-import { bridgeWarnings } from "./bridgeWarnings.ts"
+import { settingsWarnings } from "./settingsWarnings.ts"
 import { decodeSettings, formatFault } from "./decodeSettings.ts"
 import { doubtfulVariables } from "./doubtfulVariables.ts"
 import { type Environment, environmentFile, environmentSource, processEnvironment } from "./environment.ts"
@@ -97,7 +97,7 @@ export const loadSettings = Effect.fn("loadSettings")(
       file: file?.name,
       hasContent: parsed !== undefined && Object.keys(parsed.success.tree).length > 0,
       originOf: (path) => sources.findLast(({ originOf }) => originOf(path) !== undefined)?.originOf(path),
-      warnings: [...doubtfulVariables(environment), ...bridgeWarnings(decoded.success)]
+      warnings: [...doubtfulVariables(environment), ...settingsWarnings(decoded.success)]
     }
     return loaded
   }

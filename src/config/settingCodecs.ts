@@ -275,7 +275,9 @@ const passwordFault = (input: unknown): string | undefined =>
 export const addressWithoutPassword = (example: string, accepts = (_url: URL) => true): ValueCodec<string> => {
   const expected = `an address without a password, as in "${example}"`
   const isValid = (value: string) => {
-    const url = URL.parse(value)
+    // PostgreSQL also allows several hosts, and a user without a host.
+    const url = URL.parse(value) ??
+      URL.parse(value.replace(/^(postgres(?:ql)?:\/\/(?:[^/?#]*@)?)(?:[^/?#@,]*,[^/?#@]*|:\d+)?(?=[/?]|$)/, "$1host"))
     return value === "" || (url?.password === "" && accepts(url))
   }
   return codec(expected, addressText(expected, isValid), passwordFault)

@@ -1,10 +1,4 @@
-// Reads and changes the schema and the hosts in `store.url`. The store itself reports an invalid address.
-
-/** Splits "postgres://user@one:5432,two:5432/database" into an address for each host. `URL` cannot parse such a list. */
-export const urlsOfHosts = (url: string): ReadonlyArray<string> => {
-  const [, start, hosts, rest] = /^([^/]*\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/s.exec(url) ?? []
-  return hosts === undefined ? [url] : hosts.split(",").map((host) => `${start}${host}${rest}`)
-}
+// Reads and changes the schema in `store.url`. database/databaseOf.ts reads the rest, and reports an invalid URL.
 
 export const schemaOf = (url: string): string => splitQuery(url).query.get("schema") ?? "emqttd"
 

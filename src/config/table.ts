@@ -11,8 +11,10 @@ import { describeValue, type SettingCodec, type ValueCodec } from "./settingCode
  * - "required": the operator has to write the setting. Its default is only an example.
  * - "fileOnly": only the file, the environment or a flag can set it. It cannot be stored.
  * - "trust": like the address, it decides which server gets the secrets of its table. A switch is safe if it is true.
+ *   A PEM file needs no such mark.
+ * - "local": this secret or PEM file has no part in the connections to the address of its table.
  */
-export type Mark = "live" | "restart" | "uniform" | "required" | "fileOnly" | "trust"
+export type Mark = "live" | "restart" | "uniform" | "required" | "fileOnly" | "trust" | "local"
 
 export interface Setting<A = unknown> {
   /** The key in the file. */

@@ -5,7 +5,7 @@ import { Result } from "effect"
 import { randomUUID } from "node:crypto"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { bridgeWarnings } from "../config/bridgeWarnings.ts"
+import { settingsWarnings } from "../config/settingsWarnings.ts"
 import { decodeSettings, formatFault, type SettingFault } from "../config/decodeSettings.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import { sections, type Settings } from "../config/Settings.ts"
@@ -47,7 +47,7 @@ export const readOptions = (options: BrokerOptions): ReadOptions => {
     file: undefined,
     hasContent: true,
     originOf: source.originOf,
-    warnings: bridgeWarnings(decoded.success)
+    warnings: settingsWarnings(decoded.success)
   }
   return { loaded, functions, isTemporary, wantsLog: "log" in given }
 }

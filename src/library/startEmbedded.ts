@@ -14,7 +14,6 @@ import { enabledHttpListeners } from "../config/httpListeners.ts"
 import { isClustered } from "../config/sections/cluster.ts"
 import type { Settings } from "../config/Settings.ts"
 import { errorMessage } from "../platform/errors.ts"
-import { keepDefaultAuthorities } from "../platform/systemAuthorities.ts"
 import { messageLimitsOf } from "../publish/messageLimits.ts"
 import { brokerClosed, brokerError } from "./brokerError.ts"
 import { Calls } from "./Calls.ts"
@@ -33,7 +32,6 @@ import { subscribeOwn } from "./subscribeOwn.ts"
 
 export const startEmbedded = async (given: BrokerOptions): Promise<Broker> => {
   const options = readOptions(given)
-  keepDefaultAuthorities()
   const { authenticate, authorize, onError, onMessage } = options.functions
   const calls = new Calls(onError, options.loaded.settings.authentication.timeoutMillis)
   const log = new EmbeddedLog(options, calls)

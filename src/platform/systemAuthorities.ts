@@ -6,7 +6,6 @@ import { extraAuthoritiesFile } from "../config/processFacts.ts"
 import { pemBlocks } from "./pem.ts"
 
 let known: ReadonlyArray<string> | undefined
-let isDefaultSettled = false
 
 /** Node.js before 22.15 cannot ask the system. Like the runtime, this ignores a file that does not exist. */
 const authoritiesOf = (source: "system" | "bundled" | "extra"): ReadonlyArray<string> => {
@@ -26,16 +25,4 @@ export const systemAuthorities = (): Array<string> => {
     known = [...new Set([...system.length > 0 ? system : authoritiesOf("bundled"), ...authoritiesOf("extra")])]
   }
   return [...known]
-}
-
-/** If `sslmode` in its address asks for TLS, the client of PostgreSQL uses the default authorities of the process. */
-export const trustSystemForSslMode = (url: string): void => {
-  if (isDefaultSettled || URL.parse(url)?.searchParams.has("sslmode") !== true) return
-  tls.setDefaultCACertificates(systemAuthorities())
-  isDefaultSettled = true
-}
-
-/** For a broker within another program, whose own connections use the default authorities too. */
-export const keepDefaultAuthorities = (): void => {
-  isDefaultSettled = true
 }

@@ -71,7 +71,9 @@ describe("a reload", () => {
       if (example === undefined) continue
       assert.isTrue(isLive, name)
       assert.deepStrictEqual(
-        Object.values(fields).flatMap(({ marks }) => marks).filter((mark) => mark !== "required" && mark !== "trust"),
+        Object.values(fields).flatMap(({ marks }) => marks).filter((mark) =>
+          !["required", "trust", "local"].includes(mark)
+        ),
         [],
         name
       )

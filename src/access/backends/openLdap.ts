@@ -7,7 +7,7 @@ import * as net from "node:net"
 import { connect as connectTls, type ConnectionOptions } from "node:tls"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { DatabaseConnection } from "./ConnectionPool.ts"
-import { type ReachSettings, reasonOf, socketLimits, tlsOptions } from "./transport.ts"
+import { connectFailure, type ReachSettings, readDatabase, reasonOf, socketOptions } from "./transport.ts"
 
 export interface LdapEntry {
   readonly dn: string
@@ -42,18 +42,9 @@ export const openLdap = (
 ): Effect.Effect<LdapConnection, BackendFailure, Scope.Scope> =>
   Effect.gen(function* () {
     const { timeoutMillis } = settings
-    const { hostname, protocol, host, port } = new URL(settings.url)
-    const socketPath = protocol === "ldapi:" ? decodeURIComponent(host) : undefined
-    const secure = protocol === "ldaps:"
-    const server = {
-      host: hostname.replace(/^\[(.*)\]$/, "$1") || "localhost",
-      port: Number(port || (secure ? 636 : 389))
-    }
-    const destination = socketPath === undefined ? server : { path: socketPath }
-    const limited = yield* socketLimits(name, settings, destination)
-    const tls = secure || settings.tls
-      ? yield* tlsOptions(name, settings, socketPath === undefined ? server.host : undefined)
-      : undefined
+    const database = yield* readDatabase("ldap", name, settings)
+    const { limited, server, tls } = yield* socketOptions(name, database)
+    const secure = new URL(settings.url).protocol === "ldaps:"
     // The library copies the whole answer for each chunk, so a long answer would block the event loop. The connection
     // is closed if an answer gets too long.
     let answered = 0
@@ -71,11 +62,12 @@ export const openLdap = (
     const client = yield* Effect.acquireRelease(
       Effect.sync(() =>
         new Client({
-          url: socketPath === undefined ? settings.url : "ldap://localhost",
+          // The library takes only the scheme from this, because it gets its sockets below.
+          url: secure ? "ldaps://localhost" : "ldap://localhost",
           connectTimeout: timeoutMillis,
           timeout: timeoutMillis,
           ...(secure && tls !== undefined ? { tlsOptions: { ...tls } } : {}),
-          createConnection: () => bounded(net.connect({ ...destination, ...limited })),
+          createConnection: () => bounded(net.connect({ ...server, ...limited })),
           createSecureConnection: ((upgrade: number | ConnectionOptions) => {
             if (typeof upgrade !== "object") return bounded(connectTls({ ...server, ...limited, ...tls }))
             // After StartTLS, the answer comes from the TLS socket, so the bytes of the plain socket no longer count.
@@ -86,10 +78,10 @@ export const openLdap = (
       ),
       (made) => Effect.ignore(Effect.tryPromise(() => made.unbind()))
     )
-    const away = (error: unknown) => backendFailure("away", `${name}: ${reasonOf(error)}`)
+    const away = (error: unknown) => connectFailure(name, database, error)
     const failed = (error: unknown) =>
       error instanceof ResultCodeError ? backendFailure("refused", `${name}: ${nameOf(error)}`) : away(error)
-    if (settings.tls && !secure && tls !== undefined) {
+    if (!secure && tls !== undefined) {
       yield* Effect.tryPromise({ try: () => client.startTLS({ ...tls }), catch: away })
     }
     const bound = (dn: string, password: string) =>

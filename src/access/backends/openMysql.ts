@@ -2,11 +2,12 @@
 // Invariant: after an error that the server reports, the connection is still usable. All other failures are "away".
 import { Effect, type Scope } from "effect"
 import { type Connection, createConnection, type QueryError } from "mysql2"
-import { isIP } from "node:net"
+import { connect, isIP } from "node:net"
+import type { TlsOptions } from "../../platform/database/tlsOptions.ts"
 import { runtime } from "../../platform/runtimeName.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { SqlConnection, SqlRow } from "./SqlBackend.ts"
-import { limitedStream, type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
+import { connectFailure, type ReachSettings, readDatabase, reasonOf, socketOptions } from "./transport.ts"
 
 /** If the library gives no server name, Deno and Node.js check the certificate against "localhost". */
 const onBun = runtime === "bun"
@@ -20,51 +21,9 @@ export const openMysql = (
   settings: ReachSettings
 ): Effect.Effect<MysqlConnection, BackendFailure, Scope.Scope> =>
   Effect.gen(function* () {
-    const { password, timeoutMillis } = settings
-    const { hostname, pathname, port, searchParams, username } = new URL(settings.url)
-    const socketPath = searchParams.get("socket")
-    const host = hostname.replace(/^\[(.*)\]$/, "$1")
-    const ssl = settings.tls ? yield* tlsOptions(name, settings, socketPath === null ? host : undefined) : undefined
-    if (ssl !== undefined && settings.tlsVerify && socketPath === null && isIP(host) !== 0 && !onBun) {
-      const message = `${name}: tls_verify needs the server's name in url on Deno and Node.js, not its IP address`
-      return yield* Effect.fail(backendFailure("away", message))
-    }
-    const limited = yield* limitedStream(name, settings)
-    let open = true
-    const connection = yield* Effect.acquireRelease(
-      Effect.sync((): Connection => {
-        const made = createConnection({
-          ...(socketPath === null ? { host, port: Number(port || 3306) } : { socketPath }),
-          ...limited,
-          user: decodeURIComponent(username),
-          password,
-          database: decodeURIComponent(pathname.slice(1)),
-          ...(ssl === undefined ? {} : { ssl: { ...ssl, verifyIdentity: settings.tlsVerify } }),
-          charset: "utf8mb4",
-          connectTimeout: timeoutMillis,
-          // The server has a limit for all its connections together.
-          maxPreparedStatements: 100,
-          dateStrings: true,
-          supportBigNumbers: true
-        })
-        // Without these handlers, an idle connection that ends would end the process.
-        made.on("error", () => open = false)
-        made.on("end", () => open = false)
-        return made
-      }),
-      (made) => Effect.sync(() => made.destroy())
-    )
-    yield* Effect.callback<void, BackendFailure>((resume) =>
-      connection.connect((error) =>
-        resume(
-          error === null || error === undefined
-            ? Effect.void
-            : Effect.fail(backendFailure("away", `${name}: ${reasonOf(error)}`))
-        )
-      )
-    )
+    const { connection, isOpen } = yield* logIn(name, settings)
     return {
-      isOpen: () => open,
+      isOpen,
       query: (sql, parameters, most, isKept = true) =>
         Effect.callback<ReadonlyArray<SqlRow>, BackendFailure>((resume) => {
           const answered = (error: QueryError | null, rows: unknown) =>
@@ -78,6 +37,64 @@ export const openMysql = (
         })
     }
   })
+
+/** ER_SECURE_TRANSPORT_REQUIRED */
+const demandsTls = 3159
+
+const logIn = Effect.fnUntraced(function* (name: string, settings: ReachSettings) {
+  const database = yield* readDatabase("mysql", name, settings)
+  const { limited, server, tls } = yield* socketOptions(name, database)
+  const { use, verify } = database.tls
+  if (verify === "full" && "host" in server && isIP(server.host) !== 0 && !onBun) {
+    const message = `${name}: tls_verify needs the server's name in url on Deno and Node.js, not its IP address`
+    return yield* Effect.fail(backendFailure("away", message))
+  }
+  const socket = { ...server, ...limited, noDelay: true, keepAlive: true, keepAliveInitialDelay: 10_000 }
+  const attempt = Effect.fnUntraced(function* (ssl: TlsOptions | undefined) {
+    let open = true
+    const connection = yield* Effect.acquireRelease(
+      Effect.sync((): Connection => {
+        const made = createConnection({
+          ...("path" in server ? { socketPath: server.path } : server),
+          ...(database.dialLimits === undefined ? {} : { stream: () => connect(socket) }),
+          user: database.user,
+          password: settings.password,
+          database: database.database,
+          ...(ssl === undefined ? {} : { ssl: { ...ssl, verifyIdentity: verify === "full" } }),
+          charset: "utf8mb4",
+          connectTimeout: settings.timeoutMillis,
+          // The server has a limit for all its connections together.
+          maxPreparedStatements: 100,
+          dateStrings: true,
+          supportBigNumbers: true,
+          // The library gives the number in a BIT column as bytes.
+          typeCast: (field, next) => {
+            const value = next()
+            return field.type === "BIT" && value instanceof Buffer
+              ? String(BigInt(`0x${value.toString("hex")}`))
+              : value
+          }
+        })
+        // Without these handlers, an idle connection that ends would end the process.
+        made.on("error", () => open = false)
+        made.on("end", () => open = false)
+        return made
+      }),
+      (made) => Effect.sync(() => made.destroy())
+    )
+    yield* Effect.callback<void, QueryError>((resume) =>
+      connection.connect((error) => resume(error === null || error === undefined ? Effect.void : Effect.fail(error)))
+    ).pipe(Effect.tapError(() => Effect.sync(() => connection.destroy())))
+    return { connection, isOpen: () => open }
+  })
+  return yield* attempt(use === "allow" ? undefined : tls).pipe(
+    Effect.catch((error) => {
+      if (use === "allow" && error.errno === demandsTls) return attempt(tls)
+      return use === "prefer" && error.code === "HANDSHAKE_NO_SSL_SUPPORT" ? attempt(undefined) : Effect.fail(error)
+    }),
+    Effect.mapError((error) => connectFailure(name, database, error))
+  )
+})
 
 const failureOf = (name: string, error: QueryError): BackendFailure => {
   const text = reasonOf(error)

@@ -1,14 +1,14 @@
 // One connection to PostgreSQL, for queries. Loaded only if such a database is asked.
 // Invariant: after an error that the server reports, the connection is still usable. All other failures are "away".
-import * as PgConnection from "@effect/sql-pg/PgConnection"
 import type { ErrorFields } from "@effect/sql-pg/PgProtocol"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
-import { Effect, Redacted, type Scope } from "effect"
-import { trustSystemForSslMode } from "../../platform/systemAuthorities.ts"
+import { Effect, Exit, Scope } from "effect"
+import type { Server } from "../../config/database/splitUrl.ts"
+import { connectPostgres } from "../../platform/database/connectPostgres.ts"
 import type { SqlError } from "effect/sql/SqlError"
 import { type BackendFailure, backendFailure, type ServerError } from "./Backend.ts"
 import type { SqlConnection } from "./SqlBackend.ts"
-import { limitedStream, type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
+import { type ReachSettings, readDatabase, reasonOf } from "./transport.ts"
 
 /**
  * postgres://user@host:5432/database, or ?host=/run/postgresql for a socket file. `maxMessageSize` is the highest number
@@ -20,23 +20,7 @@ export const openPostgres = (
   maxMessageSize = 16 * 1024 * 1024
 ): Effect.Effect<SqlConnection, BackendFailure, Scope.Scope> =>
   Effect.gen(function* () {
-    const { password, timeoutMillis, url } = settings
-    const host = hostOf(url)
-    trustSystemForSslMode(url)
-    const ssl = settings.tls ? yield* tlsOptions(name, settings, host) : undefined
-    const connection = yield* Effect.mapError(
-      PgConnection.make({
-        url: Redacted.make(url),
-        ...(password === "" ? {} : { password: Redacted.make(password) }),
-        ...(ssl === undefined ? {} : { ssl }),
-        ...yield* limitedStream(name, settings),
-        applicationName: "emqttd",
-        connectTimeout: timeoutMillis,
-        keepAlive: "10 seconds",
-        maxMessageSize
-      }),
-      (error) => backendFailure("away", `${name}: ${messageOf(error)}`)
-    )
+    const connection = yield* connectFirst(name, settings, maxMessageSize)
     /** The server cannot infer the parameter types of these queries, as in concat($1, $2). */
     const asText = new Set<string>()
     const ask = (sql: string, parameters: ReadonlyArray<string | null>, isKept: boolean) =>
@@ -68,11 +52,23 @@ export const openPostgres = (
     }
   })
 
-const hostOf = (url: string): string | undefined => {
-  const { hostname, searchParams } = new URL(url)
-  const named = searchParams.get("host") ?? hostname
-  return named.startsWith("/") || named === "" ? undefined : named
-}
+/** Tries the servers of the URL in their order. Each gets its part of the time. */
+const connectFirst = Effect.fnUntraced(function* (name: string, settings: ReachSettings, maxMessageSize: number) {
+  const ofUrl = yield* readDatabase("postgres", name, settings)
+  const database = { ...ofUrl, password: settings.password || ofUrl.password }
+  const options = { timeoutMillis: settings.timeoutMillis / database.servers.length, maxMessageSize }
+  const away = (error: SqlError) => backendFailure("away", `${name}: ${messageOf(error)}`)
+  const connect = Effect.fnUntraced(function* (server: Server) {
+    const scope = yield* Scope.fork(yield* Effect.scope)
+    const connection = yield* Effect.mapError(Scope.provide(connectPostgres(database, server, options), scope), away)
+    if (!database.needsPrimary) return connection
+    const { rows } = yield* Effect.mapError(connection.query("SELECT 1 WHERE pg_is_in_recovery()", [], false), away)
+    if (rows.length === 0) return connection
+    yield* Scope.close(scope, Exit.void)
+    return yield* Effect.fail(backendFailure("away", `${name}: the server is a read-only standby`))
+  })
+  return yield* Effect.firstSuccessOf(database.servers.map(connect))
+})
 
 const reportOf = (error: SqlError): { readonly reported?: ServerError } => {
   const code = stateOf(error)

@@ -4,7 +4,7 @@ import { createClient, ErrorReply } from "@redis/client"
 import { Effect, type Scope } from "effect"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { DatabaseConnection } from "./ConnectionPool.ts"
-import { type ReachSettings, reasonOf, socketLimits, tlsOptions } from "./transport.ts"
+import { connectFailure, type ReachSettings, readDatabase, reasonOf, socketOptions } from "./transport.ts"
 
 export interface RedisConnection extends DatabaseConnection {
   readonly command: (words: ReadonlyArray<string | Buffer>) => Effect.Effect<unknown, BackendFailure>
@@ -20,26 +20,20 @@ export const openRedis = (
 ): Effect.Effect<RedisConnection, BackendFailure, Scope.Scope> =>
   Effect.gen(function* () {
     const { password, timeoutMillis } = settings
-    const { hostname, pathname, port, protocol, searchParams, username } = new URL(settings.url)
-    const path = searchParams.get("socket")
-    const host = hostname.replace(/^\[(.*)\]$/, "$1")
+    const database = yield* readDatabase("redis", name, settings)
+    const { limited, server, tls } = yield* socketOptions(name, database)
     const common = { connectTimeout: timeoutMillis, reconnectStrategy: false } as const
-    const tls = path === null && (settings.tls || protocol === "rediss:")
-      ? yield* tlsOptions(name, settings, host)
-      : undefined
-    const to = { host: host || "localhost", port: Number(port || 6379) }
-    const address = { ...to, ...yield* socketLimits(name, settings, path === null ? to : { path }) }
     const client = yield* Effect.acquireRelease(
       Effect.sync(() => {
         const made = createClient({
-          socket: path !== null
-            ? { ...common, path, tls: false }
+          socket: "path" in server
+            ? { ...common, ...server, tls: false }
             : tls === undefined
-            ? { ...common, ...address }
-            : { ...common, ...address, ...tls, tls: true },
-          ...(username === "" ? {} : { username: decodeURIComponent(username) }),
+            ? { ...common, ...server, ...limited }
+            : { ...common, ...server, ...limited, ...tls, tls: true },
+          ...(database.user === "" ? {} : { username: database.user }),
           ...(password === "" ? {} : { password }),
-          database: Number(pathname.slice(1) || 0),
+          database: Number(database.database),
           RESP: 2,
           disableOfflineQueue: true
         })
@@ -61,7 +55,7 @@ export const openRedis = (
     }
     yield* Effect.tryPromise({
       try: () => client.connect(),
-      catch: (error) => backendFailure("away", `${name}: ${reasonOf(error)}`)
+      catch: (error) => connectFailure(name, database, error)
     })
     return {
       isOpen: () => client.isReady,

@@ -1,22 +1,17 @@
-// The settings that connections to all databases share: the address, the password and TLS. The files for TLS are read
-// for each connection, so renewed certificates are used at once. A file that cannot be read is reported in one line.
+// What the connections to all databases share: the URL, the password, the limits of a stored address, and TLS.
 import { Effect, type FileSystem, Redacted } from "effect"
-import { readFile } from "node:fs/promises"
-import { connect, isIP } from "node:net"
-import { checkServerIdentity } from "node:tls"
-import { decodePem } from "../../config/decodeText.ts"
+import { type Database, databaseOf, type UrlSettings } from "../../config/database/databaseOf.ts"
+import type { DatabaseKind } from "../../config/database/splitUrl.ts"
 import { readSecret, type SecretUnreadable } from "../../config/Secret.ts"
-import type { Dialling } from "../../config/sections/outbound.ts"
 import type { BackendSettings } from "../../config/Settings.ts"
-import { destinationOf } from "../../platform/destinationOf.ts"
-import { type Destination, DialRefused, type Limited, limitedTo } from "../../platform/limitedTo.ts"
-import { systemAuthorities } from "../../platform/systemAuthorities.ts"
+import { handshakeAdvice, tlsOptions } from "../../platform/database/tlsOptions.ts"
+import { errorCode } from "../../platform/errors.ts"
+import { DialRefused, limitedTo } from "../../platform/limitedTo.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 
-export type TlsSettings = Pick<BackendSettings, "tls" | "tlsVerify" | "ca" | "certificate" | "key">
-
 /** The address of a database and how to reach it, with the password itself. */
-export type ReachSettings = TlsSettings & Pick<BackendSettings, "url" | "timeoutMillis" | "dialLimits"> & {
+export interface ReachSettings extends UrlSettings {
+  readonly timeoutMillis: number
   readonly password: string
 }
 
@@ -33,81 +28,32 @@ export const readReachSettings = Effect.fnUntraced(function* (
   return { ...settings, password: Redacted.value(password) }
 })
 
-/** Returns the options for the socket to this destination. Fails if `[outbound]` refuses it. */
-export const socketLimits = (
+/** `name` is the table of a sink, or the name of an authenticator. */
+export const readDatabase = (
+  kind: DatabaseKind,
   name: string,
-  { dialLimits }: Dialling,
-  destination: Destination
-): Effect.Effect<Limited, BackendFailure> =>
-  Effect.suspend(() => {
-    const limited = limitedTo(dialLimits, destination)
-    return limited instanceof DialRefused
-      ? Effect.fail(backendFailure("away", `${name}: ${limited.message}`))
-      : Effect.succeed(limited)
-  })
+  settings: UrlSettings
+): Effect.Effect<Database, BackendFailure> =>
+  Effect.mapError(
+    Effect.fromResult(databaseOf(kind, name.startsWith("sinks.") ? name : `auth_${kind}`, settings)),
+    (message) => backendFailure("away", message)
+  )
 
-/**
- * Gives a library its socket, if the address has limits. So the library cannot read the address in another way than
- * the check did.
- */
-export const limitedStream = Effect.fnUntraced(function* (name: string, settings: ReachSettings) {
-  if (settings.dialLimits === undefined) return {}
-  const destination = destinationOf(settings.url)
-  if (destination === undefined) {
-    return yield* Effect.fail(backendFailure("away", `${name}: url is no address of a database`))
-  }
-  const limited = yield* socketLimits(name, settings, destination)
-  const options = { ...destination, ...limited, noDelay: true, keepAlive: true, keepAliveInitialDelay: 10_000 }
-  return { stream: () => connect(options) }
-})
+/** Returns the options for the socket to the only server, and for TLS. Fails if `[outbound]` refuses the server. */
+export const socketOptions = (name: string, database: Database) =>
+  Effect.gen(function* () {
+    const [server = { path: "" }] = database.servers
+    const limited = limitedTo(database.dialLimits, server)
+    if (limited instanceof DialRefused) return yield* Effect.fail(limited)
+    const tls = database.tls.use === "disable" ? undefined : yield* tlsOptions(database, server)
+    return { server, limited, tls }
+  }).pipe(Effect.mapError(({ message }) => backendFailure("away", `${name}: ${message}`)))
 
-export interface TlsOptions {
-  readonly rejectUnauthorized: boolean
-  readonly ca: string | Array<string>
-  readonly cert?: string
-  readonly key?: string
-  /** The name that the server's certificate has to contain. */
-  readonly servername?: string
-  /**
-   * Checks the certificate of a server that is given by its IP address, because TLS does not treat an address as a
-   * server name.
-   */
-  readonly checkServerIdentity?: typeof checkServerIdentity
+/** Adds advice if the server's certificate is the reason. mysql2 has one code for all errors of a handshake. */
+export const connectFailure = (name: string, database: Database, error: unknown): BackendFailure => {
+  const isCertificate = /CERT|UNABLE_TO_VERIFY|HANDSHAKE_SSL_ERROR/.test(errorCode(error) ?? "")
+  return backendFailure("away", `${name}: ${reasonOf(error)}${isCertificate ? `. ${handshakeAdvice(database)}` : ""}`)
 }
-
-/** `host` is undefined for a socket file. */
-export const tlsOptions = (
-  name: string,
-  settings: TlsSettings,
-  host: string | undefined
-): Effect.Effect<TlsOptions, BackendFailure> =>
-  Effect.map(
-    Effect.all([contents(name, settings.ca), contents(name, settings.certificate), contents(name, settings.key)]),
-    ([ca, cert, key]) => ({
-      rejectUnauthorized: settings.tlsVerify,
-      ca: ca ?? systemAuthorities(),
-      ...(cert === undefined ? {} : { cert }),
-      ...(key === undefined ? {} : { key }),
-      ...(host === undefined
-        ? {}
-        : isIP(host) === 0
-        ? { servername: host }
-        : { checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate) })
-    })
-  )
-
-const contents = (name: string, file: string): Effect.Effect<string | undefined, BackendFailure> =>
-  file === "" ? Effect.succeed(undefined) : Effect.tryPromise({
-    try: () => readFile(file),
-    catch: () => backendFailure("away", `${name}: ${file} cannot be read`)
-  }).pipe(
-    Effect.flatMap((bytes) =>
-      Effect.mapError(
-        Effect.fromResult(decodePem(bytes)),
-        ({ line, message }) => backendFailure("away", `${name}: ${file}:${line}: ${message}`)
-      )
-    )
-  )
 
 /** Joins the messages of an error and its causes into one line. */
 export const reasonOf = (error: unknown): string => {

@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import { createHash, createHmac, pbkdf2, randomBytes } from "node:crypto"
 import type { ScramMechanism } from "../../config/sections/scramMechanisms.ts"
-import { prepared } from "./saslprep.ts"
+import { prepared } from "../../platform/saslprep.ts"
 
 export { type ScramMechanism, scramMechanisms } from "../../config/sections/scramMechanisms.ts"
 

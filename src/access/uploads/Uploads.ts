@@ -5,6 +5,7 @@ import { randomUUID } from "node:crypto"
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import * as path from "node:path"
 import { filesFolder, isUploadName, uploadKind } from "../../config/guard/filesFolder.ts"
+import { databaseFiles } from "../../config/database/databasesIn.ts"
 import { type KeyFault, pathsOf, tablesOf } from "../../config/guard/tablesOf.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -95,11 +96,12 @@ export class Uploads {
 
   /** The uploads that these settings name, whether this node has them or not. */
   namedIn(settings: Settings): ReadonlyArray<{ readonly key: string; readonly name: string }> {
-    return tablesOf(settings).flat().flatMap((entry) =>
-      pathsOf(entry)
-        .filter((file) => path.dirname(path.resolve(file)) === this.folder && isUploadName(path.basename(file)))
-        .map((file) => ({ key: entry.key, name: path.basename(file) }))
+    const inKeys = tablesOf(settings).flat().flatMap((entry) =>
+      pathsOf(entry).map((file) => ({ key: entry.key, file }))
     )
+    return [...inKeys, ...databaseFiles(settings)]
+      .filter(({ file }) => path.dirname(path.resolve(file)) === this.folder && isUploadName(path.basename(file)))
+      .map(({ file, key }) => ({ key, name: path.basename(file) }))
   }
 
   /** Settings with such faults must wait until the uploads have arrived. The operator may also copy one into the folder. */

@@ -2,8 +2,10 @@
 // nothing and opens no connection. `emqttd check` uses it, and so does a node before it takes stored settings.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Clock, Effect } from "effect"
+import { existsSync } from "node:fs"
 import { checkAuthenticators } from "../../access/authentication/makeAuthenticators.ts"
 import { checkBridges } from "../../bridge/checkBridges.ts"
+import { databaseFiles } from "../../config/database/databasesIn.ts"
 import type { KeyFault } from "../../config/guard/tablesOf.ts"
 import { asMqttListener, enabledHttpListeners } from "../../config/httpListeners.ts"
 import type { ListenerSettings, Settings } from "../../config/Settings.ts"
@@ -65,7 +67,7 @@ export const messageRuleFaults = (settings: Settings): Effect.Effect<ReadonlyArr
     ? Effect.succeed([])
     : Effect.flatMap(ruleChecks, ({ checkRules }) => checkRules(settings, { dataDir: settings.node.dataDir }))
 
-/** Warns of certificates that expire soon, of the files of bridges, and of mistakes in message rules. */
+/** Warns of certificates that expire soon, of the files of bridges and databases, and of mistakes in message rules. */
 export const fileWarnings = Effect.fnUntraced(function* (settings: Settings) {
   const now = yield* Clock.currentTimeMillis
   const ending = yield* Effect.forEach(
@@ -77,5 +79,7 @@ export const fileWarnings = Effect.fnUntraced(function* (settings: Settings) {
       })
   )
   const mistakes = settings.message_rules.length === 0 ? [] : yield* (yield* ruleChecks).checkMistakes(settings)
-  return [...ending.flat(), ...yield* checkBridges(settings.bridges), ...mistakes]
+  const missing = databaseFiles(settings).filter(({ file }) => !existsSync(file))
+    .map(({ file, key }) => `${key}: ${file} does not exist, so TLS to the database fails`)
+  return [...ending.flat(), ...missing, ...yield* checkBridges(settings.bridges), ...mistakes]
 })

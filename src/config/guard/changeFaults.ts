@@ -1,9 +1,10 @@
-// Checks the new addresses of a change that came over the network. The node that takes the change calls it. Pure.
+// Checks the new addresses of a change that came over the network. The node that takes the change calls it.
 // Invariant: a secret goes only to an address that was set with it, or before it. The same holds for the settings that
 // decide which server the broker trusts at this address.
 import { Array as Arrays } from "effect"
 import { destinationOf } from "../../platform/destinationOf.ts"
 import { refusalOf } from "../../platform/limitedTo.ts"
+import { databaseErrors, databasesIn } from "../database/databasesIn.ts"
 import type { DialLimits } from "../sections/outbound.ts"
 import type { Settings } from "../Settings.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
@@ -24,22 +25,30 @@ export const changeFaults = (before: Settings, after: Settings, setKeys: Iterabl
     isAddress(entry) && given.has(entry.key)
       ? textsOf(entry.value).filter((one) => !textsOf(former.get(entry.key)).includes(one))
       : []
-  const hasNewTrust = (entry: Entry): boolean =>
-    decidesTrust(entry) && former.has(entry.key) && former.get(entry.key) !== entry.value
+  const hasNewTrust = (entry: Entry, table: ReadonlyArray<Entry>): boolean =>
+    decidesTrust(entry, table) && former.has(entry.key) && former.get(entry.key) !== entry.value
   const inherited = (cause: Entry | undefined, table: ReadonlyArray<Entry>, reason: string): ReadonlyArray<KeyFault> =>
     cause === undefined ? [] : secretsBehind(cause, table).filter(({ key }) => !given.has(key)).map(({ key }) => ({
       key,
       message: `${cause.key} ${reason}, which does not get the old secret. Set it again, or remove it`
     }))
-  return tablesOf(after).flatMap((table) => {
+  const servers = new Map(databasesIn(after).map((one) => [`${one.table}.url`, one.servers]))
+  const refusals = (key: string, address: string) =>
+    servers.get(key)?.flatMap((server) => refusalOf(limits, server)?.message ?? []) ??
+      addressRefusal(limits, address) ?? []
+  // A URL that an earlier release has stored does not stand in the way of other changes.
+  const invalidBefore = new Set(databaseErrors(before).map(({ key }) => key))
+  const invalid = databaseErrors(after).filter(({ key }) => given.has(key) || !invalidBefore.has(key))
+  const unsafe = tablesOf(after).flatMap((table) => {
     const refused = table.flatMap((entry) =>
-      newAddresses(entry).flatMap((one) => addressRefusal(limits, one) ?? [])
+      newAddresses(entry).flatMap((one) => refusals(entry.key, one))
         .map((message) => ({ key: entry.key, message }))
     )
     const secrets = [
       ...inherited(table.find((entry) => newAddresses(entry).length > 0), table, "has a new address"),
-      ...inherited(table.find(hasNewTrust), table, "can now lead to another server")
+      ...inherited(table.find((entry) => hasNewTrust(entry, table)), table, "can now lead to another server")
     ]
     return [...refused, ...Arrays.dedupeWith(secrets, (one, other) => one.key === other.key)]
   })
+  return [...invalid, ...unsafe]
 }

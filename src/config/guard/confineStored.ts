@@ -50,7 +50,7 @@ const valueFault = (entry: Entry, folder: string): string | undefined => {
 
 /** The file of this node may have a secret that the node which took the change has not seen. */
 const foreignSecrets = (table: ReadonlyArray<Entry>, stored: ReadonlySet<string>): ReadonlyArray<KeyFault> =>
-  table.filter((entry) => stored.has(entry.key) && choosesServer(entry)).flatMap((cause) =>
+  table.filter((entry) => stored.has(entry.key) && choosesServer(entry, table)).flatMap((cause) =>
     secretsBehind(cause, table).filter(({ key }) => !stored.has(key)).map(({ key }) => ({
       key: cause.key,
       message:
@@ -58,8 +58,10 @@ const foreignSecrets = (table: ReadonlyArray<Entry>, stored: ReadonlySet<string>
     }))
   )
 
-const choosesServer = (entry: Entry): boolean =>
-  isAddress(entry) ? textsOf(entry.value).length > 0 : decidesTrust(entry) && entry.value !== entry.setting.default
+const choosesServer = (entry: Entry, table: ReadonlyArray<Entry>): boolean =>
+  isAddress(entry)
+    ? textsOf(entry.value).length > 0
+    : decidesTrust(entry, table) && entry.value !== entry.setting.default
 
 /** A sink's path begins in the data directory of its worker. All workers read the same files. */
 const placed = ({ setting: { codec: { use } }, value }: Entry, folder: string): unknown =>
@@ -88,7 +90,7 @@ export const confineStored = (
     ...tables.flatMap((table) => foreignSecrets(table, stored))
   ]
   if (faults.length > 0) return Result.fail(faults)
-  const dialLimits = dialLimitsOf(workerSettings(decoded))
+  const dialLimits = { ...dialLimitsOf(workerSettings(decoded)), folder }
   const confined = (name: string, section: Section, table: object): object => {
     const entries = entriesOf(name, section, table).filter(({ key }) => stored.has(key))
     if (entries.length === 0) return table

@@ -54,11 +54,18 @@ export const pathsOf = ({ setting: { codec: { use } }, value }: Entry): Readonly
 
 export const isAddress = ({ setting }: Entry): boolean => setting.codec.use?.kind === "dial"
 
+/** Each PEM file beside an address counts as a CA, unless it is the broker's own certificate or has the mark "local". */
+const isCa = ({ codec, key, marks }: Setting, table: ReadonlyArray<Entry>): boolean =>
+  codec.use?.kind === "pem" && key !== "certificate" && key !== "key" && !marks.includes("local") &&
+  table.some(isAddress)
+
 /** True if this value of a setting such as `tls_verify` or `ca` can lead to another server at the same address. */
-export const decidesTrust = ({ setting, value }: Entry): boolean => setting.marks.includes("trust") && value !== true
+export const decidesTrust = ({ setting, value }: Entry, table: ReadonlyArray<Entry>): boolean =>
+  isCa(setting, table) || (setting.marks.includes("trust") && value !== true)
 
 /** True for a secret that may be sent to a server. An address or a user name has one if its output hides something. */
-const hasSecret = ({ setting: { codec, default: none }, value }: Entry): boolean => {
+const hasSecret = ({ setting: { codec, default: none, marks }, value }: Entry): boolean => {
+  if (marks.includes("local")) return false
   if (Redacted.isRedacted(value)) return Redacted.value(value) !== ""
   if (codec.use?.kind === "command") return !isDeepStrictEqual(value, none)
   return codec.isSecret && textsOf(Schema.encodeSync(codec.schema())(value)).some((text) => text.includes(hidden))

@@ -43,14 +43,14 @@ export const authJwt = section({
   fields: {
     from: setting("from", choice(["password", "user_name"]), "password")`
       The field of CONNECT with the token: "password" or "user_name".`,
-    secret: setting("secret", secret, "")`
+    secret: setting("secret", secret, "", "local")`
       The secret for HS256, HS384 and HS512: at least 32 bytes, or file://PATH. Everybody who knows it can create
       tokens.`,
     secretFile: setting("secret_file", file, "", "fileOnly")`
       A file with the secret. It takes precedence over secret.`,
     secretBase64: setting("secret_base64", trueOrFalse, false)`
       true: the secret is written in base64.`,
-    publicKeyFile: setting("public_key_file", pemFile, "")`
+    publicKeyFile: setting("public_key_file", pemFile, "", "local")`
       For all other algorithms, set one of these three. This one is a PEM file with a public key or a certificate.`,
     jwksFile: setting("jwks_file", file, "")`
       A file with a JWKS, which has several keys with a "kid" each.`,

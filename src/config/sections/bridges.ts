@@ -81,7 +81,7 @@ const fields = {
   passwordCommand: setting("password_command", command, [])`
     A program and its arguments, as in ["/usr/local/bin/sas-token", "plant-1"]. The bridge runs it before each
     connection and uses its output as the password, for tokens that expire.`,
-  ca: setting("ca", pemFile, "", "trust")`
+  ca: setting("ca", pemFile, "")`
     For mqtts and wss: a PEM file with the authorities that may sign the peer's certificate. "" = those of the system.`,
   certificate: setting("certificate", pemFile, "")`
     A PEM file with the certificate of this bridge, followed by its chain. "" = none.`,

@@ -29,6 +29,8 @@ type OutboundSettings = typeof outbound.defaults
 export interface DialLimits extends OutboundSettings {
   /** The ports that the settings give to the HTTP API and the cluster. */
   readonly ownPorts: ReadonlyArray<number>
+  /** The folder in which the paths of a stored URL begin. Without it, the URL may name no file. */
+  readonly folder?: string
   /** True if link-local addresses are allowed, except those of metadata services. */
   readonly allowsNeighbours?: true
 }

@@ -38,7 +38,7 @@ const fields = {
     For databases: true = connect with TLS. https:// addresses always use it.`,
   tlsVerify: setting("tls_verify", trueOrFalse, true, "trust")`
     false: any certificate of the server is accepted. Deno always checks those of https:// addresses.`,
-  ca: setting("ca", pemFile, "", "trust")`
+  ca: setting("ca", pemFile, "")`
     A PEM file with the authorities that may sign the server's certificate. "" = those of the system.`,
   certificate: setting("certificate", pemFile, "")`
     A PEM file with a certificate for this broker. "" = none.`,

@@ -18,7 +18,7 @@ export const store = section({
       With cluster.ownership = "database", all nodes use one address without a schema. This setting does not appear in logs or dumps.`,
     ca: setting("ca", text("the path of a file"), "")`
       A PEM file with the authority that signed the certificate of that server. The connection must then be encrypted.
-      "" = the authorities of the system, and TLS only with "sslmode=require" in url.`,
+      "" = sslmode and sslrootcert in url decide (docs/databases.md).`,
     refuseAfterMillis: setting("refuse_after", duration("1s", "10m"), "10s")`
       If the store hangs, is locked or cannot be reached, clients that need it wait for this time, {range}. Then they
       are refused, and /readyz fails. Choose more than a restart or a failover of your database takes.`,

@@ -1,7 +1,7 @@
 // Puts stored values beneath the file, the environment and the flags, and checks them together like a file.
 // Invariant: a key of the file, the environment or a flag always wins over a stored one.
 import { Result } from "effect"
-import { bridgeWarnings } from "../bridgeWarnings.ts"
+import { settingsWarnings } from "../settingsWarnings.ts"
 import { decodeSettings } from "../decodeSettings.ts"
 import { confineStored } from "../guard/confineStored.ts"
 import type { KeyFault } from "../guard/tablesOf.ts"
@@ -49,12 +49,12 @@ export const withStored = (
   const stored = storedSource(values)
   const sources = [...(keepsWebSocket(base, values) ? [webSocketSource] : []), stored, ...base.sources]
   const originOf: LoadedSettings["originOf"] = (path) => base.originOf(path) ?? stored.originOf(path)
-  return decodeSettings(sources).pipe(
+  return decodeSettings(sources, { storedKeys: [...values.keys()] }).pipe(
     Result.mapError((faults) => faults.map(({ message, path }): KeyFault => ({ key: path, message }))),
     Result.flatMap((decoded) => confineStored(decoded, values.keys())),
     Result.map((confined) => {
       const settings = workerSettings(originOf(["listeners", "ws"]) === undefined ? withUnasked(confined) : confined)
-      return { ...base, settings, originOf, warnings: [...new Set([...base.warnings, ...bridgeWarnings(settings)])] }
+      return { ...base, settings, originOf, warnings: [...new Set([...base.warnings, ...settingsWarnings(settings)])] }
     })
   )
 }

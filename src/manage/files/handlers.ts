@@ -55,7 +55,9 @@ export const handlers: Handlers<typeof FilesApi> = (node) => {
 /** A stored key counts even if this node does not apply it now. Other nodes may, and nobody could get a key back. */
 const usersIn = ({ builtIn, currentSettings, nodeSettings }: ManagedNode) => {
   const inForce = builtIn.uploads.namedIn(currentSettings)
-  const stored = [...nodeSettings.revisions.latest.values].filter(([key]) => settingAt(key)?.codec.use?.kind === "pem")
+  const stored = [...nodeSettings.revisions.latest.values].filter(([key]) =>
+    ["pem", "dial"].includes(settingAt(key)?.codec.use?.kind ?? "")
+  )
   return (file: string): ReadonlyArray<string> => [
     ...new Set([
       ...inForce.filter(({ name }) => name === file).map(({ key }) => key),

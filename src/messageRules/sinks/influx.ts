@@ -1,6 +1,7 @@
 // Writes results as lines of InfluxDB's protocol, which other databases for time series read too. Each line has a time.
 // So a line that is written twice, as after a partial write, replaces itself.
 import { Effect, Result } from "effect"
+import { databaseOf } from "../../config/database/databaseOf.ts"
 import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { lineOf, pointFor } from "./influx/linePoint.ts"
@@ -36,8 +37,12 @@ export const openSink: OpenSink = (settings) =>
     const send = yield* openHttp(settings, judgeInflux)
     const headers = headersOf(settings)
     const hasCredentials = headers.some(([key]) => key.toLowerCase() === "authorization")
+    const validUrl = Effect.mapError(
+      Effect.fromResult(databaseOf("influx", name, settings)),
+      (message) => new SinkFailed({ trouble: "setting", message })
+    )
     const requestOf = (url: string, body: string) =>
-      Effect.map(reach(settings), ({ password }): HttpSend => ({
+      Effect.map(Effect.andThen(validUrl, reach(settings)), ({ password }): HttpSend => ({
         url,
         headers: [
           ["content-type", "text/plain; charset=utf-8"],

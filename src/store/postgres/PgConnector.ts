@@ -2,11 +2,10 @@
 // again each time. If the address has several hosts, it looks for the primary among them.
 // Invariant: each failure has one clear line, and a failed connection is never used again.
 import type { PgConnection } from "@effect/sql-pg/PgConnection"
-import { Duration, Effect, Exit, Redacted, Scope, Semaphore } from "effect"
-import { readFile } from "node:fs/promises"
-import { decodePem } from "../../config/decodeText.ts"
-import { trustSystemForSslMode } from "../../platform/systemAuthorities.ts"
+import { Duration, Effect, Exit, Scope, Semaphore } from "effect"
 import type { SqlError } from "effect/sql/SqlError"
+import type { Server } from "../../config/database/splitUrl.ts"
+import { connectPostgres } from "../../platform/database/connectPostgres.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import type { PgAddress } from "./address.ts"
 import { failureOf } from "./failures.ts"
@@ -35,8 +34,8 @@ export class PgConnector {
   private readonly purpose: Purpose
   private readonly turn = Semaphore.makeUnsafe(1)
   private held: { readonly session: PgSession; readonly scope: Scope.Closeable } | undefined
-  /** The addresses in the order in which they are tried. One that fails goes to the end. */
-  private urls: ReadonlyArray<string>
+  /** The servers in the order in which they are tried. One that fails goes to the end. */
+  private servers: ReadonlyArray<Server>
   private formerProcess: ServerProcess | undefined
   private patienceMillis = leastPatienceMillis
 
@@ -44,7 +43,7 @@ export class PgConnector {
     this.address = address
     this.prepare = prepare
     this.purpose = purpose
-    this.urls = address.urls
+    this.servers = address.database.servers
   }
 
   /** Runs one piece of work at a time. `within` replaces the usual time for each of its statements. */
@@ -84,7 +83,7 @@ export class PgConnector {
   }
 
   private passOverHost(): void {
-    this.urls = [...this.urls.slice(1), ...this.urls.slice(0, 1)]
+    this.servers = [...this.servers.slice(1), ...this.servers.slice(0, 1)]
   }
 
   private connected(): Effect.Effect<PgSession, SqlError | StoreFailure> {
@@ -118,7 +117,7 @@ export class PgConnector {
       this.passOverHost()
       return Effect.andThen(
         this.drop(),
-        reasons.length < this.urls.length
+        reasons.length < this.servers.length
           ? this.findServer(reasons)
           : Effect.fail(storeFailure(kind, reasons.join("; ")))
       )
@@ -128,20 +127,15 @@ export class PgConnector {
   private connect(): Effect.Effect<PgSession, SqlError | StoreFailure> {
     const { address } = this
     return Effect.gen({ self: this }, function* () {
-      const [url = ""] = this.urls
-      trustSystemForSslMode(url)
-      const ssl = address.ca === "" ? undefined : { ca: yield* authorityIn(address) }
-      const config = {
-        url: Redacted.make(url),
-        applicationName: "emqttd",
-        keepAlive: "10 seconds",
+      const [server = { path: "" }] = this.servers
+      const connecting = connectPostgres(address.database, server, {
+        timeoutMillis: leastPatienceMillis,
         maxMessageSize: 512 * 1024 * 1024,
         // Behind a pooler, a statement prepared on one connection does not exist on the next.
-        prepare: !this.isPooled,
-        ...(ssl === undefined ? {} : { ssl })
-      } as const
+        prepare: !this.isPooled
+      })
       const scope = Scope.makeUnsafe()
-      const session = yield* PgSession.open(config, leastPatienceMillis).pipe(
+      const session = yield* PgSession.open(connecting, leastPatienceMillis).pipe(
         Scope.provide(scope),
         Effect.onError(() => Scope.close(scope, Exit.void))
       )
@@ -151,17 +145,3 @@ export class PgConnector {
     })
   }
 }
-
-/** Read again for each connection, so that a renewed file takes effect. */
-const authorityIn = ({ ca, name }: PgAddress): Effect.Effect<string, StoreFailure> =>
-  Effect.flatMap(
-    Effect.tryPromise({
-      try: () => readFile(ca),
-      catch: () => storeFailure("unreachable", `store ${name}: store.ca: ${ca} cannot be read`)
-    }),
-    (bytes) =>
-      Effect.mapError(
-        Effect.fromResult(decodePem(bytes)),
-        ({ line, message }) => storeFailure("unreachable", `store ${name}: store.ca: ${ca}:${line}: ${message}`)
-      )
-  )

@@ -1,7 +1,7 @@
 // One connection to a PostgreSQL server, from its login to its end. Used by PgConnector.ts.
 // Invariant: a statement succeeds only if the server has answered in time and has not given up waiting for its
 // synchronous standby. A statement that fails may have taken effect.
-import * as PgConnection from "@effect/sql-pg/PgConnection"
+import type * as PgConnection from "@effect/sql-pg/PgConnection"
 import type { BackendMessage } from "@effect/sql-pg/PgProtocol"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect, type Scope } from "effect"
@@ -63,10 +63,10 @@ export class PgSession {
   }
 
   static readonly open = Effect.fnUntraced(function* (
-    config: PgConnection.Config,
+    connecting: Effect.Effect<PgConnection.PgConnection, SqlError, Scope.Scope>,
     patienceMillis: number
   ): Effect.fn.Return<PgSession, SqlError, Scope.Scope> {
-    const connection = yield* PgConnection.make(config)
+    const connection = yield* connecting
     if (!isDriver(connection)) return yield* Effect.die(new Error("the driver of PostgreSQL has changed its fields"))
     const session = new PgSession(connection, patienceMillis)
     yield* Effect.forkScoped(session.watch())

@@ -112,7 +112,7 @@ describe("TLS", () => {
         assert.match(String(yield* ask({ ca, url: elsewhere, tlsVerify: false })), /^(?:TLSv1|tls)/)
         assert.strictEqual((yield* Effect.flip(ask({ ca, url: elsewhere }))).kind, "away")
         const noFile = yield* Effect.flip(ask({ ca: "/nowhere/ca.crt" }))
-        assert.strictEqual(noFile.message, `${name}: /nowhere/ca.crt cannot be read`)
+        assert.strictEqual(noFile.message, `${name}: auth_${name}.ca: /nowhere/ca.crt cannot be read`)
       }))
     })
   }

@@ -1,0 +1,163 @@
+// Decides where and how the broker connects to a database, from its URL and the settings beside it. The checks of the
+// settings and every connection use this result, and no driver reads the URL itself (docs/databases.md).
+// Invariants: neither the URL nor a setting switches off a protection that the other one asks for. The files of a stored
+// URL stay in the folder `files`. An error begins with the key, and has no secret.
+import { Result } from "effect"
+import * as path from "node:path"
+import { pathFault } from "../guard/filesFolder.ts"
+import type { Dialling } from "../sections/outbound.ts"
+import { schemaOf } from "../storeUrl.ts"
+import { readParameters, type Requested, type SslMode, stricter, type TlsFile, tlsFiles } from "./readParameters.ts"
+import { type DatabaseKind, type Server, splitUrl, type UrlParts } from "./splitUrl.ts"
+
+/** "" means no file. */
+type TlsFiles = { readonly [File in TlsFile]: string }
+
+export interface UrlSettings extends TlsFiles, Dialling {
+  readonly url: string
+  readonly tls: boolean
+  readonly tlsVerify: boolean
+}
+
+export interface DatabaseTls extends TlsFiles {
+  /** "allow" uses TLS if the server demands it, and "prefer" if the server offers it. */
+  readonly use: "disable" | "allow" | "prefer" | "require"
+  /** The files that come from the URL, and not from a setting. */
+  readonly fromUrl: ReadonlyArray<TlsFile>
+  readonly verify: "nothing" | "ca" | "full"
+}
+
+export interface Database extends Dialling {
+  /** The table of the settings, such as "store" or "sinks.history". */
+  readonly table: string
+  /** Only PostgreSQL can have several. */
+  readonly servers: ReadonlyArray<Server>
+  readonly user: string
+  readonly password: string
+  readonly database: string
+  readonly tls: DatabaseTls
+  readonly methods: Requested["methods"]
+  /** True if a standby of PostgreSQL will not do. */
+  readonly needsPrimary: boolean
+  /** The parameters of a PostgreSQL URL. */
+  readonly parameters: UrlParts["parameters"]
+  readonly warnings: ReadonlyArray<string>
+}
+
+/** MySQL blocks a host that breaks off many handshakes, as "prefer" does with a server without TLS. */
+const defaultModes = {
+  postgres: "prefer",
+  mysql: "allow",
+  redis: "disable",
+  ldap: "disable",
+  influx: "disable"
+} as const
+const tlsSchemes = ["rediss", "valkeys", "ldaps", "https"]
+
+export const databaseOf = (kind: DatabaseKind, table: string, settings: UrlSettings): Result.Result<Database, string> =>
+  Result.gen(function* () {
+    const parts = yield* splitUrl(kind, settings.url)
+    const parameters = kind === "postgres" ? parts.parameters : new Map<string, string>()
+    const target = parameters.get("target_session_attrs")
+    const needsPrimary = target === "read-write" || target === "primary"
+    const requested = yield* readParameters(kind, parts, [
+      ...table === "store" ? ["schema"] : [],
+      ...needsPrimary || target === "any" ? ["target_session_attrs"] : []
+    ])
+    if (!/^\d*$/.test(parameters.get("connect_timeout") ?? "")) {
+      return yield* Result.fail("expected whole seconds in connect_timeout")
+    }
+    if (kind === "redis" && !/^\d*$/.test(parts.path)) {
+      requested.warnings.push("the path is not a number, so the broker uses database 0. Write redis://host/0")
+    }
+    const tls = yield* tlsOf(kind, parts, requested, settings)
+    return {
+      table,
+      servers: parts.servers,
+      user: parameters.get("user") ?? parts.user,
+      password: parameters.get("password") ?? parts.password,
+      database: parameters.get("dbname") ?? parts.path,
+      tls,
+      methods: requested.methods,
+      needsPrimary,
+      parameters,
+      dialLimits: settings.dialLimits,
+      warnings: requested.warnings.map((warning) => `${table}.url: ${warning}`)
+    }
+  }).pipe(Result.mapError((message) => `${table}.url: ${message}`))
+
+export const storeDatabaseOf = (url: string, ca: string): Result.Result<Database, string> =>
+  Result.filterOrFail(
+    databaseOf("postgres", "store", { url, ca, certificate: "", key: "", tls: ca !== "", tlsVerify: true }),
+    () => /^(?!pg_)[a-z_][a-z0-9_]{0,62}$/.test(schemaOf(url)),
+    () =>
+      "store.url: expected postgres://…?schema=name. The name has up to 63 small letters, digits and _, " +
+      "and does not begin with a digit or pg_"
+  )
+
+const modeOf = (kind: DatabaseKind, scheme: string, { files, mode }: Requested, { tls }: UrlSettings): SslMode => {
+  if (tls) return stricter(mode, "require")
+  if (tlsSchemes.includes(scheme)) return mode === "no-verify" ? mode : stricter(mode, "require")
+  if (mode !== undefined || Object.keys(files).length === 0) return mode ?? defaultModes[kind]
+  // A file asks for TLS. The clients of PostgreSQL and MySQL then verify no more than the CA that the URL names.
+  return defaultModes[kind] === "disable" ? "require" : "no-verify"
+}
+
+const tlsOf = (
+  kind: DatabaseKind,
+  { scheme, servers }: UrlParts,
+  requested: Requested,
+  settings: UrlSettings
+): Result.Result<DatabaseTls, string> =>
+  Result.gen(function* () {
+    const mode = modeOf(kind, scheme, requested, settings)
+    const isOptional = mode === "allow" || mode === "prefer"
+    const mustVerify = mode === "verify-ca" || mode === "verify-full"
+    if (kind === "influx" && (scheme === "http" ? mode !== "disable" : mustVerify && !settings.tlsVerify)) {
+      return yield* Result.fail("a parameter or the setting tls asks for TLS. Write https://, and leave tls_verify on")
+    }
+    if (isOptional && defaultModes[kind] === "disable") {
+      return yield* Result.fail("TLS cannot be optional with this server. Write sslmode=require or sslmode=disable")
+    }
+    // The files of the settings count only if something asks for TLS.
+    const isAsked = mode !== "disable" && (!isOptional || requested.mode !== undefined)
+    const files = isAsked ? yield* filesOf(requested, settings) : { ca: "", certificate: "", key: "" }
+    const fromUrl = tlsFiles.filter((file) => files[file] !== "" && settings[file] === "")
+    // Everybody can get a certificate from the CAs of the system, so only its name proves something.
+    const verify = mode === "verify-full" || (mode === "verify-ca" && files.ca === "") ||
+        (mode === "require" && settings.tlsVerify)
+      ? "full"
+      : mustVerify || requested.files.ca !== undefined || (files.ca !== "" && settings.tlsVerify)
+      ? "ca"
+      : "nothing"
+    // PostgreSQL has no TLS on a socket file, and psql ignores sslmode there.
+    const isLocal = servers.every((server) => "path" in server) && kind === "postgres" && !settings.tls
+    const use = isLocal ? "disable" : isOptional || mode === "disable" ? mode : "require"
+    if (use !== "require" && settings.ca !== "") {
+      requested.warnings.push("TLS is not required, although ca is set. Ask for TLS, or remove ca")
+    }
+    return { ...files, fromUrl, use, verify } as const
+  })
+
+const filesOf = ({ files, warnings }: Requested, settings: UrlSettings): Result.Result<TlsFiles, string> => {
+  const fileOf = (file: TlsFile): Result.Result<string, string> => {
+    const named = files[file]
+    if (named === undefined || named.path === settings[file]) return Result.succeed(settings[file])
+    if (settings[file] !== "") {
+      warnings.push(`the setting ${file} takes precedence over ${named.parameter}. Remove one of them`)
+      return Result.succeed(settings[file])
+    }
+    if (settings.dialLimits === undefined) return Result.succeed(named.path)
+    const { folder } = settings.dialLimits
+    if (folder === undefined) return Result.fail(`${named.parameter}: use the setting ${file}`)
+    const error = pathFault(folder, named.path, "pem")
+    return error === undefined
+      ? Result.succeed(path.join(folder, named.path))
+      : Result.fail(`${named.parameter}: ${error}`)
+  }
+  return Result.filterOrFail(
+    Result.all({ ca: fileOf("ca"), certificate: fileOf("certificate"), key: fileOf("key") }),
+    ({ certificate, key }) => (files.certificate ?? files.key) === undefined || (certificate !== "" && key !== ""),
+    () => "a client certificate needs its key. Write both sslcert and sslkey"
+  )
+}

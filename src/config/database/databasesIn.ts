@@ -1,0 +1,52 @@
+// Finds all database URLs of the settings, with their errors and warnings.
+// An error stops a start or a change. But a URL that an earlier release has stored stays in the settings, and each of its
+// connections fails. So the other stored settings stay in force, and a message rule keeps its queue until the repair.
+import { Result } from "effect"
+import type { KeyFault } from "../guard/tablesOf.ts"
+import { databaseTypes } from "../sections/databases.ts"
+import type { Settings } from "../Settings.ts"
+import { type Database, databaseOf, storeDatabaseOf, type UrlSettings } from "./databaseOf.ts"
+import type { DatabaseKind } from "./splitUrl.ts"
+
+type Found = readonly [key: string, Result.Result<Database, string>]
+
+const inTable = (kind: DatabaseKind, table: string, settings: UrlSettings): ReadonlyArray<Found> =>
+  settings.url === "" ? [] : [[`${table}.url`, databaseOf(kind, table, settings)]]
+
+const urlsIn = (settings: Settings): ReadonlyArray<Found> => {
+  const { sinks, store: { ca, engine, url } } = settings
+  return [
+    ...engine === "postgres" && url !== "" ? [["store.url", storeDatabaseOf(url, ca)] as const] : [],
+    ...[...databaseTypes, "ldap" as const].flatMap((kind) => inTable(kind, `auth_${kind}`, settings[`auth_${kind}`])),
+    ...sinks.flatMap((sink) =>
+      sink.type === "http" || sink.type === "file" ? [] : inTable(sink.type, `sinks.${sink.name}`, sink)
+    )
+  ]
+}
+
+/** Leaves out those with an error. */
+export const databasesIn = (settings: Settings): ReadonlyArray<Database> =>
+  urlsIn(settings).flatMap(([, found]) => Result.isSuccess(found) ? [found.success] : [])
+
+export const databaseErrors = (settings: Settings): ReadonlyArray<KeyFault> =>
+  urlsIn(settings).flatMap(([key, found]) =>
+    Result.isFailure(found) ? [{ key, message: found.failure.slice(`${key}: `.length) }] : []
+  )
+
+/** The CAs, certificates and keys that the URLs name. */
+export const databaseFiles = (settings: Settings): ReadonlyArray<{ readonly key: string; readonly file: string }> =>
+  databasesIn(settings).flatMap(({ table, tls }) => tls.fromUrl.map((one) => ({ key: `${table}.url`, file: tls[one] })))
+
+export const databaseWarnings = (settings: Settings): ReadonlyArray<string> => {
+  const { engine, url } = settings.store
+  return [
+    ...url !== "" && engine !== "postgres"
+      ? [
+        `store.url is ignored, because store.engine is "${engine}". Set store.engine = "postgres", or remove store.url`
+      ]
+      : [],
+    ...urlsIn(settings).flatMap(([, found]) =>
+      Result.isSuccess(found) ? found.success.warnings : [`${found.failure}. Until then, the broker does not connect`]
+    )
+  ]
+}

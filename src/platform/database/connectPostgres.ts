@@ -1,0 +1,153 @@
+// Logs in to one PostgreSQL server as psql does, for the store, authentication and sinks. The driver gets a ready socket,
+// because it lacks most modes of TLS, `require_auth` and SASLprep.
+// Invariant: the password is sent only with a method that the URL allows.
+import * as PgConnection from "@effect/sql-pg/PgConnection"
+import { makeParser } from "@effect/sql-pg/PgProtocol"
+import { Effect, Predicate, Redacted, Result, type Scope } from "effect"
+import { ConnectionError, SqlError } from "effect/sql/SqlError"
+import type { Socket } from "node:net"
+import { Duplex } from "node:stream"
+import { TLSSocket } from "node:tls"
+import type { Database } from "../../config/database/databaseOf.ts"
+import type { Server } from "../../config/database/splitUrl.ts"
+import { prepared } from "../saslprep.ts"
+import { HandshakeFailed, postgresSocket } from "./postgresSocket.ts"
+
+export interface PostgresOptions extends Pick<PgConnection.Config, "maxMessageSize" | "prepare"> {
+  /** The time for the login, unless the URL has `connect_timeout`. */
+  readonly timeoutMillis: number
+}
+
+type Connecting<E> = Effect.Effect<PgConnection.PgConnection, E, Scope.Scope>
+
+/** Only SCRAM takes the password after SASLprep, and the driver needs it before the server names its method. */
+class NeedsRawPassword extends Error {}
+
+export const connectPostgres = (database: Database, server: Server, options: PostgresOptions): Connecting<SqlError> =>
+  Effect.suspend(() => {
+    const { parameters, tls } = database
+    let wasEncrypted = false
+    const attempt = (
+      use: "disable" | "prefer" | "require",
+      password = prepared(database.password)
+    ): Connecting<Error> =>
+      postgresSocket(database, server, use).pipe(
+        Effect.flatMap((socket) => {
+          wasEncrypted = socket instanceof TLSSocket
+          const another = postgresSocket(database, server, wasEncrypted ? "require" : "disable")
+          return logIn(database, { socket, another, password }, options)
+        }),
+        Effect.catch((error) =>
+          error instanceof NeedsRawPassword ? attempt(use, database.password) : Effect.fail(error)
+        )
+      )
+    const otherWay = (error: Error): Connecting<Error> => {
+      if (tls.use === "allow" && isTurnedAway(error)) return attempt("prefer")
+      const mayGoPlain = error instanceof HandshakeFailed
+        ? tls.verify === "nothing"
+        : wasEncrypted && isTurnedAway(error)
+      if (tls.use !== "prefer" || !mayGoPlain) return Effect.fail(error)
+      return Effect.mapError(attempt("disable"), (second) => isTurnedAway(second) ? error : second)
+    }
+    const seconds = parameters.get("connect_timeout")
+    return attempt(tls.use === "allow" ? "disable" : tls.use).pipe(
+      Effect.catch(otherWay),
+      Effect.timeoutOrElse({
+        duration: seconds === undefined ? options.timeoutMillis : Number(seconds) * 1000 || Infinity,
+        orElse: () => Effect.fail(new Error("Connection timed out"))
+      }),
+      Effect.mapError((cause) =>
+        cause instanceof SqlError
+          ? cause
+          : new SqlError({ reason: new ConnectionError({ cause, message: "Failed to connect", operation: "connect" }) })
+      )
+    )
+  })
+
+/** True if pg_hba.conf has no entry for this kind of connection. PgBouncer reports that as a protocol violation. */
+const isTurnedAway = (error: Error): boolean =>
+  error instanceof SqlError && Predicate.hasProperty(error.reason.cause, "code") &&
+  (error.reason.cause.code === "28000" || error.reason.cause.code === "08P01")
+
+interface Attempt {
+  readonly socket: Socket
+  /** Opens a socket of the same kind. */
+  readonly another: Effect.Effect<Socket, Error>
+  readonly password: string
+}
+
+const logIn = Effect.fnUntraced(function* (
+  database: Database,
+  { another, password, socket }: Attempt,
+  { maxMessageSize, prepare }: PostgresOptions
+) {
+  const { methods, parameters, table } = database
+  let refusal: Error | undefined
+  const onMethod = (method: string): void => {
+    if (methods?.includes(method) === false) {
+      refusal = new Error(
+        `the server's authentication method is "${method}", which require_auth in ${table}.url does not allow. ` +
+          "Change pg_hba.conf or require_auth"
+      )
+    } else if (password !== database.password && (method === "password" || method === "md5")) {
+      refusal ??= new NeedsRawPassword()
+    }
+    if (refusal !== undefined) socket.destroy()
+  }
+  let streams = 0
+  const connection = yield* PgConnection.make({
+    stream: () => streams++ === 0 ? watchMethods(socket, onMethod, maxMessageSize) : cancelStream(another),
+    username: database.user || undefined,
+    password: password === "" ? undefined : Redacted.make(password),
+    database: database.database || undefined,
+    applicationName: parameters.get("application_name") ?? "emqttd",
+    startupOptions: parameters.get("options"),
+    connectTimeout: Infinity,
+    maxMessageSize,
+    prepare
+  }).pipe(Effect.onError(() => Effect.sync(() => socket.destroy())), Effect.mapError((error) => refusal ?? error))
+  return refusal === undefined ? connection : yield* Effect.fail(refusal)
+})
+
+const methodNames: ReadonlyMap<string, string> = new Map([
+  ["AuthenticationCleartextPassword", "password"],
+  ["AuthenticationMD5Password", "md5"],
+  ["AuthenticationSASL", "scram-sha-256"]
+])
+
+/** Reports each method that the server asks for, before the driver sees the request. */
+const watchMethods = (socket: Socket, onMethod: (method: string) => void, maxMessageSize?: number): Socket => {
+  const parser = makeParser({ maxMessageSize })
+  let wasAsked = false
+  const onData = (chunk: Uint8Array): void => {
+    // The driver fails on the same bytes, and reports them.
+    for (const { _tag } of Result.getOrElse(Result.try(() => parser.push(chunk)), () => [])) {
+      const method = methodNames.get(_tag)
+      if (method !== undefined) {
+        wasAsked = true
+        onMethod(method)
+      } else if (_tag === "ReadyForQuery") {
+        socket.off("data", onData)
+        if (!wasAsked) onMethod("none")
+      }
+    }
+  }
+  return socket.on("data", onData)
+}
+
+/** To cancel a statement, the driver writes one request to a new stream at once, and waits until that closes. */
+const cancelStream = (open: Effect.Effect<Socket, Error>): Duplex => {
+  const stream = new Duplex({
+    read() {},
+    write(request: Uint8Array) {
+      const send = (socket: Socket) =>
+        Effect.callback<void>((resume) => {
+          socket.once("close", () => resume(Effect.void)).resume().write(request)
+          return Effect.sync(() => void socket.destroy())
+        })
+      const interrupt = Effect.runCallback(Effect.flatMap(open, send), { onExit: () => stream.destroy() })
+      stream.once("close", () => interrupt())
+    }
+  })
+  return stream
+}

@@ -1,0 +1,56 @@
+// Opens a socket to a PostgreSQL server, and negotiates TLS on it. Used by connectPostgres.ts.
+// Invariant: if TLS is required, the caller gets an encrypted socket or none.
+import { encodeSslRequest } from "@effect/sql-pg/PgProtocol"
+import { Effect } from "effect"
+import * as net from "node:net"
+import * as tls from "node:tls"
+import type { Database } from "../../config/database/databaseOf.ts"
+import type { Server } from "../../config/database/splitUrl.ts"
+import { DialRefused, limitedTo } from "../limitedTo.ts"
+import { handshakeAdvice, tlsOptions } from "./tlsOptions.ts"
+
+export class HandshakeFailed extends Error {}
+
+/** Destroys the socket, unless the event comes. */
+const awaitEvent = <A>(socket: net.Socket, event: string): Effect.Effect<A, Error> =>
+  Effect.callback<A, Error>((resume) => {
+    // The listener for errors stays, because an error without one would end the process.
+    socket.on("error", (error) => resume(Effect.fail(error)))
+    socket.once("close", () => resume(Effect.fail(new Error("the server has closed the connection"))))
+    socket.once(event, (value: A) => resume(Effect.succeed(value)))
+  }).pipe(Effect.onError(() => Effect.sync(() => socket.destroy())))
+
+const asError = (error: unknown): Error => error instanceof Error ? error : new Error(String(error))
+
+export const postgresSocket = Effect.fnUntraced(function* (
+  database: Database,
+  server: Server,
+  use: "disable" | "prefer" | "require"
+): Effect.fn.Return<net.Socket, Error> {
+  const limited = limitedTo(database.dialLimits, server)
+  if (limited instanceof DialRefused) return yield* Effect.fail(limited)
+  const options = use === "disable" ? undefined : yield* tlsOptions(database, server)
+  const forTcp = "path" in server ? {} : { noDelay: true, keepAlive: true, keepAliveInitialDelay: 10_000 }
+  const socket = yield* Effect.try({ try: () => net.connect({ ...server, ...limited, ...forTcp }), catch: asError })
+  yield* awaitEvent(socket, "connect")
+  if (options === undefined) return socket
+  socket.write(encodeSslRequest())
+  // Bytes behind the one of the response would not be encrypted.
+  const response = String(yield* awaitEvent<Buffer>(socket, "data"))
+  if (response === "N" && use === "prefer") return socket
+  if (response !== "S") {
+    socket.destroy()
+    const key = `${database.table}.url`
+    return yield* Effect.fail(
+      response === "N"
+        ? new Error(`the server does not support TLS, which the settings require. Turn it on there, or change ${key}`)
+        : new HandshakeFailed(`the response to the request for TLS is invalid. Check the port in ${key}`)
+    )
+  }
+  const host = "path" in server ? {} : { host: server.name ?? server.host }
+  return yield* Effect.try({ try: () => tls.connect({ ...options, ...host, socket }), catch: asError }).pipe(
+    Effect.tap((secure) => awaitEvent(secure, "secureConnect")),
+    Effect.onError(() => Effect.sync(() => socket.destroy())),
+    Effect.mapError(({ message }) => new HandshakeFailed(`${message.slice(0, 130)}. ${handshakeAdvice(database)}`))
+  )
+})
