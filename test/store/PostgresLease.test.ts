@@ -152,7 +152,7 @@ describe("a schema that an administrator has prepared", () => {
       const writer = `${server.name}_writer`
       const url = restricted(server, "emqttd", writer)
       const manual = readFileSync(join(import.meta.dirname, "../../docs/store.md"), "utf8")
-      const sql = /```sql\n(CREATE SCHEMA emqttd;[^]*?)```/.exec(manual)?.[1] ?? ""
+      const sql = /```sql\n(CREATE SCHEMA "emqttd";[^]*?)```/.exec(manual)?.[1] ?? ""
       const { first, schema, tables } = statementsFor("emqttd")
       const plain = (text: string) => text.replace(/\s+/g, " ").trim()
       assert.include(plain(sql), plain([schema, ...tables, first].map((statement) => `${statement};`).join("\n")))

@@ -11,7 +11,8 @@ import type { ServerCertificates } from "./serverProcess.ts"
 
 const installed = "/usr/lib/postgresql"
 const versions = fs.existsSync(installed) ? fs.readdirSync(installed).sort((a, b) => Number(b) - Number(a)) : []
-export const postgresBinaries = versions.map((version) => path.join(installed, version, "bin"))
+/** PG_BIN names the folder of another version. */
+export const postgresBinaries = process.env["PG_BIN"] ?? versions.map((version) => path.join(installed, version, "bin"))
   .find((folder) => fs.existsSync(path.join(folder, "initdb")))
 const isRoot = process.getuid?.() === 0
 /** PostgreSQL refuses to run as root. */
@@ -135,15 +136,18 @@ export class PostgresServer extends PostgresDatabase {
     this.data = path.join(this.directory, "data")
   }
 
-  /** With `tls`, the server also listens on the given port. Only measurements need `fsync`. */
-  static start(tls?: ServerCertificates & { readonly port: number }, fsync: "on" | "off" = "off"): PostgresServer {
+  /** With `tls`, the server also listens on the given port, and `access` is its pg_hba.conf. Only measurements need `fsync`. */
+  static start(
+    tls?: ServerCertificates & { readonly port: number; readonly access?: ReadonlyArray<string> },
+    fsync: "on" | "off" = "off"
+  ): PostgresServer {
     const server = new PostgresServer(fsync)
     const { directory } = server
     initialize(directory)
     if (tls !== undefined) {
       const { gid, uid } = fs.statSync(directory)
       // PostgreSQL rejects a key that other users can read.
-      const [key = "", cert = ""] = [tls.key, tls.cert].map((file) => {
+      const [key = "", cert = "", ca = ""] = [tls.key, tls.cert, tls.ca].map((file) => {
         const copy = path.join(directory, path.basename(file))
         fs.copyFileSync(file, copy)
         fs.chmodSync(copy, 0o600)
@@ -152,6 +156,10 @@ export class PostgresServer extends PostgresDatabase {
       })
       server.network =
         `-c listen_addresses=127.0.0.1 -p ${tls.port} -c ssl=on -c ssl_cert_file=${cert} -c ssl_key_file=${key}`
+      if (tls.access !== undefined) {
+        server.network += ` -c ssl_ca_file=${ca}`
+        fs.writeFileSync(path.join(server.data, "pg_hba.conf"), tls.access.join("\n"))
+      }
     }
     server.resume()
     return server

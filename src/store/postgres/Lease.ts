@@ -79,7 +79,7 @@ const here = `kind = '${leaseKind}' AND key_hash = sha256('${key}')`
 
 const readBody = (connection: PgConnection, schema: string): Effect.Effect<Uint8Array | undefined, SqlError> =>
   Effect.map(
-    connection.query(`SELECT body FROM ${schema}.record WHERE ${here}`),
+    connection.query(`SELECT body FROM "${schema}".record WHERE ${here}`),
     ({ rows: [row] }) => row?.["body"] instanceof Uint8Array ? row["body"] : undefined
   )
 
@@ -114,7 +114,7 @@ export class Lease {
    * `parameter` stands for `token`.
    */
   condition(parameter: string): string {
-    return `EXISTS (SELECT 1 FROM ${this.schema}.record WHERE ${here} AND ` +
+    return `EXISTS (SELECT 1 FROM "${this.schema}".record WHERE ${here} AND ` +
       `substring(body FROM ${tokenAt} FOR 8) = ${parameter} FOR UPDATE)`
   }
 
@@ -143,7 +143,7 @@ export class Lease {
       if (held === undefined) return Effect.void
       const next = this.held = { ...held, beats: held.beats + 1, isPooled, isGone }
       return connection.query(
-        `UPDATE ${this.schema}.record SET body = $1 WHERE ${here} AND substring(body FROM ${tokenAt} FOR 8) = $2`,
+        `UPDATE "${this.schema}".record SET body = $1 WHERE ${here} AND substring(body FROM ${tokenAt} FOR 8) = $2`,
         [PgTypes.bytea(bodyOf(next)), token]
       ).pipe(Effect.flatMap(({ rowCount }) => rowCount === 1 ? Effect.void : this.lost))
     })
@@ -185,11 +185,11 @@ export class Lease {
       // If several brokers try at the same time, only one finds the row unchanged.
       const { rowCount } = yield* found === undefined
         ? connection.query(
-          `INSERT INTO ${schema}.record SELECT '${leaseKind}', sha256('${key}'), '${key}', $1 WHERE ${isHolder} ` +
+          `INSERT INTO "${schema}".record SELECT '${leaseKind}', sha256('${key}'), '${key}', $1 WHERE ${isHolder} ` +
             "ON CONFLICT DO NOTHING",
           [body]
         )
-        : connection.query(`UPDATE ${schema}.record SET body = $1 WHERE ${here} AND body = $2 AND ${isHolder}`, [
+        : connection.query(`UPDATE "${schema}".record SET body = $1 WHERE ${here} AND body = $2 AND ${isHolder}`, [
           body,
           PgTypes.bytea(found)
         ])

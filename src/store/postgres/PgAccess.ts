@@ -11,6 +11,7 @@ import { type Lease, silentSeconds } from "./Lease.ts"
 import type { PgConnector } from "./PgConnector.ts"
 import { synchronous } from "./prepareWriter.ts"
 import type { Progress } from "./Progress.ts"
+import { begin } from "./serverDefaults.ts"
 import { bigint, number, type PgStep, type Query } from "./sql.ts"
 
 /** Runs the work of the LogStore. */
@@ -84,7 +85,7 @@ export class PgAccess {
     const { lease, progress, writer } = this.connections
     return writer.use((connection) =>
       Effect.gen({ self: this }, function* () {
-        const insert = `INSERT INTO ${schema}.log SELECT ${bigint(1)}, $2::bytea WHERE ${lease.condition("$3")} ` +
+        const insert = `INSERT INTO "${schema}".log SELECT ${bigint(1)}, $2::bytea WHERE ${lease.condition("$3")} ` +
           `AND ${progress.condition(4)} ON CONFLICT (batch) DO UPDATE SET body = excluded.body`
         const parameters = [number(row), PgTypes.bytea(batch), lease.token, ...progress.parameters]
         if (writer.isPooled) yield* this.begin(connection)
@@ -107,9 +108,9 @@ export class PgAccess {
     // Behind a pooler, a setting for the whole connection would affect other clients of the pooler. The time-out keeps a
     // frozen broker from locking the row of its lease for ever.
     const settings = `SELECT set_config('synchronous_commit', '${synchronous(durability)}', true), ` +
-      "set_config('client_min_messages', 'warning', true), " +
+      "set_config('client_min_messages', 'warning', true), set_config('statement_timeout', '0', true), " +
       `set_config('idle_in_transaction_session_timeout', '${silentSeconds}s', true)`
-    return Effect.forEach(writer.isPooled ? ["BEGIN", settings] : ["BEGIN"], (sql) => connection.query(sql), {
+    return Effect.forEach(writer.isPooled ? [begin, settings] : [begin], (sql) => connection.query(sql), {
       discard: true
     })
   }

@@ -7,6 +7,7 @@ import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect, type Scope } from "effect"
 import { ConnectionError, SqlError } from "effect/sql/SqlError"
 import type { Duplex } from "node:stream"
+import { overrideDefaults } from "./serverDefaults.ts"
 
 /** The driver offers neither the server's warnings nor a way to drop a connection. These of its fields give us both. */
 interface Driver extends PgConnection.PgConnection {
@@ -75,6 +76,7 @@ export class PgSession {
     session.isStandby = row?.["is_standby"] === true
     // A pooler reports a process id of its own.
     if (pid === connection.processId) session.process = { pid, startedAt: String(row?.["started_at"]) }
+    if (!session.isPooled) yield* connection.query(overrideDefaults, [], false)
     return session
   })
 

@@ -42,7 +42,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
 
   readLog(after: number, limit: number) {
     if (this.version < storeVersion) return Effect.succeed([])
-    const select = `SELECT batch::float8 AS name, body FROM ${this.schema}.log WHERE batch > ${
+    const select = `SELECT batch::float8 AS name, body FROM "${this.schema}".log WHERE batch > ${
       bigint(1)
     } ORDER BY batch`
     return this.list(`${select} LIMIT ${bigint(2)}`, [number(after), number(limit)], numbered)
@@ -61,11 +61,11 @@ export class PgTables implements Tables<PgStep<unknown>> {
       if (writes.folded !== undefined) {
         const { highest: { committedAt, message, session }, through } = writes.folded
         yield* query(
-          `UPDATE ${schema}.highest SET session = ${bigint(1)}, message = ${bigint(2)}, committed_at = ${bigint(3)}`,
+          `UPDATE "${schema}".highest SET session = ${bigint(1)}, message = ${bigint(2)}, committed_at = ${bigint(3)}`,
           ...[session, message, committedAt].map((value) => number(value))
         )
         if (version === storeVersion) {
-          yield* query(`DELETE FROM ${schema}.log WHERE batch <= ${bigint(1)}`, number(through))
+          yield* query(`DELETE FROM "${schema}".log WHERE batch <= ${bigint(1)}`, number(through))
         }
       }
       yield* commit
@@ -75,7 +75,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
   readHighest() {
     return Effect.map(
       this.statements.query(
-        `SELECT session::float8, message::float8, committed_at::float8 FROM ${this.schema}.highest`
+        `SELECT session::float8, message::float8, committed_at::float8 FROM "${this.schema}".highest`
       ),
       ([row]) => ({
         session: Number(row?.["session"] ?? 0),
@@ -86,7 +86,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
   }
 
   readSessions(after: number, limit: number) {
-    const select = `SELECT session::float8 AS name, body FROM ${this.schema}.session WHERE session > ${bigint(1)}`
+    const select = `SELECT session::float8 AS name, body FROM "${this.schema}".session WHERE session > ${bigint(1)}`
     return this.readIntact(
       after,
       (last) => this.statements.query(`${select} ORDER BY session LIMIT ${bigint(2)}`, number(last), number(limit)),
@@ -104,7 +104,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
     ) =>
       Effect.map(
         this.statements.query(
-          `SELECT session::float8, ${column} AS name, body FROM ${this.schema}.${table} ` +
+          `SELECT session::float8, ${column} AS name, body FROM "${this.schema}".${table} ` +
             `WHERE session BETWEEN ${bigint(1)} AND ${bigint(2)} ORDER BY 1, 2`,
           number(first),
           number(last)
@@ -123,7 +123,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
   }
 
   readRetained(after: string, limit: number) {
-    const select = `SELECT topic AS name, body FROM ${this.schema}.retained WHERE ${this.ascending("topic")}`
+    const select = `SELECT topic AS name, body FROM "${this.schema}".retained WHERE ${this.ascending("topic")}`
     return this.readIntact(
       after,
       (last) => this.statements.query(`${select} LIMIT ${bigint(2)}`, PgTypes.text(last), number(limit)),
@@ -134,7 +134,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
 
   readRecords(kind: string, after: string, limit: number) {
     if (this.version < 2) return Effect.succeed([])
-    const select = `SELECT key AS name, body FROM ${this.schema}.record WHERE kind = $3 AND ${this.ascending("key")}`
+    const select = `SELECT key AS name, body FROM "${this.schema}".record WHERE kind = $3 AND ${this.ascending("key")}`
     return this.readIntact(
       recordKeyText(after),
       (last) =>
@@ -146,7 +146,7 @@ export class PgTables implements Tables<PgStep<unknown>> {
 
   readRecordKinds() {
     if (this.version < 2) return Effect.succeed([])
-    const select = `SELECT DISTINCT kind FROM ${this.schema}.record WHERE kind <> '${leaseKind}'`
+    const select = `SELECT DISTINCT kind FROM "${this.schema}".record WHERE kind <> '${leaseKind}'`
     return this.list(select, [], ({ kind }) => String(kind))
   }
 

@@ -31,6 +31,7 @@ import { PgTables } from "./PgTables.ts"
 import { prepareWriter, versionOf } from "./prepareWriter.ts"
 import { Progress } from "./Progress.ts"
 import { storeVersion } from "./schema.ts"
+import { defaultsWarnings } from "./serverDefaults.ts"
 import { type PgStep, type Query, recordKeyText, texts } from "./sql.ts"
 
 export interface PostgresOptions {
@@ -208,6 +209,8 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const { commit, isInTransaction, query } = access
     const append = (row: number, batch: Uint8Array) => access.append(schema, row, batch)
     const encoding = yield* runSteps(name, () => encodingOf(query))
+    const warnings = adopts ? [] : yield* runSteps(name, () => defaultsWarnings(query, durability))
+    for (const warning of warnings) log("warning", `store ${name}: ${warning}`, {})
     const tables = hasLog
       ? new PgTables({ query, isInTransaction, onDamage, commit, append }, schema, storeVersion, encoding)
       : new PgTables({ query, isInTransaction, onDamage }, schema, found, encoding)
@@ -248,7 +251,7 @@ export const openPostgresReader = (url: string, ca = "", snapshot = ""): OpenRea
     const reader = new PgConnector(address, (connection) =>
       Effect.gen(function* () {
         const { rows } = yield* connection.query("SELECT to_regclass($1) IS NOT NULL AS there", [
-          PgTypes.text(`${schema}.highest`)
+          PgTypes.text(`"${schema}".highest`)
         ])
         if (rows[0]?.["there"] !== true) {
           return yield* Effect.fail(storeFailure("other", `store ${name}: there is no store in this schema`))

@@ -45,9 +45,9 @@ export class Progress {
   condition(position: number): string {
     const { row, schema } = this
     const count = `$${position}::bytea`
-    const hasRow = row === 0 ? "true" : `EXISTS (SELECT 1 FROM ${schema}.log WHERE batch = ${bigint(position + 1)})`
+    const hasRow = row === 0 ? "true" : `EXISTS (SELECT 1 FROM "${schema}".log WHERE batch = ${bigint(position + 1)})`
     // A greater count comes from a transaction whose answer was lost. That one has checked the row.
-    return `EXISTS (SELECT 1 FROM ${schema}.record WHERE ${here} AND (body > ${count} OR body = ${count} AND ${hasRow}))`
+    return `EXISTS (SELECT 1 FROM "${schema}".record WHERE ${here} AND (body > ${count} OR body = ${count} AND ${hasRow}))`
   }
 
   get parameters(): ReadonlyArray<PgTypes.Parameter> {
@@ -81,7 +81,7 @@ export class Progress {
     return Effect.gen({ self: this }, function* () {
       const count = (yield* this.storedCount(query)) + 1n
       yield* query(
-        `INSERT INTO ${schema}.record VALUES ('${leaseKind}', sha256('${key}'), '${key}', $1) ` +
+        `INSERT INTO "${schema}".record VALUES ('${leaseKind}', sha256('${key}'), '${key}', $1) ` +
           "ON CONFLICT (kind, key_hash) DO UPDATE SET body = excluded.body",
         bodyOf(count)
       )
@@ -93,7 +93,7 @@ export class Progress {
   }
 
   private storedCount(query: Query): PgStep<bigint> {
-    return Effect.map(query(`SELECT body FROM ${this.schema}.record WHERE ${here}`), ([row]) => {
+    return Effect.map(query(`SELECT body FROM "${this.schema}".record WHERE ${here}`), ([row]) => {
       const body = Buffer.from(bytesIn(row?.["body"]))
       return body.length < 8 ? 0n : body.readBigUInt64BE(body.length - 8)
     })

@@ -3,6 +3,7 @@ import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
 import { storeFailure } from "../Engine.ts"
+import { begin } from "./serverDefaults.ts"
 import type { PgStep } from "./sql.ts"
 
 export interface NewTables {
@@ -21,12 +22,12 @@ const isThere = (connection: PgConnection, question: string, name: string): PgSt
   )
 
 export const hasTable = (connection: PgConnection, schema: string, table: string): PgStep<boolean> =>
-  isThere(connection, "to_regclass", `${schema}.${table}`)
+  isThere(connection, "to_regclass", `"${schema}".${table}`)
 
 /** Runs all statements or none. Only one broker at a time can do this. */
 export const changeTables = (connection: PgConnection, schema: string, statements: ReadonlyArray<string>): PgStep =>
   Effect.gen(function* () {
-    yield* connection.query("BEGIN")
+    yield* connection.query(begin)
     yield* connection.query("SELECT pg_advisory_xact_lock(hashtext($1), 1884)", [PgTypes.text(`emqttd ${schema}`)])
     for (const statement of statements) yield* connection.query(statement)
     yield* connection.query("COMMIT")
@@ -46,10 +47,10 @@ export const requireRight = (
     if (row?.["may"] === true) return
     const user = String(row?.["name"])
     const all = [
-      ...hasSchema ? [] : [`CREATE SCHEMA ${schema}`],
+      ...hasSchema ? [] : [`CREATE SCHEMA "${schema}"`],
       ...statements,
-      `GRANT USAGE ON SCHEMA ${schema} TO ${user}`,
-      `GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO ${user}`
+      `GRANT USAGE ON SCHEMA "${schema}" TO ${user}`,
+      `GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA "${schema}" TO ${user}`
     ]
     return yield* Effect.fail(storeFailure(
       "read_only",
@@ -67,7 +68,7 @@ export const createTables = (connection: PgConnection, tables: NewTables): PgSte
     const hasSchema = yield* isThere(connection, "to_regnamespace", schema)
     yield* requireRight(connection, tables, hasSchema)
     yield* changeTables(connection, schema, [
-      ...hasSchema ? [] : [`CREATE SCHEMA IF NOT EXISTS ${schema}`],
+      ...hasSchema ? [] : [`CREATE SCHEMA IF NOT EXISTS "${schema}"`],
       ...statements
     ])
   })

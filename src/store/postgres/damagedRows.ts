@@ -48,6 +48,6 @@ export const removeDamaged = (query: Query, schema: string, { key, table }: Dama
   const values = key.map((part) => typeof part === "number" ? number(part) : PgTypes.text(part))
   return Effect.forEach(
     table === "session" ? [table, "subscription", "awaiting_pubrel"] : [table],
-    (from) => query(`DELETE FROM ${schema}.${from} WHERE ${where}`, ...values)
+    (from) => query(`DELETE FROM "${schema}".${from} WHERE ${where}`, ...values)
   )
 }

@@ -32,6 +32,10 @@ const codeOf = (cause: unknown): string | undefined => {
   return undefined
 }
 
+/** True if the statement had no effect, because another one changed its rows. READ COMMITTED has no such failures. */
+export const isSerializationFailure = (error: SqlError | StoreFailure): boolean =>
+  error._tag === "SqlError" && codeOf(error.reason.cause) === "40001"
+
 export const kindOf = ({ reason }: SqlError): StoreFailureKind => {
   const code = codeOf(reason.cause)
   if (code !== undefined) return kinds.get(code) ?? kinds.get(code.slice(0, 2)) ?? "failing"

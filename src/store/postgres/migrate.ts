@@ -30,18 +30,18 @@ export const migrate = (
   const fields = { store: name, from_version: 2, to_version: storeVersion }
   const ask = (question: string, table: string) =>
     Effect.map(
-      query(`SELECT 1 FROM pg_class WHERE oid = to_regclass($1) AND ${question}`, PgTypes.text(`${schema}.${table}`)),
+      query(`SELECT 1 FROM pg_class WHERE oid = to_regclass($1) AND ${question}`, PgTypes.text(`"${schema}".${table}`)),
       (rows) => rows.length > 0
     )
   /** Damaged rows stay in their table, because the server may be unable to copy them. */
   const removeOld = Effect.fnUntraced(function* (table: string, key: ReadonlyArray<string>) {
     const kept = damaged.filter((one) => one.table === table)
     if (kept.length === 0 && (yield* ask("pg_has_role(relowner, 'USAGE')", table))) {
-      return yield* query(`DROP TABLE ${schema}.${table}`)
+      return yield* query(`DROP TABLE "${schema}".${table}`)
     }
     const keptKeys = `SELECT * FROM unnest(${key.map((_, at) => bigints(at + 1)).join()})`
     return yield* query(
-      `DELETE FROM ${schema}.${table} WHERE (${key.join()}) NOT IN (${keptKeys})`,
+      `DELETE FROM "${schema}".${table} WHERE (${key.join()}) NOT IN (${keptKeys})`,
       ...key.map((_, at) => numbers(kept.map((one) => Number(one.key[at]))))
     )
   })
@@ -49,7 +49,7 @@ export const migrate = (
     const began = performance.now()
     // An administrator may have made the tables. They may also be left over, with rows, beside a restored backup.
     if (!(yield* ask("true", "log"))) yield* Effect.forEach(queueStatements(schema), (sql) => query(sql))
-    for (const table of ["log", "queue", "shared_message"]) yield* query(`DELETE FROM ${schema}.${table}`)
+    for (const table of ["log", "queue", "shared_message"]) yield* query(`DELETE FROM "${schema}".${table}`)
     const messages = yield* runSteps(name, () =>
       migrateQueues({
         from: tablesOf(2).queues,
@@ -60,7 +60,7 @@ export const migrate = (
     yield* runSteps(name, () => losses.write(tablesOf(storeVersion)))
     yield* removeOld("delivery", ["session", "sequence"])
     yield* removeOld("message", ["message"])
-    yield* query(`UPDATE ${schema}.highest SET version = ${storeVersion}`)
+    yield* query(`UPDATE "${schema}".highest SET version = ${storeVersion}`)
     // The lease is locked only now, because its heartbeat must go on during a long migration.
     yield* access.requireLease
     yield* access.commit

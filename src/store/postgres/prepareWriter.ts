@@ -87,7 +87,7 @@ const requireUnlocked = (connection: PgConnection, { name, schema }: WriterOptio
 
 export const versionOf = (connection: PgConnection, schema: string, name: string): PgStep<number> =>
   Effect.gen(function* () {
-    const { rows } = yield* connection.query(`SELECT version FROM ${schema}.highest`)
+    const { rows } = yield* connection.query(`SELECT version FROM "${schema}".highest`)
     const version = Number(rows[0]?.["version"] ?? 0)
     if (version <= storeVersion) return version
     return yield* Effect.fail(storeFailure(
@@ -112,7 +112,7 @@ const prepareTables = (connection: PgConnection, options: WriterOptions): PgStep
     const missing = [...records, ...(yield* has("log")) ? [] : queueStatements(schema)]
     if (missing.length > 0) yield* requireRight(connection, { ...newTables, statements: missing }, true)
     if (version < 2) {
-      yield* changeTables(connection, schema, [...records, first, `UPDATE ${schema}.highest SET version = 2`])
+      yield* changeTables(connection, schema, [...records, first, `UPDATE "${schema}".highest SET version = 2`])
     }
   })
 
@@ -127,7 +127,6 @@ export const prepareWriter = (options: WriterOptions, durability: "fsync" | "pro
     if (isPooled) yield* requireUnlocked(connection, options)
     else {
       yield* connection.query(`SET synchronous_commit = ${synchronous(durability)}`)
-      yield* connection.query("SET client_min_messages = warning")
       yield* lock(connection, options)
     }
     // If the tables are missing later, the store was adopted or a backup is being restored. New tables would be in the way.

@@ -69,7 +69,7 @@ const count = (run: Query, table: string) => () =>
   Effect.map(run(`SELECT count(*)::float8 AS n FROM ${table}`), ([row]) => Number(row?.["n"]))
 
 export const queueTables = (run: Query, schema: string): PgQueueTables => {
-  const [queue, messages] = [`${schema}.queue`, `${schema}.shared_message`]
+  const [queue, messages] = [`"${schema}".queue`, `"${schema}".shared_message`]
   return {
     readSums: (first, last) =>
       Effect.map(
@@ -161,7 +161,7 @@ const converted = (convert: () => Uint8Array): Uint8Array => {
 }
 
 export const oldQueueTables = (run: Query, schema: string): PgQueueTables => {
-  const [deliveries, messages] = [`${schema}.delivery`, `${schema}.message`]
+  const [deliveries, messages] = [`"${schema}".delivery`, `"${schema}".message`]
   return {
     readSums: (first, last) =>
       Effect.map(

@@ -77,5 +77,5 @@ const exportSnapshot = Effect.fnUntraced(function* (store: StoreSettings) {
 export const reindex = Effect.fnUntraced(function* (store: StoreSettings) {
   const connector = yield* connect(store)
   const { schema } = yield* parseAddress(store.url, store.ca)
-  yield* connector.use((connection) => connection.query(`REINDEX SCHEMA ${schema}`, [], false), Infinity)
+  yield* connector.use((connection) => connection.query(`REINDEX SCHEMA "${schema}"`, [], false), Infinity)
 }, Effect.scoped)

@@ -111,6 +111,12 @@ describe("TLS", () => {
         const elsewhere = at("127.0.0.2", String(yield* forwarded(Number(port))))
         assert.match(String(yield* ask({ ca, url: elsewhere, tlsVerify: false })), /^(?:TLSv1|tls)/)
         assert.strictEqual((yield* Effect.flip(ask({ ca, url: elsewhere }))).kind, "away")
+        const byUrl = (query: string) => ask({ tls: false, url: `${elsewhere}?${query}` })
+        assert.match(String(yield* byUrl(`ssl-mode=VERIFY_CA&ssl-ca=${ca}`)), /^(?:TLSv1|tls)/)
+        const stranger = yield* Effect.flip(
+          byUrl(`sslmode=verify-ca&sslrootcert=${certificates().file("stranger.crt")}`)
+        )
+        assert.include(stranger.message, `sslrootcert=FILE in auth_${name}.url`)
         const noFile = yield* Effect.flip(ask({ ca: "/nowhere/ca.crt" }))
         assert.strictEqual(noFile.message, `${name}: auth_${name}.ca: /nowhere/ca.crt cannot be read`)
       }))

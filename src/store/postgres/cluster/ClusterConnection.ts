@@ -5,9 +5,13 @@ import type * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect, type Scope } from "effect"
 import type { StoreFailure } from "../../Engine.ts"
 import type { PgAddress } from "../address.ts"
+import { isSerializationFailure } from "../failures.ts"
 import { queryOn } from "../PgAccess.ts"
 import { PgConnector } from "../PgConnector.ts"
 import type { Row } from "../sql.ts"
+
+/** Behind a pooler, a single statement has the default isolation level of the server. */
+const retries = { while: isSerializationFailure, times: 100 }
 
 export class ClusterConnection {
   /** The schema of the shared tables. */
@@ -26,6 +30,6 @@ export class ClusterConnection {
   }
 
   query(sql: string, ...parameters: ReadonlyArray<PgTypes.Parameter>): Effect.Effect<ReadonlyArray<Row>, StoreFailure> {
-    return this.connector.use((connection) => queryOn(connection)(sql, ...parameters))
+    return this.connector.use((connection) => Effect.retry(queryOn(connection)(sql, ...parameters), retries))
   }
 }

@@ -16,11 +16,12 @@ const highestToken = "extract(epoch FROM now() + interval '24 hours') * 1024000"
 export const idPrefix = (id: string): string => `substr(${id}, 1, 600)`
 
 /**
- * An SQL condition that is always true. It makes the commit synchronous and limits the wait for a lock. Behind a pooler,
- * a setting of the connection would not last.
+ * An SQL condition that is always true. It makes the commit synchronous, limits the wait for a lock, and lets
+ * warnings through. Behind a pooler, a setting of the connection would not last.
  */
 export const withSettings =
-  "(SELECT set_config('synchronous_commit', 'on', true) || set_config('lock_timeout', '3s', true)) <> ''"
+  "(SELECT set_config('synchronous_commit', 'on', true) || set_config('lock_timeout', '3s', true) || " +
+  "set_config('client_min_messages', 'warning', true)) <> ''"
 
 /** A schema name has at most 63 bytes. The hash keeps apart names that look the same after this. */
 const schemaName = (kind: string, name: string, identity: ReadonlyArray<string>): string => {
