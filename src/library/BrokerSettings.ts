@@ -1124,7 +1124,7 @@ export interface BrokerSettings {
     readonly durability?: "fsync" | "process" | "memory" | undefined
     /** For postgres: "postgres://user:password@host:5432/database?schema=emqttd". Each node needs its own schema in the database (letters, digits, _; default "emqttd"). The broker creates it at the first start, unless an administrator has created it (docs/store.md). With "one:5432,two:5432" as the host, the broker uses the one that is the primary. With cluster.ownership = "database", all nodes use one address without a schema. This setting does not appear in logs or dumps. */
     readonly url?: string | undefined
-    /** A PEM file with the authority that signed the certificate of that server. The connection must then be encrypted. "" = the authorities of the system, and TLS only with "sslmode=require" in url. */
+    /** A PEM file with the authority that signed the certificate of that server. The connection must then be encrypted. "" = sslmode and sslrootcert in url decide (docs/databases.md). */
     readonly ca?: string | undefined
     /** If the store hangs, is locked or cannot be reached, clients that need it wait for this time, "1s" to "10m". Then they are refused, and /readyz fails. Choose more than a restart or a failover of your database takes. */
     readonly refuse_after?: string | number | undefined

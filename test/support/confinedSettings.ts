@@ -14,7 +14,7 @@ export const confined = (stored: Values, fixed: Values = {}) => {
     origin: key
   }))
   const decoded = Result.getOrThrowWith(
-    decodeSettings([assignmentSource(all)]),
+    decodeSettings([assignmentSource(all)], { storedKeys: Object.keys(stored) }),
     (faults) => new Error(JSON.stringify(faults))
   )
   return confineStored(decoded, Object.keys(stored))

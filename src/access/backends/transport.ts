@@ -51,7 +51,7 @@ export const socketOptions = (name: string, database: Database) =>
 
 /** Adds advice if the server's certificate is the reason. mysql2 has one code for all errors of a handshake. */
 export const connectFailure = (name: string, database: Database, error: unknown): BackendFailure => {
-  const isCertificate = /CERT|UNABLE_TO_VERIFY|HANDSHAKE_SSL_ERROR/.test(errorCode(error) ?? "")
+  const isCertificate = /CERT|UNABLE_TO_VERIFY|HANDSHAKE_SSL_ERROR/.test(errorCode(error))
   return backendFailure("away", `${name}: ${reasonOf(error)}${isCertificate ? `. ${handshakeAdvice(database)}` : ""}`)
 }
 

@@ -1,7 +1,7 @@
 // Splits the URL of a database into its parts, and finds its servers. `URL` cannot do that, because PostgreSQL allows
 // several hosts, and a user without a host. Pure.
 // Invariant: an error quotes no part of the URL.
-import { Result } from "effect"
+import { Record, Result } from "effect"
 
 export type DatabaseKind = "postgres" | "mysql" | "redis" | "ldap" | "influx"
 
@@ -56,6 +56,10 @@ export const splitUrl = (kind: DatabaseKind, url: string): Result.Result<UrlPart
     `${expected}. Check the hosts and their ports. In a name or a password, write % / ? # as %25 %2F %3F %23`
   )
 }
+
+/** The servers of a URL, for the database that its scheme names. */
+export const serversIn = (url: string): ReadonlyArray<Server> =>
+  Record.keys(kinds).map((kind) => splitUrl(kind, url)).find(Result.isSuccess)?.success.servers ?? []
 
 /** Returns no server if one of them is invalid. */
 const serversOf = (

@@ -4,7 +4,8 @@
 import { Array as Arrays } from "effect"
 import { destinationOf } from "../../platform/destinationOf.ts"
 import { refusalOf } from "../../platform/limitedTo.ts"
-import { databaseErrors, databasesIn } from "../database/databasesIn.ts"
+import { databaseErrors } from "../database/databasesIn.ts"
+import { serversIn } from "../database/splitUrl.ts"
 import type { DialLimits } from "../sections/outbound.ts"
 import type { Settings } from "../Settings.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
@@ -13,7 +14,8 @@ import { decidesTrust, type Entry, isAddress, type KeyFault, secretsBehind, tabl
 /** Returns undefined for a host name. Each connection checks it, when it is resolved. */
 export const addressRefusal = (limits: DialLimits, address: string): string | undefined => {
   const destination = destinationOf(address)
-  return destination === undefined ? undefined : refusalOf(limits, destination)?.message
+  const all = destination === undefined ? serversIn(address) : [destination]
+ return all.flatMap((one) => refusalOf(limits, one) ?? [])[0]?.message
 }
 
 /** `setKeys` are the keys for which the change has a value. A secret that was sent back as ******** is not among them. */
@@ -32,16 +34,12 @@ export const changeFaults = (before: Settings, after: Settings, setKeys: Iterabl
       key,
       message: `${cause.key} ${reason}, which does not get the old secret. Set it again, or remove it`
     }))
-  const servers = new Map(databasesIn(after).map((one) => [`${one.table}.url`, one.servers]))
-  const refusals = (key: string, address: string) =>
-    servers.get(key)?.flatMap((server) => refusalOf(limits, server)?.message ?? []) ??
-      addressRefusal(limits, address) ?? []
   // A URL that an earlier release has stored does not stand in the way of other changes.
   const invalidBefore = new Set(databaseErrors(before).map(({ key }) => key))
   const invalid = databaseErrors(after).filter(({ key }) => given.has(key) || !invalidBefore.has(key))
   const unsafe = tablesOf(after).flatMap((table) => {
     const refused = table.flatMap((entry) =>
-      newAddresses(entry).flatMap((one) => refusals(entry.key, one))
+      newAddresses(entry).flatMap((one) => addressRefusal(limits, one) ?? [])
         .map((message) => ({ key: entry.key, message }))
     )
     const secrets = [
