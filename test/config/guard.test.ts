@@ -37,7 +37,9 @@ describe("each setting that can be stored and takes a free text", () => {
     bridges: "client_id username password server_name alpn user local_status_topic remote_status_topic",
     "bridges.topics": "filter local_prefix remote_prefix",
     "rewrite.rules": "filter pattern to",
-    "auto_subscribe.topics": "filter",
+    "auto_subscribe.topics": "filter users zones",
+    "quotas.users":
+      "name connections sessions subscriptions queued_bytes retained_messages retained_bytes delayed_messages message_rate",
     access: "refused_subscriptions",
     auth_jwt: "secret algorithms issuer audience claim_client_id claim_user_name claim_superuser claim_acl",
     auth_http: "auth_req_params super_req_params acl_req_params headers",
@@ -225,7 +227,7 @@ describe("a changed address", () => {
     "bridges.b.verify_name": false,
     "bridges.b.ca": "other.pem",
     "sinks.s.tls_verify": false,
-    "sinks.s.type": "redis"
+    "sinks.s.type": "influx"
   }))("is like another %s", (key, value) => {
     const secrets = { "bridges.b.password": "secret", "sinks.s.url": "https://one.example/?token=secret" }
     const secret = key.startsWith("sinks") ? "sinks.s.url" : "bridges.b.password"

@@ -221,7 +221,8 @@ describe("the pods of the chart", { timeout: 240_000, ...onlyIf(isWanted) }, () 
       await openSession(single, "meter")
       await publish(single, "to/meter", "from the single node")
       assert.strictEqual(await single.stop(), 0)
-      assert.notMatch(single.log, /level=(warn|error)/)
+      // The PostgreSQL server of the tests runs without fsync.
+      assert.notMatch(single.log, /level=(warn|error)(?!.*the server has fsync = off)/)
 
       release.install(cluster)
       const nodes = await startTogether(20)

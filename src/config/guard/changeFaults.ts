@@ -15,7 +15,7 @@ import { decidesTrust, type Entry, isAddress, type KeyFault, secretsBehind, tabl
 export const addressRefusal = (limits: DialLimits, address: string): string | undefined => {
   const destination = destinationOf(address)
   const all = destination === undefined ? serversIn(address) : [destination]
- return all.flatMap((one) => refusalOf(limits, one) ?? [])[0]?.message
+  return all.flatMap((one) => refusalOf(limits, one) ?? [])[0]?.message
 }
 
 /** `setKeys` are the keys for which the change has a value. A secret that was sent back as ******** is not among them. */
