@@ -74,6 +74,7 @@ const readsOwnJson = [
   "store/postgres/cluster/PgOwnerTable.ts",
   "messageRules/storedJson.ts",
   "publish/storedSubject.ts",
+  "store/records/ownerInRow.ts",
   "store/transfer/lines.ts",
   "store/workers/storedMember.ts",
   // Answers of the management API.
