@@ -1,5 +1,6 @@
 # Runs all checks and tests for every push and pull request, with the same script as on any other machine.
 # Each step of that script is a job, and the jobs run at the same time.
+# The script installs its programs with apt-get and with the conda of the runner. A test that lacks a program fails.
 # Actions are pinned by commit: a tag can be moved to other code.
 name: check
 on:

@@ -54,6 +54,16 @@ describe(".ci/install", onlyIf(process.platform === "linux"), () => {
   })
 })
 
+/** A copy of `.ci/run` that installs no Debian packages. `program` replaces another command. */
+const copyOfRun = () => {
+  const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-ci-"))
+  const program = (name: string, text: string) =>
+    fs.writeFileSync(path.join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 })
+  fs.cpSync(script("run"), path.join(folder, ".ci/run"))
+  for (const name of [".ci/install", "apt-get", "sudo"]) program(name, "exit 0")
+  return { folder, program }
+}
+
 describe(".ci/run", () => {
   const run = (...args: Array<string>) => spawnSync(script("run"), args, { encoding: "utf8" })
 
@@ -66,12 +76,8 @@ describe(".ci/run", () => {
   })
 
   it("runs steps side by side, and counts the failures of each", onlyIf(process.platform === "linux"), () => {
-    const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-ci-"))
-    const program = (name: string, text: string) =>
-      fs.writeFileSync(path.join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 })
+    const { folder, program } = copyOfRun()
     try {
-      fs.cpSync(script("run"), path.join(folder, ".ci/run"))
-      for (const name of [".ci/install", "apt-get", "sudo"]) program(name, "exit 0")
       // Opening a named pipe waits for its other end.
       spawnSync("mkfifo", [path.join(folder, "pipe")])
       program(
@@ -90,6 +96,25 @@ describe(".ci/run", () => {
       assert.include(stdout, "== make check ended with status 3\n")
       assert.match(stdout, /\n321 passed, 3 failed\n$/)
       assert.strictEqual(status, 1)
+    } finally {
+      fs.rmSync(folder, { recursive: true })
+    }
+  })
+
+  it("installs the servers of the release check with conda", onlyIf(process.platform === "linux"), () => {
+    const { folder, program } = copyOfRun()
+    const install = () =>
+      spawnSync(path.join(folder, ".ci/run"), ["--release", "--install"], {
+        encoding: "utf8",
+        env: { PATH: `${folder}:${process.env["PATH"]}` }
+      })
+    try {
+      program("micromamba", 'echo "$@" >&2')
+      const { status, stderr } = install()
+      assert.includeMembers(stderr.split(/\s/), ["mysql-server", "rabbitmq-server", "valkey-server"])
+      assert.strictEqual(status, 0)
+      program("micromamba", "exit 1")
+      assert.strictEqual(install().status, 1)
     } finally {
       fs.rmSync(folder, { recursive: true })
     }
