@@ -52,6 +52,9 @@ export const mysql = product(".ci/run --install", {
   ]
 })
 
+/** Central Europe with its summer time, so that no test depends on a server in UTC. This form needs no files. */
+const timeZone = "CET-1CEST,M3.5.0,M10.5.0/3"
+
 const optionsOf = ({ options }: MysqlProduct, directory: string): ReadonlyArray<string> => [
   "--no-defaults",
   `--datadir=${path.join(directory, "data")}`,
@@ -105,9 +108,16 @@ export class MysqlServer {
     return `mysql://${user}@localhost/emqttd?socket=${encodeURIComponent(this.socket)}`
   }
 
+  /** Creates a user with only these privileges on the database, and returns its URL. */
+  urlWith(privileges: string): string {
+    const user = `may_${privileges.replace(/\W+/g, "_")}`
+    this.query(`CREATE USER IF NOT EXISTS ${user}@localhost; GRANT ${privileges} ON emqttd.* TO ${user}@localhost`)
+    return this.url(user)
+  }
+
   async resume(): Promise<void> {
     const options = [...optionsOf(this.product, this.directory), `--socket=${this.socket}`, ...this.network]
-    this.process = spawn(this.product.server, options, { stdio: "ignore" })
+    this.process = spawn(this.product.server, options, { stdio: "ignore", env: { ...process.env, TZ: timeZone } })
     await untilSocket(this.process, this.socket)
   }
 

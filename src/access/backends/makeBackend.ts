@@ -16,8 +16,8 @@ const makers: { readonly [Type in DatabaseType]: MakeBackend<SettingsOf<Type>> }
     )),
   mysql: makeSqlBackend("mysql", (reach) =>
     Effect.flatMap(
-      Effect.promise(() => import("./openMysql.ts")),
-      ({ openMysql }) => openMysql("mysql", reach)
+      Effect.promise(() => import("./mysqlSession.ts")),
+      ({ openMysqlSession }) => openMysqlSession("mysql", reach)
     )),
   redis: makeRedisBackend
 }

@@ -1,21 +1,24 @@
-// Writes results into MySQL or MariaDB. Its sessions are strict whatever the server's `sql_mode` says, so that the
-// server refuses a value and does not cut it.
+// Writes results into MySQL or MariaDB. It needs no other privileges than those of the statement.
+// Invariant: NOW() and times without a zone stay in the time zone of the server.
 import { Effect } from "effect"
 import { type BackendFailure, backendFailure } from "../../access/backends/Backend.ts"
-import { type MysqlConnection, openMysql } from "../../access/backends/openMysql.ts"
+import { ask, openMysqlSession } from "../../access/backends/mysqlSession.ts"
+import type { MysqlConnection } from "../../access/backends/openMysql.ts"
 import type { SqlRow } from "../../access/backends/SqlBackend.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { databaseFailure } from "./databaseFailure.ts"
-import { type Place, plainName } from "./sql/findPlaces.ts"
+import { type Place, plainName, type Target } from "./sql/findPlaces.ts"
 import { judgeMysql } from "./sql/mysqlErrors.ts"
-import { anyPlace, mysqlWriter } from "./sql/mysqlTypes.ts"
+import { addMinutes } from "./sql/mysqlTimes.ts"
+import { anyPlace, convertedTime, isTimestamp, mysqlWriter, type Parameter } from "./sql/mysqlTypes.ts"
 import { openSqlSink, type Slot } from "./sql/sqlSink.ts"
-
-type Parameter = string | Buffer
+import type { SqlStatement } from "./sql/sqlStatement.ts"
+import { Unfit } from "./writeFitting.ts"
 
 interface Session extends MysqlConnection {
   /** The server ends a connection that sends more at once. */
   readonly largestPacket: number
+  readonly isInUtc: boolean
 }
 
 interface Table {
@@ -24,89 +27,164 @@ interface Table {
   readonly isAtomic: boolean
 }
 
-const ask = (connection: MysqlConnection, sql: string) => connection.query(sql, [], Infinity, false)
-
 const startSession = Effect.fnUntraced(function* (connection: MysqlConnection) {
-  const [{ mode = "", packet } = {}] = yield* ask(
+  // Only MariaDB runs the comment. It lists 64 warnings by default. MySQL lists 1024, and more need a privilege.
+  yield* ask(connection, "SET @emqttd_zone = @@time_zone /*M! , SESSION max_error_count = 65535 */")
+  const [{ packet, zone } = {}] = yield* ask(
     connection,
-    "SELECT @@sql_mode AS mode, @@max_allowed_packet AS packet"
+    "SELECT @@max_allowed_packet AS packet, IF(@@time_zone = 'SYSTEM', @@system_time_zone, @@time_zone) AS zone"
   )
-  const kept = String(mode).split(",").filter((one) => /^\w+$/.test(one) && one !== "EMPTY_STRING_IS_NULL")
-  const strict = [...kept, "STRICT_ALL_TABLES"].join()
-  yield* ask(connection, `SET SESSION sql_mode = '${strict}', autocommit = 1, max_error_count = 65535`)
-  return { ...connection, largestPacket: Number(packet) }
+  return { ...connection, largestPacket: Number(packet), isInUtc: zone === "UTC" || zone === "+00:00" }
 })
 
 const engineQuery = `
   SELECT e.TRANSACTIONS AS is_atomic FROM information_schema.TABLES t JOIN information_schema.ENGINES e USING (ENGINE)
   WHERE t.TABLE_SCHEMA = COALESCE(?, DATABASE()) AND t.TABLE_NAME = ?`
 
+/** SHOW COLUMNS refuses a user with only INSERT on the whole database. */
+const columnsQuery = `
+  SELECT COLUMN_NAME AS Field, COLUMN_TYPE AS Type, EXTRA AS Extra FROM information_schema.COLUMNS
+  WHERE TABLE_SCHEMA = COALESCE(?, DATABASE()) AND TABLE_NAME = ? ORDER BY ORDINAL_POSITION`
+
 const readTable = Effect.fnUntraced(function* (connection: MysqlConnection, name: ReadonlyArray<string>) {
-  const columns = yield* ask(connection, `SHOW COLUMNS FROM ${name.join(".")}`)
   // The case of a table's name counts.
   const [table = "", database = null] = name.map((part) => /^["`]/.test(part) ? plainName(part) : part).toReversed()
+  const listed = yield* connection.query(columnsQuery, [database, table], Infinity)
+  // The error of SHOW COLUMNS says why there are none.
+  const columns = listed.length > 0 ? listed : yield* ask(connection, `SHOW COLUMNS FROM ${name.join(".")}`)
   const [engine] = yield* connection.query(engineQuery, [database, table], 1)
   return { columns, isAtomic: engine?.["is_atomic"] !== "NO" }
 })
 
-const slotOf = ({ target }: Place, index: number, tables: ReadonlyMap<string, Table>): Slot<Parameter> => {
+const columnOf = (target: Target | undefined, tables: ReadonlyMap<string, Table>) => {
   const { column = "", table = [] } = target ?? {}
   const columns = tables.get(table.join("."))?.columns ?? []
   const found = typeof column === "number"
     ? columns.filter(({ Extra }) => !String(Extra).includes("INVISIBLE"))[column]
     : columns.find(({ Field }) => String(Field).toLowerCase() === plainName(column).toLowerCase())
-  if (found === undefined) return { title: `the placeholder ${index + 1}`, parameterOf: anyPlace }
-  const type = String(found["Type"])
-  return { title: `the column ${String(found["Field"])} of the type ${type}`, parameterOf: mysqlWriter(type) }
+  return found && { name: String(found["Field"]), type: String(found["Type"]) }
 }
 
-/** A duplicate key, and the hints that a statement is unsafe for replication or uses an old syntax. */
-const harmlessWarnings: ReadonlySet<unknown> = new Set([1062, 1586, 1592, 1287, 1681])
-
-/** IGNORE turns every error into a warning, and stores a value that is cut. Only duplicates may be ignored. */
-const withoutWarnings = Effect.fnUntraced(
-  function* (connection: MysqlConnection, write: Effect.Effect<unknown, BackendFailure>) {
-    yield* ask(connection, "BEGIN")
-    yield* Effect.tapError(write, () => ask(connection, "ROLLBACK"))
-    const warnings = yield* ask(connection, "SHOW WARNINGS")
-    const found = warnings.find(({ Code, Level }) => Level !== "Note" && !harmlessWarnings.has(Code))
-    yield* ask(connection, found === undefined ? "COMMIT" : "ROLLBACK")
-    if (found === undefined) return
-    const reported = { code: "01000", number: Number(found["Code"]), text: String(found["Message"]) }
-    return yield* Effect.fail({ ...backendFailure("refused", ""), reported })
+const slotOf = ({ call, cast, target }: Place, index: number, tables: ReadonlyMap<string, Table>): Slot<Parameter> => {
+  const isConverted = call?.isDirect === true && /^date(?:time)?$/.test(cast ?? call.name)
+  const column = columnOf(isConverted ? call.target : target, tables)
+  if (column === undefined) return { title: `the placeholder ${index + 1}`, parameterOf: anyPlace }
+  const { name, type } = column
+  return {
+    title: `the column ${name} of the type ${type}`,
+    parameterOf: isConverted ? convertedTime(type) : mysqlWriter(type)
   }
-)
+}
 
 /** Each parameter has a type and a length besides its bytes. */
-const packetSize = (parameters: ReadonlyArray<Parameter | null>): number =>
+const packetSize = (parameters: ReadonlyArray<string | Buffer | null>): number =>
   parameters.reduce((sum, one) => sum + 12 + (one === null ? 0 : Buffer.byteLength(one)), 32)
+
+const isPlain = (one: Parameter | null): one is string | Buffer | null =>
+  one === null || typeof one === "string" || one instanceof Uint8Array
+
+/** `offset` is that of the session's time zone, in minutes. */
+const valuesOf = (parameters: ReadonlyArray<Parameter | null>, offset: number) =>
+  parameters.map((one) => isPlain(one) ? one : one.kind === "instant" ? addMinutes(one.value, offset) : one.value)
+
+/** The writer halves a batch with this error, until the result that causes it is alone. */
+const unfit = (reason: string) => Effect.fail(new Unfit(reason))
+
+type Write = Effect.Effect<unknown, BackendFailure | Unfit>
+
+/** A duplicate key, and the hints that a statement is unsafe for replication or uses an old syntax. */
+const harmlessWarnings: ReadonlySet<unknown> = new Set([1062, 1586, 1592, 1287, 1681, 4095, 4096])
+
+const checkWarnings = Effect.fnUntraced(function* (connection: MysqlConnection) {
+  const warnings = yield* ask(connection, "SHOW WARNINGS")
+  const found = warnings.find(({ Code, Level }) => Level !== "Note" && !harmlessWarnings.has(Code))
+  if (found !== undefined) {
+    const reported = { code: "01000", number: Number(found["Code"]), text: String(found["Message"]) }
+    return yield* Effect.fail<BackendFailure>({ ...backendFailure("refused", ""), reported })
+  }
+  const [count = {}] = yield* ask(connection, "SHOW COUNT(*) WARNINGS")
+  if (Number(Object.values(count)[0]) > warnings.length) {
+    return yield* unfit("the result causes more warnings than max_error_count of the server lets it list")
+  }
+})
+
+/** IGNORE turns every error into a warning, and stores a value that is cut. Only duplicates may be ignored. */
+const withoutWarnings = Effect.fnUntraced(function* (connection: MysqlConnection, write: Write) {
+  yield* ask(connection, "START TRANSACTION")
+  yield* Effect.tapError(Effect.andThen(write, checkWarnings(connection)), () => ask(connection, "ROLLBACK"))
+  yield* ask(connection, "COMMIT")
+})
+
+/**
+ * A TIMESTAMP passes through the zone of the session, where the end of summer time repeats an hour. So the statement
+ * runs with the present offset of that zone, in which each instant has a text of its own.
+ */
+const withFixedOffset = Effect.fnUntraced(function* (connection: MysqlConnection, write: (offset: number) => Write) {
+  const [row] = yield* ask(connection, "SELECT TIMESTAMPDIFF(MINUTE, UTC_TIMESTAMP(), NOW()) AS minutes")
+  const offset = Number(row?.["minutes"])
+  const clock = new Date(Math.abs(offset) * 60_000).toISOString().slice(11, 16)
+  yield* ask(connection, `SET time_zone = '${offset < 0 ? "-" : "+"}${clock}'`)
+  const restore = ask(connection, "SET time_zone = @emqttd_zone")
+  yield* Effect.tapError(write(offset), () => restore)
+  yield* restore
+})
+
+const checkJsonFloats = Effect.fnUntraced(function* (connection: MysqlConnection, floats: ReadonlyArray<string>) {
+  const [row] = yield* connection.query("SELECT CAST(CAST(? AS JSON) AS CHAR) AS list", [`[${floats.join()}]`], 1)
+  const stored = String(row?.["list"]).slice(1, -1).split(",")
+  if (floats.some((sent, index) => Number(sent) !== Number(stored[index]))) {
+    return yield* unfit("this server would change the last digit of a number in a json column. Use longtext")
+  }
+})
+
+const plan = Effect.fnUntraced(function* (connection: Session, { places, template }: SqlStatement) {
+  const tables = new Map<string, Table>()
+  for (const { call, target = call?.target } of places) {
+    if (target === undefined || tables.has(target.table.join("."))) continue
+    tables.set(target.table.join("."), yield* readTable(connection, target.table))
+  }
+  const ignores = /\b(?:insert|update)\s+(?:\w+\s+)?ignore\b/i.test(template.texts[0] ?? "")
+  const unixTimes = places.filter(({ call }) => call?.name === "from_unixtime")
+  const makesInstants = unixTimes.length > 0 &&
+    unixTimes.every(({ call }) => isTimestamp(columnOf(call?.target, tables)?.type ?? ""))
+  return {
+    slots: places.map((place, index) => slotOf(place, index, tables)),
+    isAtomic: [...tables.values()].every(({ isAtomic }) => isAtomic),
+    run: Effect.fnUntraced(function* (session: Session, sql: string, parameters: ReadonlyArray<Parameter | null>) {
+      const inUtc = valuesOf(parameters, 0)
+      if (packetSize(inUtc) > session.largestPacket) {
+        return yield* unfit("the result is larger than max_allowed_packet of the server")
+      }
+      const typed = parameters.flatMap((one) => isPlain(one) ? [] : [one])
+      const floats = typed.flatMap((one) => one.kind === "json" ? one.longFloats : [])
+      if (floats.length > 0) yield* checkJsonFloats(session, floats)
+      const write = (offset: number): Write => {
+        const query = session.query(sql, offset === 0 ? inUtc : valuesOf(parameters, offset), 0)
+        return ignores ? withoutWarnings(session, query) : query
+      }
+      const hasLocalTime = typed.some(({ kind }) => kind === "local")
+      const hasInstant = typed.some(({ kind }) => kind === "instant") || (makesInstants && !hasLocalTime)
+      if (session.isInUtc || !hasInstant) return yield* write(0)
+      if (hasLocalTime) return yield* unfit("the timestamp columns get times with and without a zone. Give each a zone")
+      return yield* withFixedOffset(session, write)
+    })
+  }
+})
 
 export const openSink: OpenSink = (settings) => {
   const name = `sinks.${settings.name}`
-  const failed = Effect.mapError(databaseFailure(name, judgeMysql))
+  const failed = Effect.mapError((error: BackendFailure | Unfit) =>
+    error instanceof Unfit
+      ? new SinkFailed({ trouble: "data", message: `${name}: ${error.message}` })
+      : databaseFailure(name, judgeMysql)(error)
+  )
   return openSqlSink<Session, Parameter>(settings, {
-    open: (destination) => failed(Effect.flatMap(openMysql(name, destination), startSession)),
+    open: (destination) => failed(Effect.flatMap(openMysqlSession(name, destination), startSession)),
     sign: () => "?",
-    plan: (connection, { places, template }) =>
-      failed(Effect.gen(function* () {
-        const tables = new Map<string, Table>()
-        for (const { target } of places) {
-          if (target === undefined || tables.has(target.table.join("."))) continue
-          tables.set(target.table.join("."), yield* readTable(connection, target.table))
-        }
-        const ignores = /\b(?:insert|update)\s+(?:\w+\s+)?ignore\b/i.test(template.texts[0] ?? "")
-        return {
-          slots: places.map((place, index) => slotOf(place, index, tables)),
-          isAtomic: [...tables.values()].every(({ isAtomic }) => isAtomic),
-          run: (used, sql, parameters) => {
-            if (packetSize(parameters) > used.largestPacket) {
-              const message = `${name}: the result is larger than max_allowed_packet of the server`
-              return Effect.fail(new SinkFailed({ trouble: "data", message }))
-            }
-            const write = used.query(sql, parameters, 0)
-            return failed(ignores ? withoutWarnings(used, write) : Effect.asVoid(write))
-          }
-        }
+    plan: (connection, statement) =>
+      Effect.map(failed(plan(connection, statement)), ({ run, ...rest }) => ({
+        ...rest,
+        run: (session, sql, parameters) => failed(Effect.asVoid(run(session, sql, parameters)))
       }))
   })
 }

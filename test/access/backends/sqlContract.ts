@@ -34,7 +34,8 @@ export interface SqlContract<S extends SqlServer> {
   readonly badCredentials: RegExp
 }
 
-export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>): void => {
+/** Returns a function that adds a test on the same server. */
+export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>) => {
   let server: S | undefined
   beforeAll(async () => {
     if (contract.missing !== undefined) return
@@ -194,4 +195,5 @@ export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>): void
         })
     )
   })
+  return test
 }

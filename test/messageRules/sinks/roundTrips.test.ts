@@ -2,10 +2,10 @@
 // reason.
 import { afterAll, beforeAll, describe, it } from "@effect/vitest"
 import { InfluxServer, missingInflux } from "../../support/InfluxServer.ts"
-import { mariaDb, MysqlServer } from "../../support/MysqlServer.ts"
+import { mariaDb, mysql, type MysqlProduct, MysqlServer } from "../../support/MysqlServer.ts"
 import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
-import { isReleaseCheck } from "../../support/releaseCheck.ts"
+import { isReleaseCheck, releaseOnly } from "../../support/releaseCheck.ts"
 import {
   bytes,
   clock,
@@ -120,8 +120,19 @@ describe.skipIf(missingPostgres !== undefined)("a round trip through PostgreSQL"
   }, 180_000)
 })
 
-describe.skipIf(mariaDb.missing !== undefined)("a round trip through MariaDB that is not strict", () => {
-  const columns: ReadonlyArray<Column> = [
+/** MySQL sorts the keys of an object. */
+const document: Same = (sent, read) => {
+  const sorted = (one: string) =>
+    one.replace(/^\{(.*)\}$/, (_, members: string) => `{${members.split(/, ?/).toSorted()}}`)
+  return json(Buffer.from(sorted(textSent(sent))), Buffer.from(sorted(read.toString())))
+}
+
+/** A time without a zone counts in that of the server. All such values are in winter. */
+const instantInCet: Same = (sent, read) =>
+  time(Buffer.from(textSent(sent).replace(/^[\d-]+$/, "$& 00:00:00").replace(/[T ][\d:.]+$/, "$&+01:00")), read)
+
+const throughMysql = (product: MysqlProduct, mode: string) => () => {
+  const common: ReadonlyArray<Column> = [
     ["text", text, `"ö🙂"`, `"a\\u0000b"`, bigId, "true", `""`, "null"],
     ["tinytext", text, `"a "`],
     ["varchar(8)", text, `"PUMP0001"`, `"🙂🙂🙂🙂🙂🙂🙂🙂"`],
@@ -141,19 +152,40 @@ describe.skipIf(mariaDb.missing !== undefined)("a round trip through MariaDB tha
     ["blob", bytes, frame, `"a\\\\"`],
     ["varbinary(4)", bytes, frame],
     ["binary(4)", bytes, frame],
-    ["json", text, `{"id":${bigId}}`, "true"],
+    ["json", product === mysql ? document : text, `{"id":${bigId}}`, "true"],
     ["enum('on','off')", text, `"on"`],
     ["set('on','off')", text, `"on,off"`],
     ["date", time, `"2025-03-01"`],
     ["time", clock, `"08:30:15"`],
     ["datetime", time, `"2025-03-01 08:30:15"`],
-    ["datetime(3)", time, `"2025-03-01T08:30:15.123"`],
-    ["timestamp NULL", time, `"2025-03-01 08:30:15"`]
+    ["datetime(3)", time, `"2025-03-01T08:30:15.123"`, `"2025-03-01T08:30:15.5Z"`],
+    ["timestamp NULL", instantInCet, `"2025-03-01 08:30:15"`, `"2025-03-01T08:30:15+02:00"`]
+  ]
+  const rare: ReadonlyArray<Column> = [
+    ["tinyint unsigned", number, "255"],
+    ["smallint", number, "-1"],
+    ["mediumint", number, "1234567"],
+    ["int(5) zerofill", number, "25"],
+    ["bigint", number, "-9223372036854775808", "8e13"],
+    ["numeric", number, "2147483648"],
+    ["decimal(65,30)", number, "1e21", "1e-7"],
+    ["decimal(6,3) unsigned", number, "999.995"],
+    ["float(9,2)", number, "21.3"],
+    ["float(30)", number, "1e-40"],
+    ["real", number, "1e-50"],
+    ["bit", number, "true", "false"],
+    ["bit(64)", number, "18446744073709551615"],
+    ["enum('false','true')", text, "true"],
+    ["enum('1','0')", text, "0", "1"],
+    ["longtext", text, "1e400"],
+    ["time(6)", clock, `"08:30:15.5"`, `"08:30:15Z"`],
+    ["datetime(6)", time, `"2025-03-01T08:30:15.123456+00:00"`, `"2025-03-01T00:00:00Z"`, `"9999-12-31T23:59:59Z"`],
+    ["timestamp(6) NULL", instantInCet, `"2025-10-26T01:30:00.123456Z"`, `"2025-10-25T21:00:00.123456000-03:30"`]
   ]
   let server: MysqlServer
   beforeAll(async () => {
-    server = await MysqlServer.start(mariaDb)
-    server.query("SET GLOBAL sql_mode = 'EMPTY_STRING_IS_NULL'")
+    server = await MysqlServer.start(product)
+    server.query(`SET GLOBAL sql_mode = '${mode}'`)
   })
   afterAll(() => server.stop())
 
@@ -164,15 +196,17 @@ describe.skipIf(mariaDb.missing !== undefined)("a round trip through MariaDB tha
       ["with INSERT IGNORE", { batchMillis: 200 }, "INSERT IGNORE", "InnoDB"],
       ["without transactions", { batchMillis: 200 }, "INSERT", "MyISAM"]
     ] as const
-  )("keeps each value or sets it aside, %s", async (_, batches, insert, engine) => {
+  )("keeps each value or sets it aside, %s", async (way, batches, insert, engine) => {
+    const columns = isReleaseCheck && way === "in batches" ? [...common, ...rare] : common
     server.query(
-      columns.map(([type], n) => `CREATE OR REPLACE TABLE emqttd.t${n} (k int, v ${type}) ENGINE ${engine}`).join(";")
+      columns.map(([type], n) => `DROP TABLE IF EXISTS t${n}; CREATE TABLE t${n} (k int, v ${type}) ENGINE ${engine}`)
+        .join(";")
     )
     const shown = (type: string) =>
       /blob|binary/.test(type) ? "v" : `CONVERT(${type.startsWith("bit") ? "v + 0" : "v"} USING utf8mb4)`
     await roundTrip(
       randomValues,
-      { type: "mysql", url: server.url(), ...batches },
+      { type: "mysql", url: server.urlWith("INSERT"), ...batches },
       columns.map(([type, same, ...takes], n) => ({
         template: `${insert} INTO t${n} VALUES (\${k}, \${v}) /* ${type} */`,
         same,
@@ -182,11 +216,17 @@ describe.skipIf(mariaDb.missing !== undefined)("a round trip through MariaDB tha
         const all = columns.map(([type], n) =>
           `SELECT ${n}, k, COALESCE(HEX(${shown(type)}), 'null') FROM emqttd.t${n}`
         )
-        return byPlace(columns.length, server.query(all.join(" UNION ALL ")))
+        return byPlace(columns.length, server.query(`SET time_zone = '+00:00'; ${all.join(" UNION ALL ")}`))
       }
     )
   }, 180_000)
-})
+}
+
+describe.skipIf(mariaDb.missing)(
+  "a round trip through MariaDB that is not strict",
+  throughMysql(mariaDb, "EMPTY_STRING_IS_NULL")
+)
+describe.skipIf(mysql.missing)("a round trip through MySQL that is not strict", releaseOnly, throughMysql(mysql, ""))
 
 describe.skipIf(missingRedis !== undefined)("a round trip through Redis", () => {
   it.each(ways)("keeps each value or sets it aside, %s", async (_, batches) => {

@@ -8,7 +8,6 @@ import { join } from "node:path"
 import { canSkipVerification } from "../../../src/platform/fetchAuthority.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
-import { mariaDb, MysqlServer } from "../../support/MysqlServer.ts"
 import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import { withService } from "../withService.ts"
@@ -54,32 +53,6 @@ describe.skipIf(missingPostgres !== undefined)("PostgreSQL", () => {
       assert.isUndefined(await write(keyed("k", "l")))
       assert.strictEqual(server.query("SELECT string_agg(id, '' ORDER BY id) FROM public.t WHERE name = 'a'"), "kl")
     })
-  })
-})
-
-describe.skipIf(mariaDb.missing !== undefined)("MariaDB", () => {
-  it("takes batches, and refuses bad rows", async () => {
-    const server = await MysqlServer.start(mariaDb)
-    try {
-      server.query("CREATE DATABASE d CHARACTER SET utf8mb4; CREATE TABLE d.t (name text, n int) CHARACTER SET utf8mb4")
-      await withSink(
-        { type: "mysql", url: server.url() },
-        "INSERT INTO d.t (name, n) VALUES (${name}, ${n})",
-        async (write) => {
-          assert.isUndefined(await write(results(...nasty.map((name, n) => ({ name, n })))))
-          assert.strictEqual(server.query("SELECT count(*) FROM d.t").trim().split("\n").at(-1), String(nasty.length))
-          assert.strictEqual((await write(results({ name: "x", n: "no number" })))?.trouble, "data")
-          assert.isUndefined(await write(results({ name: "on", n: true })))
-          assert.strictEqual((await write(results({ name: "x", n: "12 apples" })))?.trouble, "data")
-          // As MySQL reports a bad value.
-          const signal = "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1366"
-          server.query(`CREATE TRIGGER d.mysql BEFORE INSERT ON d.t FOR EACH ROW ${signal}`)
-          assert.strictEqual((await write(results({ name: "x", n: 1 })))?.trouble, "data")
-        }
-      )
-    } finally {
-      await server.stop()
-    }
   })
 })
 

@@ -10,9 +10,10 @@ import { columnsOf } from "../../../src/messageRules/sql/Scope.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { freePort } from "../../support/freePort.ts"
 import { InfluxServer, missingInflux } from "../../support/InfluxServer.ts"
-import { mariaDb, MysqlServer } from "../../support/MysqlServer.ts"
+import { mariaDb, mysql, type MysqlProduct, MysqlServer } from "../../support/MysqlServer.ts"
 import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
+import { isReleaseCheck } from "../../support/releaseCheck.ts"
 import { type GivenSink, writeOnce } from "./withSink.ts"
 
 const dialLimits = { ...outbound.defaults, allow: ["127.0.0.1"], ownPorts: [] }
@@ -60,23 +61,25 @@ const startPostgres = async (): Promise<Database> => {
   }
 }
 
-const startMariaDb = async (): Promise<Database> => {
-  const server = await MysqlServer.start(mariaDb, serverFiles())
-  server.query("CREATE USER sink@'%'; GRANT ALL ON emqttd.* TO sink@'%'")
+const startMysql = (product: MysqlProduct) => async (): Promise<Database> => {
+  const server = await MysqlServer.start(product, serverFiles())
+  server.query("CREATE USER sink@'%'; GRANT INSERT ON emqttd.* TO sink@'%'")
   return {
     sink: encrypted("mysql", `mysql://sink@localhost:${server.port}/emqttd`),
-    query: (sql) => server.query(`USE emqttd; ${sql}`),
+    query: (sql) => server.query(`SET time_zone = '+00:00'; ${sql}`),
     stop: () => server.stop()
   }
 }
 
 for (
-  const [type, missing, start, seconds] of [
-    ["postgres", missingPostgres, startPostgres, `extract(epoch FROM "timestamp")::numeric(13, 3)`],
-    ["mysql", mariaDb.missing, startMariaDb, "UNIX_TIMESTAMP(`timestamp`)"]
+  const [name, type, missing, start, seconds] of [
+    ["PostgreSQL", "postgres", missingPostgres, startPostgres, `extract(epoch FROM "timestamp")::numeric(13, 3)`],
+    ...(isReleaseCheck ? [mariaDb, mysql] : [mariaDb]).map((product) =>
+      [product.name, "mysql", product.missing, startMysql(product), "UNIX_TIMESTAMP(`timestamp`)"] as const
+    )
   ] as const
 ) {
-  describe.skipIf(missing ?? opensslMissing)(type, () => {
+  describe.skipIf(missing ?? opensslMissing)(name, () => {
     let database: Database
     beforeAll(async () => void (database = await start()))
     afterAll(() => database.stop())

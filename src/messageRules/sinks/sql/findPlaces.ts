@@ -9,8 +9,19 @@ export interface Target {
   readonly column: string | number
 }
 
+/** A function whose result fills a column. */
+interface Call {
+  /** In lower case. */
+  readonly name: string
+  readonly target: Target
+  /** True if the placeholder is the whole argument. */
+  readonly isDirect: boolean
+}
+
 export interface Place {
   readonly target: Target | undefined
+  /** Defined if the placeholder stands within such a call. */
+  readonly call: Call | undefined
   /** "bytea" for `${payload}::bytea`, in lower case. */
   readonly cast: string | undefined
   /** True for `"${a}"`, which the database does not read as a parameter. */
@@ -34,6 +45,7 @@ export const plainName = (name: string): string => {
 
 class TargetFinder {
   readonly targets = new Map<string, Target>()
+  readonly calls = new Map<string, Call>()
   private readonly tokens: Tokens
   private at = 0
   private table: Tokens = []
@@ -71,6 +83,7 @@ class TargetFinder {
     do parts.push(this.tokens[this.at++] ?? "")
     while (this.takes("."))
     this.table = parts
+    if (this.takes("partition")) this.readBracketed()
     if (this.takes("as")) this.at++
   }
 
@@ -102,8 +115,10 @@ class TargetFinder {
       row.forEach((value, index) => this.assign(columns === undefined ? index : columns[index]?.at(-1), value))
     if (this.takes("overriding")) this.at += 2
     if (this.takes("values") || this.takes("value")) {
-      do assign(this.readBracketed())
-      while (this.takes(","))
+      do {
+        this.takes("row")
+        assign(this.readBracketed())
+      } while (this.takes(","))
     } else {
       this.takes("(")
       if (this.takes("select")) assign(this.readList())
@@ -127,8 +142,13 @@ class TargetFinder {
   private assign(column: string | number | undefined, value: Tokens): void {
     const [first = "", ...rest] = value.filter((one) => one !== "(" && one !== ")")
     const isAlone = rest.length === 0 || (rest.length === 2 && rest[0] === "::")
-    if (column !== undefined && first.startsWith(mark) && isAlone) {
-      this.targets.set(first, { table: this.table, column })
+    if (column === undefined) return
+    const target = { table: this.table, column }
+    if (first.startsWith(mark) && isAlone) this.targets.set(first, target)
+    if (value[1] !== "(" || value.at(-1) !== ")") return
+    for (const placeholder of rest.filter((one) => one.startsWith(mark))) {
+      const isDirect = value[2] === placeholder && /^(?:\)|as)$/i.test(value[3] ?? "")
+      this.calls.set(placeholder, { name: first.toLowerCase(), target, isDirect })
     }
   }
 }
@@ -137,13 +157,14 @@ class TargetFinder {
 export const findPlaces = ({ paths, texts }: Template): ReadonlyArray<Place> => {
   const marked = texts.reduce((sql, text, index) => `${sql}${mark}${index - 1}${mark}${text}`)
   const tokens = (marked.match(token) ?? []).filter((one) => !/^(?:--|\/\*)/.test(one))
-  const { targets } = new TargetFinder(tokens)
+  const { calls, targets } = new TargetFinder(tokens)
   return paths.map((_, index) => {
     const placeholder = `${mark}${index}${mark}`
     const at = tokens.indexOf(placeholder)
     const isCast = tokens[at + 1] === "::" || /^as$/i.test(tokens[at + 1] ?? "") && /^cast$/i.test(tokens[at - 2] ?? "")
     return {
       target: targets.get(placeholder),
+      call: calls.get(placeholder),
       cast: isCast ? tokens[at + 2]?.toLowerCase() : undefined,
       isQuoted: at === -1 && tokens.some((one) => /^["`]/.test(one) && one.includes(placeholder))
     }

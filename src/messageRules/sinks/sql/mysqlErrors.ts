@@ -17,8 +17,10 @@ const byNumber: ReadonlyArray<readonly [numbers: ReadonlyArray<number>, Class]> 
   [[1118, 1153, 1256, 1301, 1713], unfit],
   // Characters that a character set lacks.
   [[1300, 1366, 1977, 3854, 3988], unfit],
-  // Arguments of functions: dates, patterns, base64, geometry.
-  [[1139, 1411, 1441, 1525, 1958, 3037, 3048, 3049, 3616, 3617], unfit],
+  // Arguments of functions: dates, patterns, base64, geometry, vectors.
+  [[1139, 1411, 1441, 1525, 1958, 3037, 3048, 3049, 3616, 3617, 6136, 6138], unfit],
+  // Patterns in MySQL.
+  [[3685, 3686, 3688, 3689, 3690, 3691, 3692, 3693, 3694, 3695, 3696, 3697, 3698, 3699, 3700], unfit],
   // JSON: the first line is of MySQL, the second of MariaDB.
   [[3069, 3140, 3141, 3144, 3150, 3151, 3155, 3156, 3157, 3903, 3904, 3907], unfit],
   [[4035, 4036, 4037, 4038, 4039, 4040, 4048, 4049, 4050], unfit],

@@ -6,8 +6,12 @@ import { asDouble, asFloat, asNumber, withScale } from "../exactNumbers.ts"
 import { Unfit } from "../writeFitting.ts"
 import { asBytes, asText, withBytes, withCharacters, withoutSpaceAtEnd } from "./exactTexts.ts"
 import { asTime } from "./exactTimes.ts"
+import { asJson, type JsonParameter } from "./mysqlJson.ts"
+import { asClock, type Instant, inUtc, type LocalTime, withoutZone } from "./mysqlTimes.ts"
 
-type Write = (value: Value) => string | Buffer
+export type Parameter = string | Buffer | Instant | LocalTime | JsonParameter
+
+type Write = (value: Value) => Parameter
 
 /** A BOOLEAN is a number, and refuses the text "true". */
 const numeric = (write: Write): Write => (value) => write(typeof value === "boolean" ? Number(value) : value)
@@ -42,6 +46,13 @@ const textBytes: ReadonlyMap<string, number> = new Map([["tinytext", 0xff], ["te
 /** The server shows six digits of a FLOAT. */
 const floatDigits = 6
 
+/** Near zero a float has fewer digits: the server shows 1e-40 as 9.99995e-41. */
+const asPlainFloat = (value: Value): string => {
+  const text = asFloat(value, floatDigits)
+  if (Math.fround(Number(text)).toPrecision(floatDigits) === Number(text).toPrecision(floatDigits)) return text
+  throw new Unfit("the number is too small for a float of 32 bits")
+}
+
 /** The server shows a FLOAT(7,2) with two digits after the point, however many stand before it. */
 const asFixedFloat = (value: Value, scale: number): string => {
   const text = withScale(asDouble(value), scale)
@@ -49,20 +60,36 @@ const asFixedFloat = (value: Value, scale: number): string => {
   throw new Unfit("the number has more digits than a float of 32 bits holds")
 }
 
-/** `type` is as SHOW COLUMNS gives it: "decimal(5,2) unsigned". */
+/** SHOW COLUMNS gives "decimal(5,2) unsigned", and in some modes of MariaDB "mariadb_schema.date". */
+const partsOfType = /^(?:\w+\.)?(\w+)(?:\((.*)\))?/s
+
+export const isTimestamp = (type: string): boolean => partsOfType.exec(type)?.[1] === "timestamp"
+
+/** For a placeholder that the statement converts to a time itself. `type` is that of the column that gets the result. */
+export const convertedTime = (type: string): Write => (value) => {
+  const utc = typeof value === "string" ? inUtc(value) : undefined
+  if (!isTimestamp(type)) return utc ?? anyPlace(value)
+  return utc === undefined ? { kind: "local", value: asText(value) } : { kind: "instant", value: utc }
+}
+
 export const mysqlWriter = (type: string): Write => {
-  const [, name = "", inner = ""] = /^(\w+)(?:\((.*)\))?/s.exec(type) ?? []
+  const [, name = "", inner = ""] = partsOfType.exec(type) ?? []
   const [size = 0, scale] = inner === "" ? [] : inner.split(",").map(Number)
   const scaled = (text: string): string => scale === undefined ? text : withScale(text, scale)
-  const time = (hasDate: boolean, hasClock: boolean, hasZone: boolean): Write => (value) =>
-    asTime(asText(value), { hasDate, hasClock, hasZone, precision: size })
+  const time = (value: Value): string =>
+    asTime(asText(value), {
+      hasDate: name !== "time",
+      hasClock: name !== "date",
+      hasZone: name === "timestamp",
+      precision: size
+    })
   if (/^(?:tiny|small|medium|big)?int$/.test(name)) return numeric((value) => withScale(value, 0))
   if (/^(?:(?:tiny|medium|long)?blob|varbinary)$/.test(name)) return asBytes
   switch (name) {
     case "decimal":
       return numeric((value) => withScale(value, scale ?? 0))
     case "float":
-      return numeric((value) => scale === undefined ? asFloat(value, floatDigits) : asFixedFloat(value, scale))
+      return numeric((value) => scale === undefined ? asPlainFloat(value) : asFixedFloat(value, scale))
     case "double":
       return numeric((value) => scaled(asDouble(value)))
     case "year":
@@ -85,16 +112,27 @@ export const mysqlWriter = (type: string): Write => {
     case "enum":
     case "set":
       return memberWriter(inner, name === "set")
-    case "date":
-      return time(true, false, false)
     case "time":
-      return time(false, true, false)
+      return (value) => asClock(time(value))
+    case "date":
     case "datetime":
     case "timestamp":
-      return time(true, true, name === "timestamp")
+      return (value) => {
+        const text = time(value)
+        const utc = inUtc(text)
+        const written = utc ?? withoutZone(text)
+        return name === "timestamp" ? { kind: utc === undefined ? "local" : "instant", value: written } : written
+      }
+    case "json":
+      return asJson
+    case "vector":
+      return (value) => {
+        if (value instanceof Uint8Array) return asBytes(value)
+        throw new Unfit("the statement has to convert a list, as with STRING_TO_VECTOR")
+      }
     default: {
       const most = textBytes.get(name) ?? Infinity
-      return name === "json" || name.endsWith("text") ? (value) => withBytes(asText(value), most) : anyPlace
+      return name.endsWith("text") ? (value) => withBytes(asText(value), most) : anyPlace
     }
   }
 }

@@ -35,12 +35,14 @@ const dialects = {
       float: "double",
       exact: "decimal(65, 30)",
       boolean: "boolean",
-      json: "json",
+      // The type json of MySQL does not hold every number.
+      json: "longtext",
       text: "longtext",
       time: "datetime(3)"
     },
     quote: "`",
-    time: (placeholder) => `FROM_UNIXTIME(CAST(${placeholder} AS DECIMAL(20)) / 1000)`
+    // FROM_UNIXTIME would give the local time of the server.
+    time: (placeholder) => `TIMESTAMPADD(MICROSECOND, CAST(${placeholder} AS SIGNED) * 1000, '1970-01-01')`
   }
 } satisfies { readonly [type: string]: Dialect }
 
