@@ -26,7 +26,7 @@ const groups = {
     "bridge/{cloud,loopsMosquitto,peers}",
     "library/crash",
     "messageRules/sinks/{sinks,roundTrips,*Sink,manual}",
-    "platform/dialBrokers",
+    "platform/{connectPostgres,dialBrokers}",
     "store/{Postgres*,log,migration,upkeep}",
     "web/metrics/observability"
   ],
