@@ -5,7 +5,6 @@ import { clusterFileFaults } from "../app/cluster/readClusterFiles.ts"
 import { loadKeysFile } from "../app/http/loadKeysFile.ts"
 import { accessFaults, certificateFaults, fileWarnings, messageRuleFaults } from "../app/settings/fileFaults.ts"
 import { spaceWarnings } from "../app/store/spaceWarnings.ts"
-import { databaseErrors } from "../config/database/databasesIn.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
@@ -18,7 +17,6 @@ export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
   const { file, settings, warnings } = loaded
   const ofRules: Array<string> = []
   const faults = [
-    ...databaseErrors(settings).map(({ key, message }) => `emqttd: ${key}: ${message}`),
     ...(yield* accessFaults(settings, (warning) => ofRules.push(warning))).map(({ message }) => message),
     ...(yield* certificateFaults(settings)).map(({ message }) => `emqttd: ${message}`),
     ...yield* Effect.match(loadKeysFile(settings), {
