@@ -28,6 +28,7 @@ import { MessagesApi } from "./messages/api.ts"
 import { MetricsApi } from "./metrics/api.ts"
 import { NodeApi } from "./node/api.ts"
 import { OverviewApi } from "./overview/api.ts"
+import { OwnersApi } from "./owners/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
 import { RetainedApi } from "./retained/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
@@ -57,6 +58,7 @@ export const resources = [
   resource(ClientsApi, () => import("./clients/handlers.ts")),
   resource(SessionsApi, () => import("./sessions/handlers.ts")),
   resource(SubscriptionsApi, () => import("./subscriptions/handlers.ts")),
+  resource(OwnersApi, () => import("./owners/handlers.ts")),
   resource(TopicsApi, () => import("./topics/handlers.ts")),
   resource(TopicTreeApi, () => import("./topicTree/handlers.ts")),
   resource(RetainedApi, () => import("./retained/handlers.ts")),

@@ -68,6 +68,10 @@ export class SessionTallies {
     if (this.reserved.delete(holding)) this.add(holding, -1)
   }
 
+  get reservedCount(): number {
+    return this.reserved.size
+  }
+
   *holdings(): Iterable<Holding> {
     yield* this.reserved
     for (const { holding } of this.sessions()) yield holding

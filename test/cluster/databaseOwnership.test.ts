@@ -136,9 +136,12 @@ describe.skipIf(missingPostgres)('cluster.ownership = "database"', { timeout: 60
     }))
     await sleepOn(a, { username: "ann" })
     const ann = await a.durable("meter", { username: "ann" })
+    const readRow = () => new Promise((done) => ownershipOf(a).batches.add({ _tag: "Read", clientId: "meter" }, done))
+    const row = await readRow()
     for (const clean of [false, true]) {
       await (await sendConnect(b, { username: "eve", clean })).expectConnectRefused(0x85)
     }
+    expect(await readRow()).toEqual(row)
     await expectResumed(ann)
     expect((await b.durable("meter", { username: "ann" })).connack.sessionPresent).toBe(true)
   })

@@ -21,6 +21,7 @@ import { messageRulesCommand } from "../../manage/messageRules/ctl.ts"
 import { publishCommand } from "../../manage/messages/ctl.ts"
 import { countersCommand, reloadCommand, statusCommand, treeCommand } from "../../manage/node/ctl.ts"
 import { attentionCommand, loadCommand } from "../../manage/overview/ctl.ts"
+import { ownersCommand } from "../../manage/owners/ctl.ts"
 import { pluginsCommand } from "../../manage/plugins/ctl.ts"
 import { delayedCommand } from "../../manage/delayed/ctl.ts"
 import { retainedCommand } from "../../manage/retained/ctl.ts"
@@ -52,6 +53,7 @@ const subcommands = [
   topicsCommand,
   retainedCommand,
   delayedCommand,
+  ownersCommand,
   streamsCommand,
   storeCommand,
   eventsCommand,

@@ -1,0 +1,76 @@
+// The endpoint that lists the largest owners (ledger/Owner.ts) with what they hold.
+import { Record, Schema } from "effect"
+import { HttpApiEndpoint } from "effect/http-api"
+import { type All, merged, missing, sum } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { pageQuery } from "../pages.ts"
+
+export const amounts = {
+  sessions: Schema.Int,
+  connections: Schema.Int,
+  /** A long filter counts as several. */
+  subscriptions: Schema.Int,
+  queued_bytes: Schema.Finite,
+  stream_readers: Schema.Int,
+  retained_messages: Schema.Int,
+  retained_bytes: Schema.Finite,
+  delayed_messages: Schema.Int,
+  delayed_bytes: Schema.Finite,
+  birth_bytes: Schema.Finite
+}
+export type Amount = keyof typeof amounts
+export const amountNames = Record.keys(amounts)
+
+const ListedOwner = Schema.Struct({
+  /** "user NAME", "key NAME" or "address ADDRESS". "" is the broker itself, and data of earlier releases. */
+  owner: Schema.String,
+  ...amounts
+})
+export type ListedOwner = typeof ListedOwner.Type
+
+const Owners = Schema.Struct({
+  sort: Schema.Literals(amountNames),
+  limit: Schema.Int,
+  /** True if owners are left out. A sum then lacks the nodes on which its owner is not among the first `limit`. */
+  truncated: Schema.Boolean,
+  owners: Schema.Array(ListedOwner),
+  missing
+})
+export type Owners = typeof Owners.Type
+
+/** Each node has all retained messages. */
+const mergeRows = (owner: string, rows: ReadonlyArray<ListedOwner>): ListedOwner => ({
+  owner,
+  ...Record.map(amounts, (_, name) => {
+    const values = rows.map((row) => row[name])
+    return name === "retained_messages" || name === "retained_bytes" ? Math.max(...values) : sum(values)
+  })
+})
+
+const mergeOwners = (all: All<Owners>): Owners => {
+  const [{ limit, sort }] = all
+  const byOwner = Map.groupBy(all.flatMap(({ owners }) => owners), ({ owner }) => owner)
+  const owners = Array.from(byOwner, ([owner, rows]) => mergeRows(owner, rows))
+    .sort((one, other) => other[sort] - one[sort] || (one.owner < other.owner ? -1 : 1))
+  const truncated = owners.length > limit || all.some((one) => one.truncated)
+  return { sort, limit, truncated, owners: owners.slice(0, limit) }
+}
+
+const query = {
+  sort: Schema.optional(Owners.fields.sort),
+  limit: pageQuery.limit,
+  owner: Schema.optional(Schema.String)
+}
+
+export const OwnersApi = group("owners", {
+  prefix: "/api/v1/owners",
+  summary: "Owners",
+  description: "The users, API keys and addresses that are charged for what the broker holds."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { query, success: Owners }), {
+    summary: "List the largest owners",
+    description:
+      `The owner with the most sessions comes first by default. limit is 1,000 by default and at most 10,000. Each node adds the amounts of its own first owners, so a sum can be too low if truncated is true. owner selects one owner, such as "user ann", with exact sums.`,
+    combining: merged<Owners>("members", mergeOwners)
+  })
+])

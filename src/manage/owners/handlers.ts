@@ -1,0 +1,59 @@
+// Finds the largest owners of this node, in slices. It reads the sessions themselves, because the ledger has their owners
+// only under a quota or at a limit.
+import { Record } from "effect"
+import type { Owner } from "../../ledger/Owner.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import { sessionResources } from "../../session/SessionTallies.ts"
+import { withinLimit } from "../pages.ts"
+import type { Handlers } from "../server/Handlers.ts"
+import { atMost, makePage } from "../server/makePage.ts"
+import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { type Amount, amountNames, amounts, type Owners, type OwnersApi } from "./api.ts"
+
+export const handlers: Handlers<typeof OwnersApi> = (node) => ({
+  list: ({ query: { limit, owner, sort = "sessions" } }) =>
+    runInSlices(node, () => largestOwners(node, sort, withinLimit(limit), owner))
+})
+
+/** The cost of one step (otp/inSlices.ts). */
+const costOfEntry = 2
+
+const nothing = Record.map(amounts, () => 0)
+
+/** The first pass keeps one number for each owner. The second one fills the rows of the largest. */
+function* largestOwners(node: ManagedNode, sort: Amount, limit: number, only: string | undefined): Work<Owners> {
+  const sizes = new Map<Owner, number>()
+  yield* eachAmount(node, (owner, name, amount) => {
+    if (only === undefined || owner === only) sizes.set(owner, (sizes.get(owner) ?? 0) + (name === sort ? amount : 0))
+  })
+  const { rows, total } = yield* makePage({ limit }, {
+    entries: sizes,
+    nameOf: ([owner]) => owner,
+    keyOf: ([, size]) => -size,
+    rowOf: ([owner]) => ({ owner, ...nothing })
+  })
+  const byOwner = new Map(rows.map((row) => [row.owner, row]))
+  yield* eachAmount(node, (owner, name, amount) => {
+    const row = byOwner.get(owner)
+    if (row !== undefined) row[name] += amount
+  })
+  return { sort, limit, truncated: total > limit, owners: rows }
+}
+
+function* eachAmount(
+  { services: { ledger, tallies }, sessions }: ManagedNode,
+  visit: (owner: Owner, name: Amount, amount: number) => void
+): Work<void> {
+  for (const holding of atMost(tallies.reservedCount + sessions.size, tallies.holdings())) {
+    for (const name of sessionResources) if (holding[name] > 0) visit(holding.owner, name, holding[name])
+    yield costOfEntry
+  }
+  for (const name of amountNames) {
+    if (sessionResources.some((one) => one === name)) continue
+    const { byOwner } = ledger.held[name]
+    for (const [owner, amount] of atMost(byOwner.size, byOwner)) {
+      visit(owner, name, amount)
+      yield costOfEntry
+    }
+  }
+}
