@@ -6,9 +6,9 @@ const count = integer(0, 100_000_000)
 const bytes = size("0B", "16TiB")
 
 const amounts = {
-  connections: setting("connections", count, 0)`
+  connections: setting("connections", count, 0, "uniform")`
     MQTT connections in the whole cluster, {range}. Above it: CONNACK 0x97 (3.x: 3).`,
-  sessions: setting("sessions", count, 0)`
+  sessions: setting("sessions", count, 0, "uniform")`
     Sessions in the whole cluster, with and without a connected client, {range}. Above it: CONNACK 0x97 (3.x: 3).`,
   subscriptions: setting("subscriptions", count, 0)`
     Subscriptions on each node, {range}. A long or deep filter counts as several. Above it: SUBACK 0x97 (3.1.1: 0x80).`,

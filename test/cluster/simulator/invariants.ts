@@ -62,6 +62,14 @@ export const checkCluster = (brokers, database): void => {
   for (const { clusteredNode: { membership: { self }, routes }, services, sessions } of brokers) {
     checkRouteTable(services.router.table)
     checkRetainer(services.retainer)
+    const { counts } = services.tallies
+    same(counts.sessions.total, sessions.clientCount, `the charged sessions on ${self}`)
+    same(
+      counts.connections.total,
+      sum([...sessions.ofClients()], (one) => Number(one.connected)),
+      "charged connections"
+    )
+    same(counts.subscriptions.total, sum([...sessions.all()], (one) => one.subscriptions?.size ?? 0), "charged filters")
     same(sessions.claiming.size, 0, `the number of unanswered claims on ${self}`)
     for (const { clientId, connected, isOutdated, lazyMove, lazyOutgoing } of sessions.all()) {
       if (lazyOutgoing !== null) checkOutgoing(lazyOutgoing)
