@@ -7,6 +7,8 @@ import * as path from "node:path"
 import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { quotas } from "../../src/config/sections/quotas.ts"
+import { defaultsOf } from "../../src/config/table.ts"
 import { streamDefaults } from "../../src/config/sections/streams.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
@@ -21,10 +23,10 @@ const manual = read("etc/emqttd.toml")
 const isSetting = /^#([a-z][a-z0-9_]* = )/
 /** There is no bridge by default, so the headers of their tables are comments too. */
 const isTableHeader =
-  /^#(\[{1,2}(?:bridges\.cloud|rewrite\.|auto_subscribe\.|streams\.|message_rules\.|sinks\.|plugin_settings\.))/
+  /^#(\[{1,2}(?:bridges\.cloud|quotas\.|rewrite\.|auto_subscribe\.|streams\.|message_rules\.|sinks\.|plugin_settings\.))/
 const uncommented = manual.split("\n").map((line) => line.replace(isSetting, "$1").replace(isTableHeader, "$1"))
   .join("\n").replace("addresses = []", 'addresses = ["mqtt://broker.invalid"]').replace(
-    /^(filter|to) = ""/gm,
+    /^(filter|name|to) = ""/gm,
     '$1 = "a"'
   )
 
@@ -37,6 +39,7 @@ const complete: Settings = {
     addresses: ["mqtt://broker.invalid"],
     topics: [{ ...bridgeTopicDefaults, filter: "a" }]
   }],
+  quotas: { ...defaultSettings.quotas, users: [{ ...defaultsOf(quotas.fields.users.fields), name: "a" }] },
   rewrite: { rules: [{ action: "all", filter: "a", pattern: "", to: "a" }] },
   auto_subscribe: {
     topics: [{ filter: "a", qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0, users: [], zones: [] }]
@@ -96,7 +99,8 @@ describe("etc/emqttd.toml", () => {
       // The keys of [http_listeners.*] are described in [http], and `topics` is a list of tables.
       [...knownKeys].filter(([table]) => table !== "http_listeners.*").flatMap(([table, keys]) =>
         keys.map((key) => `${table}.${key}`)
-      ).filter((key) => !["bridges.*.topics", "rewrite.rules", "auto_subscribe.topics"].includes(key)).toSorted()
+      ).filter((key) => !["bridges.*.topics", "quotas.users", "rewrite.rules", "auto_subscribe.topics"].includes(key))
+        .toSorted()
     )
   })
 

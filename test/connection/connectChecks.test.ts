@@ -257,6 +257,12 @@ const faults: ReadonlyArray<Fault> = [
     put: onListener({ mountpoint: "m".repeat(65_535) }),
     reasonCode: 0x90,
     reason: /^the will topic is too long for the mount point$/
+  },
+  {
+    check: "checkConnackSize",
+    put: (scene) => ({ ...scene, connect: { ...scene.connect, maximumPacketSize: 3 } }),
+    reasonCode: 0x95,
+    reason: /^CONNACK is larger/
   }
 ]
 
@@ -286,11 +292,10 @@ describe("the checks of CONNECT", () => {
   })
 
   it("have a test each, but for those that refuse nobody", () => {
-    assert.deepStrictEqual(connectChecks.map(({ name }) => name), [
-      ...faults.map(({ check }) => check),
-      "limitSessionExpiry",
-      "limitKeepAlive"
-    ])
+    const refusing = connectChecks.map(({ name }) => name).filter((name) =>
+      !["limitSessionExpiry", "limitKeepAlive"].includes(name)
+    )
+    assert.deepStrictEqual(refusing, faults.map(({ check }) => check))
   })
 
   it("tell the client less than the log where authentication refuses", () => {

@@ -87,7 +87,7 @@ describe("a quota", () => {
   })
 
   it("for subscriptions counts all sessions of the owner, and long or deep filters as several", async () => {
-    const { connect, logs } = await start("subscriptions = 3")
+    const { broker, connect, logs, url } = await start("subscriptions = 3", withHttp)
     const [one, two] = [await connect(5, login("ann", "1")), await connect(4, login("ann", "2"))]
     expect(await one.subscribe("x".repeat(1_000))).toBe(0x97)
     const deep = "+/".repeat(60)
@@ -96,7 +96,12 @@ describe("a quota", () => {
     await logs(`"limit":"quotas.subscriptions","owner":"user ann"`)
     one.send({ cmd: "unsubscribe", messageId: 99, unsubscriptions: [deep, "unknown"] })
     await one.receive("unsuback")
-    expect([await two.subscribe("b"), await two.subscribe("c"), await two.subscribe("d")]).toEqual([0, 0, 0x80])
+    const reading = new AbortController()
+    const read = () =>
+      fetch(`${url}/api/v1/messages?topic=b&topic=c`, { headers: basic("ann:secret"), signal: reading.signal })
+    expect([(await read()).status, (await read()).status, await two.subscribe("b")]).toEqual([200, 503, 0x80])
+    reading.abort()
+    await until("the reader is released", () => heldBy(broker, "ann")[2] === 1)
   })
 
   it("for messages counts MQTT and HTTP together", async () => {

@@ -59,7 +59,7 @@ export const publishRequest = async (node: ManagedNode, request: Request, caller
   const answer = await publishMessages(node, read, caller)
   if ("fault" in answer) {
     const { fault, index } = answer
-    return refused(fault.retryAfterSeconds === undefined ? statusOf(fault.reasonCode) : 429, {
+    return refused(statusOf(fault.reasonCode, fault.retryAfterSeconds), {
       ...fault,
       message: isList ? `messages[${index}]: ${fault.message}` : fault.message
     })
@@ -86,8 +86,9 @@ const resultOf = ({ reasonCode, receivers }: PublishedResult): PublishedMessage 
   receivers
 })
 
-/** The HTTP status for a reason code of PUBACK. */
-export const statusOf = (reasonCode: number): number => {
+/** The HTTP status for a reason code of PUBACK. Only a limit of the rate gives a time for the retry. */
+export const statusOf = (reasonCode: number, retryAfterSeconds?: number): number => {
+  if (retryAfterSeconds !== undefined) return 429
   if (reasonCode < 0x80) return 200
   switch (reasonCode) {
     case ReasonCode.NotAuthorized:

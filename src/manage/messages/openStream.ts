@@ -7,13 +7,16 @@ import { Permissions } from "../../access/rules/Permissions.ts"
 import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import { admitsCaller } from "../../http/callerLimits.ts"
+import { ownerOf } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import { mountedFilter } from "../../session/mountpoint.ts"
+import type { Holding } from "../../session/SessionTallies.ts"
 import { judgeSubscription } from "../../session/subscriptions/grantSubscriptions.ts"
+import { subscriptionCost } from "../../session/subscriptions/subscriptionCost.ts"
 import type { CallerFacts } from "../Caller.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { OpenStream, StreamEntry } from "./eventStream.ts"
@@ -63,6 +66,7 @@ class StreamReader implements OpenStream {
   private readonly caller: CallerFacts
   private readonly filters: ReadonlyArray<string>
   private readonly permissions: Permissions
+  private readonly holding: Holding
   private stream: MessageStream | undefined
   private checkedRules: object | undefined
   private onClosed: (() => void) | undefined
@@ -72,6 +76,8 @@ class StreamReader implements OpenStream {
     this.node = node
     this.caller = caller
     this.filters = filters
+    const subscriptions = filters.reduce((cost, filter) => cost + subscriptionCost(caller.mountpoint + filter), 0)
+    this.holding = { owner: ownerOf(caller.subject), connections: 0, sessions: 0, subscriptions }
     const { rules, settings } = node.services
     this.permissions = new Permissions(rules, caller.subject, settings.authorization.cacheSize)
   }
@@ -85,12 +91,14 @@ class StreamReader implements OpenStream {
     if (filters.length > maxSubscriptions) {
       return refused(ReasonCode.TopicFilterInvalid, `more than ${maxSubscriptions} filters (session.max_subscriptions)`)
     }
-    if (router.subscriptionCount + filters.length > node.services.nodeLimits.subscriptions) {
+    const { owner, subscriptions: cost } = this.holding
+    const limit = node.services.tallies.subscriptionLimit(owner, cost)
+    if (limit !== undefined) {
       counters.quota_exceeded_total++
-      const limit = "router.max_subscriptions"
-      log.about("event streams", "warning", "event stream refused: too many subscriptions", { limit })
+      log.about("event streams", "warning", "event stream refused: too many subscriptions", { limit, owner })
       return refused(ReasonCode.QuotaExceeded, `the broker has too many subscriptions (${limit})`)
     }
+    node.services.tallies.reserve(this.holding)
     const decisions = await this.decisions()
     const subscriptions: Array<Subscription> = []
     for (const [index, filter] of filters.entries()) {
@@ -180,6 +188,7 @@ class StreamReader implements OpenStream {
   close(): void {
     this.onClosed?.()
     this.onClosed = undefined
+    this.node.services.tallies.release(this.holding)
     const { stream } = this
     if (stream === undefined) return
     this.stream = undefined
