@@ -209,6 +209,12 @@ const faults: ReadonlyArray<Fault> = [
     reasonCode: 0x90,
     reason: /max_topic_levels/
   },
+  {
+    check: "checkControlCharacters",
+    put: withLimits({ refusesControl: true }, { topic: "a\tb" }),
+    reasonCode: 0x90,
+    reason: /^the will topic has/
+  },
   { check: "checkBans", put: banning("client_id", "c"), reasonCode: 0x8a, reason: /^banned: client_id c$/ },
   {
     check: "authenticate",
