@@ -20,9 +20,9 @@ const quietRounds = 5
 const mostRounds = 50
 
 export const runClock = (
-  { bans, counters, log, scheduler, settings, wheel }: Pick<
+  { bans, counters, log, memory, scheduler, settings, wheel }: Pick<
     ConnectionServices,
-    "bans" | "counters" | "log" | "scheduler" | "settings" | "wheel"
+    "bans" | "counters" | "log" | "memory" | "scheduler" | "settings" | "wheel"
   >,
   overload: Overload,
   slowActors: SlowActors,
@@ -40,6 +40,7 @@ export const runClock = (
       overload.tick(now, paused && !pausedBefore ? 0 : late)
       pausedBefore = paused
       bans.tick(now)
+      memory.tick(now)
       log.settle()
       slowActors.tick(now)
       clock.tick(log)

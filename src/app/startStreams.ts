@@ -3,11 +3,12 @@ import { Cause, Effect, FiberSet } from "effect"
 import type { Router } from "../router/Router.ts"
 import { Streams } from "../stream/Streams.ts"
 import type { Foundation } from "./makeFoundation.ts"
+import { queueMemory } from "./memoryGuard.ts"
 import type { DurableStore } from "./store/openStore.ts"
 
 /** The work of readers ends with the scope. */
 export const startStreams = Effect.fnUntraced(function* (
-  { clock, log, settings }: Foundation,
+  { clock, ledger, log, settings }: Foundation,
   { engine, journal }: DurableStore,
   router: Router
 ) {
@@ -21,7 +22,8 @@ export const startStreams = Effect.fnUntraced(function* (
     return () => fiber.interruptUnsafe()
   }
   const clocks = { now: () => Date.now(), steadyNow: () => clock.now() }
-  return new Streams({ ...clocks, node: settings.node.name, router, journal, engine, log, fork })
+  const limits = { ledger, memoryLimit: queueMemory(settings) }
+  return new Streams({ ...clocks, ...limits, node: settings.node.name, router, journal, engine, log, fork })
 })
 
 /** Deletes old messages, and lets readers look for nodes that have come back. */

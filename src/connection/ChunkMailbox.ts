@@ -4,7 +4,7 @@
 import type { TcpSocket } from "../platform/Tcp.ts"
 
 export class ChunkMailbox {
-  /** The bytes that `take` has returned and that belong to an incomplete packet. The connection sets this. */
+  /** The bytes of an incomplete packet, or the unsent ones after the end. The connection sets this. */
   begunBytes = 0
   private readonly socket: TcpSocket
   private readonly capacity: number

@@ -5,6 +5,7 @@
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
 import { sessionIdOf } from "../config/sessionIds.ts"
 import type { LimitsSettings } from "../config/Settings.ts"
+import { type Owner, ownerOf } from "../ledger/Owner.ts"
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
 import { decodeControl } from "../mqtt/decodeControl.ts"
 import { type Connack, pingresp } from "../mqtt/encodeControl.ts"
@@ -194,6 +195,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.socketGone = true
     if (this.phase === Phase.Closed) {
       this.idle.stop()
+      this.keepBegun(0)
       if (this.ended) this.listener.closed(this)
     } else if (this.phase === Phase.Connected && this.chunks.isEmpty && !this.reader.hasUnread) {
       // All packets are handled, so no DISCONNECT can follow. When thousands of clients leave at once, the broker first
@@ -311,19 +313,24 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return isSent ? this.aliases?.topicOf(alias) : this.incoming?.topicOf(alias)
   }
 
-  /** Throws ProtocolError if the incomplete packets of all clients together take too much memory. */
   private keepBegun(bytes: number): void {
-    const { chunks } = this
-    if (bytes === chunks.begunBytes) return
-    const { memory } = this.services
-    memory.begunChanged(bytes - chunks.begunBytes)
-    chunks.begunBytes = bytes
-    if (bytes === 0 || memory.mayBegin(bytes)) return
-    throw new ProtocolError(
-      ReasonCode.QuotaExceeded,
-      "MQTT5-4.13.1",
-      "large packets of all clients take more memory than queue.max_memory allows"
-    )
+    const { begunBytes } = this.chunks
+    if (bytes === begunBytes) return
+    this.chunks.begunBytes = bytes
+    this.services.memory.unfinished.change(this, begunBytes, bytes)
+  }
+
+  /** Part of `PacketHolder`. */
+  get owner(): Owner {
+    return ownerOf(this.subject === noSubject ? { ...noSubject, address: this.socket.remoteAddress } : this.subject)
+  }
+
+  /** Part of `PacketHolder`. */
+  evict(): void {
+    if (this.phase === Phase.Closed) return this.socket.destroy()
+    const reason = "unfinished packets take more memory than queue.max_memory allows"
+    this.chunks.discard()
+    this.post({ _tag: "Close", reasonCode: ReasonCode.QuotaExceeded, reason })
   }
 
   onFrame(): void {
@@ -605,7 +612,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.phase = Phase.Closed
     this.outlet.close()
     this.incoming?.close()
-    this.keepBegun(0)
+    this.reader.discard()
+    this.keepBegun(this.socketGone ? 0 : this.socket.bufferedBytes)
     if (crashed) {
       this.reportEnd(crashedEnding, this.accepting)
       this.idle.stop()

@@ -87,6 +87,12 @@ export class FrameReader {
     return false
   }
 
+  /** Frees an incomplete packet. Do not use the reader afterwards. */
+  discard(): void {
+    this.joined = this.buffer = nothing
+    this.held = 0
+  }
+
   private nextJoined(): boolean {
     let available = this.chunk.length - this.position
     while (this.expected === 0 && available !== 0) {

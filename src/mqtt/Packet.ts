@@ -86,8 +86,6 @@ export interface StreamRequest {
   readonly name: string
   /** The start, and perhaps the end, as the client wrote them. */
   readonly range: string
-  /** Readers with the same caller have one share of the limits together. */
-  readonly caller: string
   /** The whole filter, with the mount point. UNSUBSCRIBE names it. */
   readonly topicFilter: string
 }

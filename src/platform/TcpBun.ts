@@ -15,6 +15,9 @@ import { type Tcp, type TcpHandlers, type TcpListenOptions, type TcpSocket, unix
 import { tuneListener } from "./tuneListener.ts"
 import { keepingOthersOut, onUnixPath } from "./unixSocket.ts"
 
+/** Small unsent writes are joined up to this size. A buffer for each would take many times their memory. */
+const joinedBytes = 1024
+
 class BunSocket<S> implements TcpSocket {
   private readonly socket: Socket<BunSocket<S> | undefined>
   readonly remoteAddress: string
@@ -59,7 +62,9 @@ class BunSocket<S> implements TcpSocket {
       from = start + taken
     }
     this.rest ??= []
-    this.rest.push(Buffer.from(buffer.subarray(from, end)))
+    const [last, bytes] = [this.rest.at(-1), buffer.subarray(from, end)]
+    if (last === undefined || last.length + bytes.length > joinedBytes) this.rest.push(Buffer.from(bytes))
+    else this.rest[this.rest.length - 1] = Buffer.concat([last, bytes])
     this.restBytes += end - from
     return false
   }

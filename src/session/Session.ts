@@ -163,7 +163,7 @@ export class Session extends Actor
   get outgoing(): Outgoing {
     if (this.lazyOutgoing !== null) return this.lazyOutgoing
     const outgoing = new Outgoing(this.services, this, this.durable, this.stored)
-    this.stored = 0
+    this.setStored(0)
     this.prepare(outgoing)
     if (this.connection !== null) outgoing.attach(this.connection)
     return this.lazyOutgoing = outgoing
@@ -248,8 +248,27 @@ export class Session extends Actor
     if (owner === this.owner) return
     const { charged } = this
     this.charge("nothing")
+    this.chargeStored(-1)
     this.owner = owner
     this.charge(charged)
+    this.chargeStored(1)
+    this.chargeReaders()
+    this.lazyOutgoing?.settle()
+  }
+
+  private setStored(count: number): void {
+    this.chargeStored(-1)
+    this.stored = count
+    this.chargeStored(1)
+  }
+
+  /** An Outgoing charges its messages itself. */
+  private chargeStored(sign: 1 | -1): void {
+    if (this.stored > 0) this.services.ledger.held.queued_bytes.add(this.owner, sign * (this.durable?.storedBytes ?? 0))
+  }
+
+  chargeReaders(): void {
+    this.services.streams.readers.settle(this)
   }
 
   chargeSubscriptions(cost: number): void {
@@ -626,7 +645,7 @@ export class Session extends Actor
     if (row.outdated === true) this.move.isOutdated = true
     this.expiryMillis = row.expiryMillis
     this.expiresAt = row.connected ? committedAt + row.expiryMillis : row.expiresAt
-    this.stored = stored.owed
+    this.setStored(stored.owed)
     if (stored.awaitingPubrel.length > 0) this.awaitingPubrel.restore(stored.awaitingPubrel)
     for (const subscription of subscriptions) (this.subscriptions ??= new Subscriptions(this)).set(subscription)
     if (row.will === null) return
@@ -818,7 +837,7 @@ export class Session extends Actor
     this.services.log.history.record(this.clientId, { event: "session_left" })
     this.lazyOutgoing?.release()
     this.lazyOutgoing = null
-    this.stored = 0
+    this.setStored(0)
     // The end has to be on disk soon: until then a crash would bring back a session that is on another node.
     const batch = this.durable?.end() ?? 0
     this.conclude()
@@ -923,6 +942,7 @@ export class Session extends Actor
     if (this.subscriptions !== null) {
       this.services.router.removeSubscriber(this, this.subscriptions.keys())
       this.subscriptions = null
+      this.chargeReaders()
     }
     this.willChanges()
     this.lastWill?.publish(this.services, this.clientId)
@@ -934,6 +954,7 @@ export class Session extends Actor
   private dropMessages(): void {
     this.durable?.leave()
     countDropped(this, this.owed)
+    this.setStored(0)
     // Without a store of its own, the session may have records of the queue of a shared group.
     if (this.durable === null) this.lazyOutgoing?.finishRecords()
     this.lazyOutgoing?.release()

@@ -4,7 +4,6 @@
 // Invariant: the acknowledgement of a message with QoS 1 or 2 waits for the batch that has it.
 import { randomBytes } from "node:crypto"
 import type { StreamSettings } from "../config/Settings.ts"
-import { Shares } from "../http/Shares.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { overlaps } from "../mqtt/topicRelations.ts"
@@ -59,8 +58,6 @@ export class Stream implements Subscriber {
   readonly logs = new Map<string, StreamLog>()
   /** The cursors on this node. */
   readers = 0
-  /** Counts the cursors of subscriptions by their callers. `max_readers` applies to these. */
-  readonly subscriptions = new Shares()
   /** Nothing is deleted while the logs are copied to another store. */
   isMoving = false
   private readonly parts: StreamParts

@@ -3,6 +3,8 @@
 // Invariant: without a stream, nothing here is on the way of a message.
 import { Effect } from "effect"
 import type { Settings, StreamSettings } from "../config/Settings.ts"
+import type { Ledger } from "../ledger/Ledger.ts"
+import type { Owner } from "../ledger/Owner.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { covers, overlaps } from "../mqtt/topicRelations.ts"
 import type { Router } from "../router/Router.ts"
@@ -15,6 +17,7 @@ import { BlockStore } from "./log/BlockStore.ts"
 import { readLogRecords, restoreLogs } from "./log/restoreLogs.ts"
 import { SegmentReader } from "./log/SegmentReader.ts"
 import type { StreamLog } from "./log/StreamLog.ts"
+import { ReaderCounts } from "./ReaderCounts.ts"
 import { LocalSource } from "./reading/LocalSource.ts"
 import { Position } from "./reading/Position.ts"
 import { Sources } from "./reading/Sources.ts"
@@ -29,6 +32,9 @@ export interface StreamsOptions extends Pick<StreamParts, "now" | "steadyNow"> {
   readonly journal: Journal
   readonly engine: Pick<Engine, "readRecords"> | undefined
   readonly log: EventLog
+  readonly ledger: Ledger
+  /** `queue.max_memory` in bytes. */
+  readonly memoryLimit: number
   /** Runs the work in the background, at most until the broker ends. Returns a function that cancels it. */
   readonly fork: Sources["fork"]
 }
@@ -39,6 +45,7 @@ export class Streams {
   readonly parts: StreamParts
   readonly local: LocalSource
   readonly sources: Sources
+  readonly readers: ReaderCounts
   /** The logs that are being copied into this store, by their ids. */
   readonly arriving = new Map<string, StreamLog>()
   private readonly options: StreamsOptions
@@ -55,7 +62,8 @@ export class Streams {
     this.parts = { journal, blocks, log, now, steadyNow }
     const segments = new SegmentReader(journal, blocks)
     this.local = new LocalSource({ ...this.parts, segments, streamOf: (name) => this.byName.get(name) })
-    this.sources = new Sources(node, this.local, fork)
+    this.sources = new Sources(node, this.local, fork, options.memoryLimit)
+    this.readers = new ReaderCounts(options.ledger.held.stream_readers)
     journal.beforeBatch = (needsAll) => {
       let isHeldBack = false
       for (const stream of this.byName.values()) if (stream.recordRun(needsAll)) isHeldBack = true
@@ -209,14 +217,11 @@ export class Streams {
     return position
   }
 
-  /**
-   * Says whether the caller may have a further subscription, beside `opening` ones without a cursor. `max_readers` does
-   * not apply to a session that is resumed.
-   */
-  admits(name: string, caller: string, opening: number): boolean {
+  /** Says whether the owner may have a further subscription. */
+  admits(name: string, owner: Owner): boolean {
     const stream = this.byName.get(name)
     if (stream?.settings === undefined) return true
-    const fits = stream.subscriptions.fits({ name: caller, role: "client" }, stream.settings.maxReaders, opening + 1)
+    const fits = this.readers.of(name).admits(owner, 1, stream.settings.maxReaders)
     if (!fits) stream.totals.readersRefused++
     return fits
   }
@@ -224,10 +229,7 @@ export class Streams {
   /** The caller has to close the cursor. The stream need not be declared on this node. */
   open(options: CursorOptions): StreamCursor {
     const stream = this.streamOf(options.subject.stream)
-    const holder = options.wake === undefined ? undefined : { name: options.caller, role: "client" }
-    if (holder !== undefined) stream.subscriptions.take(holder, Infinity)
     const onClose = (closed: StreamCursor) => {
-      if (holder !== undefined) stream.subscriptions.giveBack(holder)
       this.cursors.delete(closed)
       stream.readers--
     }

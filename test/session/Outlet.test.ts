@@ -97,12 +97,18 @@ describe("Outlet", () => {
 
   it("a large burst is written at once, so that the turn is not mistaken for congestion; order holds", async () => {
     const { outlet, socket, turn } = setUp()
-    const block = Buffer.alloc(100_000, "x")
-    for (let i = 0; i < 3; i++) outlet.append(block, 0, block.length)
+    const block = Buffer.alloc(50_000, "x")
+    for (let i = 0; i < 6; i++) outlet.append(block, 0, block.length)
     outlet.append(Buffer.from("end"), 0, 3)
     assert.strictEqual(socket.writes.length, 1)
     await turn()
     assert.strictEqual(socket.writes.join(""), "x".repeat(300_000) + "end")
+  })
+
+  it("a large packet is written at once, so that its copy counts before the next one is made", () => {
+    const { outlet, socket } = setUp()
+    outlet.append(Buffer.alloc(70_000), 0, 70_000)
+    assert.strictEqual(socket.writes.length, 1)
   })
 
   it("is congested while the socket holds more than the watermark", async () => {

@@ -20,7 +20,7 @@ describe("Subscriptions", () => {
     for (let seed = 1; seed <= 1_000; seed++) {
       let state = seed * 2_654_435_761 >>> 0
       const random = (n: number) => (state = (state * 1_664_525 + 1_013_904_223) >>> 0) % n
-      const subscriptions = new Subscriptions({ owner: "", chargeSubscriptions: () => {} })
+      const subscriptions = new Subscriptions({ owner: "", chargeSubscriptions: () => {}, chargeReaders: () => {} })
       const model = new Map<string, Subscription>()
       const kinds = 1 + random(20)
       for (let step = 0; step < 60; step++) {

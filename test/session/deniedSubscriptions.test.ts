@@ -12,7 +12,7 @@ const authorizationOf = (text: string) =>
   new Authorization([rulesOf("acl_config", text)], { noMatch: "allow", denyCovers: true })
 
 const subscriptionsTo = (count: number): Subscriptions => {
-  const subscriptions = new Subscriptions({ owner: "", chargeSubscriptions: () => {} })
+  const subscriptions = new Subscriptions({ owner: "", chargeSubscriptions: () => {}, chargeReaders: () => {} })
   const options = {
     noLocal: false,
     qos: 0,

@@ -2,6 +2,7 @@
 // bytes; all other parts are real.
 import { type Packet, parser } from "mqtt-packet"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import { Ledger } from "../../src/ledger/Ledger.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import { Message } from "../../src/mqtt/Message.ts"
@@ -33,6 +34,7 @@ export const receivingClient = (options: ClientOptions = {}) => {
   const services = {
     counters,
     memory,
+    ledger: new Ledger(),
     scheduler,
     journal: new Journal({ scheduler, counters, enabled: false }),
     log: new EventLog(() => {}, () => 0),
@@ -43,7 +45,7 @@ export const receivingClient = (options: ClientOptions = {}) => {
       session: { ...defaultSettings.session, ...options.session }
     }
   }
-  const subscriber = { clientId: "c", connected: true, deliver: () => {}, wake: () => {} }
+  const subscriber = { clientId: "c", owner: "user c" as const, connected: true, deliver: () => {}, wake: () => {} }
   const outgoing = new Outgoing(services as never, subscriber)
   const arena = new Arena(new Output(4_096))
   let outlet: Outlet | undefined

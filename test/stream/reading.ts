@@ -46,7 +46,7 @@ export const readAll = async (
   const position = "_tag" in start ? streams.positionAt("s", start, until) : start
   const pages = []
   do {
-    const cursor = streams.open({ subject: { stream: "s", filter }, position, until, caller: "test" })
+    const cursor = streams.open({ subject: { stream: "s", filter }, position, until, owner: "user test" })
     pages.push(await Effect.runPromise(cursor.next(limit)))
     cursor.close()
   } while (pages.at(-1)?.isAtEnd === false)

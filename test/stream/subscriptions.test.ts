@@ -160,15 +160,35 @@ describe("a reader of a stream", () => {
     }
   )
 
-  it("is refused above its share of max_readers, which leaves room for others", async () => {
+  it("counts against max_readers while it is absent and after a restart, and leaves room for other owners", async () => {
     await start(withStream({ maxReaders: 2 }))
+    const reader = await node.durable(5, "reader")
+    for (const [level, code] of [["a", 0], ["b", 0], ["c", 0x97], ["a", 0]]) {
+      assert.strictEqual(await reader.subscribe(`$stream/s/t/${level}`), code)
+    }
+    await reader.disconnect()
+    await node.restart()
+    const { ledger, streams } = node.broker.services
+    assert.strictEqual(await (await node.connect(5, { username: "unverified" })).subscribe("$stream/s"), 0x97)
+    assert.isTrue(streams.admits("s", "user ann"))
+    const again = await node.durable(5, "reader")
+    again.send({ cmd: "unsubscribe", messageId: 1, unsubscriptions: ["$stream/s/t/a"] })
+    await again.receive("unsuback")
+    assert.deepStrictEqual([...ledger.held.stream_readers.byOwner], [["address 127.0.0.1", 1]])
+    await node.connect(5, { clientId: "reader" })
+    await eventually("the release", () => ledger.held.stream_readers.total === 0)
+  })
+
+  it("gets the publisher's own key and ts under other names", async () => {
+    const userProperties = { a: "1", key: ["boss", "ü"], keys: "2", TS: "", ts: "0" }
+    await (await start()).publish("t/a", "x", { qos: 1, properties: { userProperties, contentType: "key" } })
     const reader = await node.connect(5)
-    assert.strictEqual(await reader.subscribe("$stream/s/t/a"), 0)
-    assert.strictEqual(await reader.subscribe("$stream/s/t/b"), 0x97)
-    assert.strictEqual(await reader.subscribe("$stream/s/t/a"), 0)
-    assert.strictEqual(await (await node.connect(5)).subscribe("$stream/s"), 0x97)
-    assert.strictEqual(await (await node.connect(5, { username: "ann" })).subscribe("$stream/s"), 0)
-    assert.strictEqual(await (await node.connect(5, { username: "bob" })).subscribe("$stream/s"), 0x97)
+    await reader.subscribe("$s/earliest/t/a")
+    const { properties } = await reader.receive("publish", { payload: "x", properties: { contentType: "key" } })
+    const { ts, ...others } = properties?.userProperties ?? {}
+    assert.match(String(ts), /^\d{16}$/)
+    const renamed = { publisher_key: ["boss", "ü"], publisher_TS: "", publisher_ts: "0" }
+    assert.deepStrictEqual(others, { a: "1", keys: "2", ...renamed, key: "sensor" })
   })
 
   it("is an ordinary subscriber as long as no stream is declared", async () => {

@@ -27,9 +27,9 @@ export const queue = section({
     maxMemoryBytes: setting("max_memory", size("0B", "1TiB"), "0B")`
       Memory for the waiting messages of all sessions together, {range}. "0B" = a third of the memory that
       node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for
-      each of them. At this limit, the sessions with the most messages leave them on disk. Sessions that are not stored
-      drop messages according to when_full, and every drop is counted. Large packets have two more limits, each half as
-      high: one for packets that clients have not read yet, and one for packets that have not arrived completely
-      (docs/limits.md).`
+      each of them. At this limit, the largest sessions of the largest owners leave their messages on disk and pause. If
+      that is not enough, they drop messages according to when_full, and every drop is counted. There are two more
+      limits, each half as high: one for packets that clients have not read yet, and one for packets that have not
+      arrived completely (docs/limits.md).`
   }
 })

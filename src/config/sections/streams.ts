@@ -17,8 +17,8 @@ const fields = {
     The size of the stream on each node, {range}. Above it, the oldest messages are deleted. Each worker of a node gets
     an equal part.`,
   maxReaders: setting("max_readers", integer(1, 10_000_000), 20_000)`
-    Subscriptions that read the stream on one node or worker at the same time, {range}. One user, or one address
-    without a user name, gets half of what the others have left. Further ones are refused with 0x97.`
+    Subscriptions that read the stream on one node or worker, {range}, including those of absent clients. Further ones
+    are refused with 0x97. A tenth more is reserved for users and addresses that have few.`
 }
 
 export const streamDefaults = defaultsOf(fields)

@@ -5,6 +5,7 @@ import { admitsCaller } from "../../http/callerLimits.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { allTopics } from "../../stream/log/TopicChoice.ts"
+import { parseOwner } from "../../ledger/Owner.ts"
 import { Position } from "../../stream/reading/Position.ts"
 import type { CursorOptions } from "../../stream/reading/StreamCursor.ts"
 import { parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
@@ -61,8 +62,14 @@ const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, 
 })
 
 /** Opens a further cursor within a request that has its share. */
-export const openCursor = ({ services: { streams } }: ManagedNode, options: CursorOptions) =>
-  Effect.acquireRelease(Effect.sync(() => streams.open(options)), (cursor) => Effect.sync(() => cursor.close()))
+export const openCursor = (
+  { services: { streams } }: ManagedNode,
+  { caller, ...options }: Omit<CursorOptions, "owner"> & { readonly caller: string }
+) =>
+  Effect.acquireRelease(
+    Effect.sync(() => streams.open({ ...options, owner: parseOwner(caller) })),
+    (cursor) => Effect.sync(() => cursor.close())
+  )
 
 export const openRange = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: MessagesQuery) {
   yield* findStream(node, name)

@@ -1,6 +1,7 @@
 // Finds recent messages of some topic filters on this node: in streams, in the topic tree, and among the retained ones.
 // Invariant: the search has a limit, however many topics the node has.
 import { Effect } from "effect"
+import { parseOwner } from "../../ledger/Owner.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { matches } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
@@ -63,7 +64,7 @@ const streamMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, f
   const stream = streams.candidatesFor(filter)[0]?.name
   if (stream === undefined) return []
   const position = streams.positionAt(stream, { _tag: "Last", count: mostTriedMessages })
-  const options = { subject: { stream, filter }, position, until: Date.now(), caller: yield* Author }
+  const options = { subject: { stream, filter }, position, until: Date.now(), owner: parseOwner(yield* Author) }
   const messages = yield* Effect.acquireUseRelease(
     Effect.sync(() => streams.open(options)),
     (cursor) => Effect.map(cursor.next(mostTriedMessages), (page) => page.messages),

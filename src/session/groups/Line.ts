@@ -4,6 +4,7 @@
 // it, and an earlier release keeps its messages.
 // Invariant: a line has a row in the store from its first stored message to its end.
 import { ruleZone } from "../../config/ruleNames.ts"
+import { noOwner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
@@ -33,18 +34,19 @@ export class Line implements Subscriber, Waiter {
   isSaved: boolean
   private isOver = false
   private readonly services: SessionServices
-  private readonly owner: Waiter
+  readonly owner = noOwner
+  private readonly waiter: Waiter
   private readonly state: DurableState | null
   private readonly outgoing: Outgoing
   private readonly route: Route
   /** Deliveries that sessions without a store have taken. They stay on disk until their clients acknowledge them. */
   private loans: Array<DurableDelivery> = []
 
-  constructor(key: string, services: SessionServices, owner: Waiter, stored?: StoredSession) {
+  constructor(key: string, services: SessionServices, waiter: Waiter, stored?: StoredSession) {
     const { journal } = services
     this.clientId = key
     this.services = services
-    this.owner = owner
+    this.waiter = waiter
     this.isSaved = stored !== undefined
     this.state = stored !== undefined
       ? new DurableState(journal, stored.row.session, stored.lastSequence, stored.owedBytes)
@@ -92,7 +94,7 @@ export class Line implements Subscriber, Waiter {
   }
 
   wake(): void {
-    this.owner.wake()
+    this.waiter.wake()
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------
@@ -125,6 +127,7 @@ export class Line implements Subscriber, Waiter {
   read(isWanted: boolean): void {
     const { outgoing, outgoing: { queue } } = this
     outgoing.readBack()
+    outgoing.settle()
     if (isWanted) outgoing.backlog?.readOn(queue.size, true, queue.bytes)
   }
 
@@ -150,6 +153,7 @@ export class Line implements Subscriber, Waiter {
   /** With `isLent`, the session that has taken the message finishes its record. */
   removeFirst(isLent: boolean): void {
     const record = this.outgoing.queue.shift()?.record ?? null
+    this.outgoing.settle()
     if (record === null) return
     if (isLent) this.loans.push(record)
     else this.services.journal.done(record)

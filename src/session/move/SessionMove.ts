@@ -344,9 +344,9 @@ export class SessionMove {
     const route = Route.stored(this.session, row)
     const record = durable?.deliver(message, route, row.retain) ?? null
     setPlace(message, placeIn(row.stored.publisher))
-    if (row.state === DeliveryState.Queued) return outgoing.deliver(message, route, record)
+    if (row.state === DeliveryState.Queued) return outgoing.takeOver(message, route, record)
     if (record !== null) journal.exchange(record, row.state, row.packetIdentifier)
-    if (!outgoing.resume(message, route, record, row)) outgoing.deliver(message, route, record)
+    if (!outgoing.resume(message, route, record, row)) outgoing.takeOver(message, route, record)
   }
 
   // --- steps that wait for CONNACK ---------------------------------------------------------------------------------

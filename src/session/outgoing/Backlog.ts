@@ -76,7 +76,8 @@ export class Backlog {
   /** The deliveries of shared subscriptions lie in this range. Null: there are none. */
   shared: Range | null
   private unread: number
-  private fresh: Array<RecordedDelivery> = []
+  /** The newest deliveries, which are in memory. */
+  fresh: Array<RecordedDelivery> = []
   private readonly journal: Journal
   private readonly reads: StoreReads
   private readonly durable: DurableState

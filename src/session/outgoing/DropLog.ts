@@ -1,6 +1,7 @@
 // Counts the messages that one session sends and drops, and logs the dropped ones. Plain state of one Outgoing.
 // Invariants: each message is counted, except those under `$SYS`, which would report on themselves. While a socket is
 // full, the log gets one line.
+import type { Owner } from "../../ledger/Owner.ts"
 import type { RecordedEvent } from "../../metrics/ClientEvents.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -36,11 +37,11 @@ export class DropLog {
   }
 
   /** `limit` is the setting whose limit was reached. */
-  queueFull(message: Message, limit: string): void {
+  queueFull(message: Message, limit: string, owner?: Owner): void {
     this.record(message, "the queue is full", limit)
     if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_queue_full_total++
     countDrop(this.services.drops, "queue_full")
-    const fields = { client_id: this.clientId, topic: message.topic, limit }
+    const fields = { client_id: this.clientId, topic: message.topic, limit, owner: owner || undefined }
     this.services.log.about(this.clientId, "warning", "queue full: message dropped", fields)
   }
 

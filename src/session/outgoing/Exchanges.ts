@@ -15,33 +15,35 @@ import type { SessionServices } from "../SessionServices.ts"
 import { HeldExchanges } from "./HeldExchanges.ts"
 import { ExchangeState, type InflightEntry, InflightWindow } from "./InflightWindow.ts"
 import type { PacketWriter } from "./PacketWriter.ts"
-import type { QueuedMemory } from "./QueuedMemory.ts"
 
 const { Puback, Pubcomp, Pubrec } = PacketType
 
 const noEntries: ReadonlyArray<InflightEntry> = []
 
+interface SendingSession extends Waiter {
+  /** Returns true if the message has to wait for memory. */
+  postpones(message: Message): boolean
+}
+
 export class Exchanges {
   readonly inflight: InflightWindow
   private readonly services: SessionServices
   private readonly journal: Journal
-  private readonly memory: QueuedMemory
   private readonly writer: PacketWriter
   /** The session, which is woken when something may go. */
-  private readonly session: Waiter
+  private readonly session: SendingSession
   private connection: ClientConnection | null = null
   /** How many unacknowledged messages this connection may have, and how many it has. */
   private window = 0
-  private outstanding = 0
+  outstanding = 0
   /** Exchanges of an earlier connection that have not been repeated on this connection yet, oldest first. */
   private resend = noEntries
   /** Packets that wait for the store. */
   private held: HeldExchanges | null = null
 
-  constructor(services: SessionServices, session: Waiter, writer: PacketWriter) {
+  constructor(services: SessionServices, session: SendingSession, writer: PacketWriter) {
     this.services = services
     this.journal = services.journal
-    this.memory = services.memory
     this.session = session
     this.writer = writer
     this.inflight = new InflightWindow(services.settings.session.maxInflight, services.memory)
@@ -92,9 +94,7 @@ export class Exchanges {
   }
 
   private get hasRoom(): boolean {
-    // While the memory for queued messages is full, one message at a time is enough.
-    const window = this.memory.isFull ? 1 : this.window
-    return this.outstanding < window && this.connection?.outlet.congested === false
+    return this.outstanding < this.window && this.connection?.outlet.congested === false
   }
 
   /** Sends a message with a new identifier. The caller must first check `canBegin`. */
@@ -184,6 +184,13 @@ export class Exchanges {
     }
   }
 
+  /** Gives up the message of an absent client. With QoS 2 the client may hold the identifier, so it gets PUBREL. */
+  abandon(entry: InflightEntry): void {
+    if (entry.qos === 1) return this.inflight.close(entry)
+    entry.state = ExchangeState.AwaitingPubcomp
+    this.inflight.forgetMessage(entry)
+  }
+
   private finish(entry: InflightEntry): void {
     if (entry.sent) this.outstanding--
     if (entry.record !== null) this.journal.done(entry.record)
@@ -214,16 +221,26 @@ export class Exchanges {
   private sendHeld(connection: ClientConnection, held: HeldExchanges): void {
     const entries = held.takeCommitted()
     if (held.isEmpty) this.held = null
+    let postponed: Array<InflightEntry> | undefined
     for (const entry of entries) {
       if (entry.state === ExchangeState.AwaitingPubcomp) {
         this.writer.writePubrel(connection, entry.packetIdentifier, ReasonCode.Success)
       } else if (this.isWithdrawn(entry.record)) this.finish(entry)
       else if (entry.message !== null) {
+        if (postponed !== undefined || this.resend.length > 0 || this.services.memory.isShort) {
+          // Many sessions may have begun a large message before the first has written its copy.
+          entry.sent = false
+          this.outstanding--
+          postponed ??= []
+          postponed.push(entry)
+          continue
+        }
         entry.written = true
         entry.sentAt = this.services.scheduler.now
         if (!this.writer.writePublish(connection, entry, false)) this.finish(entry)
       }
     }
+    if (postponed !== undefined) this.resend = this.resend.concat(postponed)
   }
 
   /** A PUBREL does not wait behind PUBLISH packets for which the window has no room [MQTT5-3.3.4-10]. */
@@ -236,9 +253,8 @@ export class Exchanges {
         waiting.push(entry)
         continue
       }
-      const isRelease = entry.state === ExchangeState.AwaitingPubcomp
-      const isPostponed = entry.message !== null && this.memory.postpones(entry.message, this.session)
-      if (!isRelease && (waiting.length > 0 || isPostponed || !this.hasRoom)) {
+      const { message } = entry
+      if (message !== null && (waiting.length > 0 || !this.hasRoom || this.session.postpones(message))) {
         waiting.push(entry)
         continue
       }

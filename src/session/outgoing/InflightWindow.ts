@@ -6,7 +6,8 @@ import type { QoS } from "../../mqtt/Packet.ts"
 import { invariant } from "../../otp/invariant.ts"
 import type { Route } from "../../router/Route.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
-import { QueuedMemory, sizeOf } from "./QueuedMemory.ts"
+import { sizeOf } from "./MemoryHolder.ts"
+import { QueuedMemory } from "./QueuedMemory.ts"
 
 /** The acknowledgement that the session waits for. */
 export const ExchangeState = { Free: 0, AwaitingPuback: 1, AwaitingPubrec: 2, AwaitingPubcomp: 3 } as const

@@ -4,40 +4,46 @@
 // Invariants: messages with QoS 1 and 2 leave in the order in which they came [MQTT-4.6.0-5] [MQTT-4.6.0-6]
 // [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. Each message that is dropped is counted.
 import { isOfClient } from "../../config/sessionIds.ts"
+import { noOwner, type Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import { Route } from "../../router/Route.ts"
 import type { Subscriber, Subscription } from "../../router/Subscriber.ts"
 import { DurableDelivery } from "../../store/DurableDelivery.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
+import type { ReadingSession } from "../../stream/ReaderCounts.ts"
 import type { ReadJudge } from "../access/ReadJudge.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import type { DurableState } from "../DurableState.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { StreamReaders } from "../streams/StreamReaders.ts"
 import { Backlog, storedMessage } from "./Backlog.ts"
+import type { Sender } from "./Backpressure.ts"
 import { DropLog } from "./DropLog.ts"
 import { Exchanges } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
+import { costOf, Holding, littleBytes, type MemoryHolder, partOf, sizeOf } from "./MemoryHolder.ts"
 import { type Delivery, OutgoingQueue } from "./OutgoingQueue.ts"
 import { PacketWriter } from "./PacketWriter.ts"
-import { type MemoryHolder, type QueuedMemory, sizeOf } from "./QueuedMemory.ts"
+import type { QueuedMemory } from "./QueuedMemory.ts"
 import { RetainedDeliveries } from "./RetainedDeliveries.ts"
 
 const fewMessages = 32
-const fewBytes = 32 * 1024
 const longQueue = 50_000
 const longQueueBytes = 64 * 1024 * 1024
 /** The queue of a shared group gives a member at most this many messages at a time. */
 const mostRoom = 64
+/** Size in bytes of the objects of a line in the queue of a shared group. */
+const lineOverhead = 3 * 1024
 
-interface Owner extends Subscriber, Waiter {
+interface Recipient extends ReadingSession, Subscriber, Waiter {
   /** True for a line in the queue of a shared group. It has no client, so it continues no exchange. */
   readonly isLine?: true
 }
 
-export class Outgoing implements MemoryHolder {
+export class Outgoing implements MemoryHolder, Sender {
   readonly queue: OutgoingQueue
   private readonly exchanges: Exchanges
   /** Null while no new subscription waits for retained messages. */
@@ -51,7 +57,7 @@ export class Outgoing implements MemoryHolder {
   judge: ReadJudge | null = null
   private readonly services: SessionServices
   private readonly journal: Journal
-  private readonly session: Owner
+  private readonly session: Recipient
   /** Null: the session does not outlive the process. */
   private readonly durable: DurableState | null
   private readonly drops: DropLog
@@ -59,13 +65,18 @@ export class Outgoing implements MemoryHolder {
   private readonly memory: QueuedMemory
   /** True once `memory` knows this session, and may ask it to give memory back. */
   private isListed = false
-  /** The open request of `memory`. The session handles it at the start of its next turn. */
-  private request: "give back" | "rest" | null = null
+  /** The open request of `memory`, with the bytes that may stay. The session handles it at the start of its next turn. */
+  private request: number | "rest" | null = null
+  /** What the ledger has of this session under `queued_bytes`. */
+  private chargedTo: Owner = noOwner
+  private chargedBytes = 0
+  /** The bytes in the socket after `pump` has last sent a message. */
+  private replayed = 0
 
   /** `stored` is the number of deliveries that are in the store and not in memory. */
   constructor(
     services: SessionServices,
-    session: Owner,
+    session: Recipient,
     durable: DurableState | null = null,
     stored = 0
   ) {
@@ -79,9 +90,19 @@ export class Outgoing implements MemoryHolder {
     }
     this.drops = new DropLog(services, session.clientId)
     this.writer = new PacketWriter(services, this.drops)
-    this.exchanges = new Exchanges(services, session, this.writer)
+    this.exchanges = new Exchanges(services, this, this.writer)
     const { capacity, maxBytes, whenFull } = services.settings.queue
     this.queue = new OutgoingQueue(capacity, whenFull, maxBytes, services.memory)
+    if (session.isLine === true) this.list()
+    if (stored > 0) this.settle()
+  }
+
+  get owner(): Owner {
+    return this.session.owner
+  }
+
+  wake(): void {
+    this.session.wake()
   }
 
   get inflight(): InflightWindow {
@@ -101,14 +122,18 @@ export class Outgoing implements MemoryHolder {
   /** How many new messages would go at once. */
   get room(): number {
     const { backlog, exchanges, queue } = this
-    return queue.size > 0 || backlog !== null ? 0 : Math.min(exchanges.room, queue.capacity, mostRoom)
+    if (queue.size > 0 || backlog !== null || this.memory.backpressure.isPaused(this)) return 0
+    return Math.min(exchanges.room, queue.capacity, mostRoom)
   }
 
   // --- the connection comes and goes -------------------------------------------------------------------------------
 
   attach(connection: ClientConnection): void {
     this.connection = connection
+    this.replayed = 0
     this.exchanges.attach(connection)
+    this.list()
+    this.memory.backpressure.senders.add(this)
   }
 
   /** Retained messages for a new subscription wait for the next connection. */
@@ -116,6 +141,7 @@ export class Outgoing implements MemoryHolder {
     this.streams?.close()
     this.streams = null
     this.connection = null
+    this.memory.backpressure.remove(this)
     if (this.inflight.bytes > 0) this.watchMemory()
     this.exchanges.detach()
   }
@@ -127,24 +153,54 @@ export class Outgoing implements MemoryHolder {
    * [MQTT5-3.3.1-13].
    */
   deliver(message: Message, route: Route, record: DurableDelivery | null): void {
+    if (this.passes(message, route, record)) return
+    if (this.services.ledger.hasQuota.queued_bytes && this.refusesByQuota(message, record)) return
+    this.keep(message, route, record)
+  }
+
+  /** Takes a message that has waited elsewhere. No quota refuses it. */
+  takeOver(message: Message, route: Route, record: DurableDelivery | null): void {
+    if (!this.passes(message, route, record)) this.keep(message, route, record)
+  }
+
+  /** Sends or drops the message. Returns false if it has to wait. */
+  private passes(message: Message, route: Route, record: DurableDelivery | null): boolean {
     const { connection } = this
     const qos = message.qos < route.qos ? message.qos : route.qos
-    if (this.judge?.refuses(message, qos, route) === true) return this.forget(record)
-    const isPostponed = connection !== null && (this.awaitsLease || this.memory.postpones(message, this.session))
-    if (isPostponed) {
-      // The message waits in the queue for the lease, or until other clients have read their large messages.
-    } else if (qos === 0) {
-      if (connection !== null && this.queue.qos0Size === 0) {
-        if (!connection.outlet.congested) {
-          this.writer.writeQos0(connection, message, route, route.retainAsPublished && message.retain)
-        } else this.drops.congested(message)
-        return
+    if (this.judge?.refuses(message, qos, route) === true) this.forget(record)
+    else if (connection === null) {
+      if (qos > 0 || this.services.settings.queue.storeQoS0) return false
+      this.drops.offline(message)
+    } else if (this.awaitsLease) return false
+    else if (qos > 0) {
+      if (this.queue.size > 0 || this.backlog !== null || !this.exchanges.canBegin || this.postpones(message)) {
+        return false
       }
-      if (connection === null && !this.services.settings.queue.storeQoS0) return this.drops.offline(message)
-    } else if (connection !== null && this.queue.size === 0 && this.backlog === null && this.exchanges.canBegin) {
-      return this.exchanges.begin(message, route, route.retainAsPublished && message.retain, record)
-    }
-    // [MQTT-3.1.2-5] [MQTT31-8] The session keeps the message until it can go.
+      this.exchanges.begin(message, route, route.retainAsPublished && message.retain, record)
+    } else if (this.queue.qos0Size > 0) return false
+    else if (connection.outlet.congested && !connection.outlet.hasRoomBehind(this.replayed)) {
+      this.drops.congested(message)
+    } else if (this.postpones(message)) return false
+    else this.writer.writeQos0(connection, message, route, route.retainAsPublished && message.retain)
+    return true
+  }
+
+  /** A connected client with a short queue does not lose messages because other sessions have used up the quota. */
+  private refusesByQuota(message: Message, record: DurableDelivery | null): boolean {
+    const { counters, ledger } = this.services
+    if (this.connection !== null && this.queuedBytes <= littleBytes) return false
+    this.settle()
+    const quota = ledger.exceededQuota("queued_bytes", this.owner, sizeOf(message))
+    if (quota === undefined) return false
+    counters.quota_exceeded_total++
+    this.drops.queueFull(message, quota, this.owner)
+    if (this.backlog !== null && record !== null) this.backlog.refuse(record)
+    else this.forget(record)
+    return true
+  }
+
+  /** [MQTT-3.1.2-5] [MQTT31-8] The session keeps the message until it can go. */
+  private keep(message: Message, route: Route, record: DurableDelivery | null): void {
     message.detach()
     if (this.backlog === null || record === null) this.enqueue(message, route, record)
     else this.addToBacklog(this.backlog, message, route, record)
@@ -196,7 +252,7 @@ export class Outgoing implements MemoryHolder {
 
   private drop({ message, record }: Delivery, setting: string): void {
     this.forget(record)
-    this.drops.queueFull(message, setting)
+    this.drops.queueFull(message, setting, this.owner)
   }
 
   private forget(record: DurableDelivery | null): void {
@@ -208,7 +264,7 @@ export class Outgoing implements MemoryHolder {
    * never drop them.
    */
   replay(cursor: RetainedReading, route: Route): void {
-    this.retained ??= new RetainedDeliveries(this.session.clientId)
+    this.retained ??= new RetainedDeliveries(this.session.clientId, this.services.retainer)
     this.retained.add(cursor, route)
   }
 
@@ -228,6 +284,7 @@ export class Outgoing implements MemoryHolder {
 
   stopStream(topicFilter: string): void {
     this.streams?.stop(topicFilter)
+    this.memory.backpressure.resume(this)
   }
 
   /** Continues an exchange from another node. Returns false if its packet identifier is in use. */
@@ -249,8 +306,21 @@ export class Outgoing implements MemoryHolder {
    * there is more for the next turn.
    */
   pump(): boolean {
-    const { connection, exchanges, queue } = this
-    if (connection === null) return false
+    const { connection } = this
+    let hasMore = false
+    if (connection !== null) {
+      const { outlet, outlet: { messagesSent } } = connection
+      hasMore = this.sendWaiting(connection)
+      if (outlet.messagesSent !== messagesSent) this.replayed = outlet.waitingBytes
+      else if (this.replayed > 0 && outlet.waitingBytes === 0) this.replayed = 0
+    }
+    this.settle()
+    if (this.memory.backpressure.hasPaused) this.memory.review()
+    return hasMore
+  }
+
+  private sendWaiting(connection: ClientConnection): boolean {
+    const { exchanges, memory, queue } = this
     if (this.awaitsLease) {
       this.journal.wait(this.session)
       return false
@@ -263,22 +333,26 @@ export class Outgoing implements MemoryHolder {
       const { message, record, route } = next
       const isQos0 = message.qos === 0 || route.qos === 0
       if (connection.outlet.congested || (!isQos0 && !exchanges.canBegin)) return false
-      if (this.memory.postpones(message, this.session)) return false
+      if (this.postpones(message)) return false
       queue.shift()
       this.send(message, route, route.retainAsPublished && message.retain, record)
     }
-    this.backlog?.readOn(queue.size, true, queue.bytes)
+    this.backlog?.readOn(queue.size, this.wantsPage, queue.bytes)
     if (this.backlog === null && this.judge?.settled === true) this.judge = null
     if (this.exchangesUnread || (this.retained === null && this.streams === null)) return false
     // These messages are read only when they can be sent at once. So the client gets the current retained one.
     const mayDraw = (route: Route) =>
-      !connection.outlet.congested && !this.memory.postpones(null, this.session) &&
+      !connection.outlet.congested && !memory.backpressure.isPaused(this) &&
       (route.qos === 0 || exchanges.canBegin)
+    const postpones = (message: Message) => this.postpones(message)
     // [MQTT-3.3.1-8] [MQTT5-3.3.1-9] RETAIN is 1 for a new subscription
-    if (this.retained?.pump(mayDraw, (message, route) => this.sendDrawn(message, route, true)) === true) return true
+    if (this.retained?.pump(mayDraw, postpones, (message, route) => this.sendDrawn(message, route, true)) === true) {
+      return true
+    }
     // The backlog may have earlier messages of a stream.
     return this.backlog === null && this.streams !== null && this.streams.pump(
       mayDraw,
+      (kept) => !memory.isShort || !memory.pauses(this, kept.bytes, kept.topic),
       (message, route) => this.sendDrawn(message, route, route.retainAsPublished && message.retain)
     )
   }
@@ -314,7 +388,7 @@ export class Outgoing implements MemoryHolder {
 
   /** At the start of a turn: takes what was read from the store, and asks for more. */
   readBack(): void {
-    if (this.request !== null) this.relieveMemory()
+    if (this.request !== null) this.relieveMemory(this.request)
     const { backlog } = this
     if (backlog === null) return
     for (const row of backlog.take() ?? []) {
@@ -334,10 +408,17 @@ export class Outgoing implements MemoryHolder {
     }
     const { rest } = backlog
     if (rest === null && backlog.isTooLarge) this.dropOldestBytes(backlog)
-    if (rest === null) return backlog.readOn(this.queue.size, this.connection !== null, this.queue.bytes)
+    if (rest === null) return backlog.readOn(this.queue.size, this.wantsPage, this.queue.bytes)
     this.backlog = null
     for (const { message, record, route } of rest) this.enqueue(message, route, record)
     backlog.release()
+  }
+
+  /** A session that has left its queue on disk reads it again only when its client can take a message. */
+  private get wantsPage(): boolean {
+    if (this.connection === null) return false
+    if (this.exchangesUnread || this.queue.size > this.queue.qos0Size) return true
+    return this.exchanges.canBegin && !this.memory.backpressure.isPaused(this)
   }
 
   /** True until the session knows which packet identifiers were in use before a restart. */
@@ -347,24 +428,92 @@ export class Outgoing implements MemoryHolder {
 
   // --- memory ------------------------------------------------------------------------------------------------------
 
+  private get queuedBytes(): number {
+    return this.queue.bytes + (this.backlog?.bytes ?? 0)
+  }
+
+  /** Brings the ledger up to date. `pump` does this at the end of each turn. */
+  settle(): void {
+    const { chargedBytes, chargedTo, queuedBytes } = this
+    if (queuedBytes === chargedBytes && (queuedBytes === 0 || chargedTo === this.owner)) return
+    const { owner, services: { ledger: { held } } } = this
+    if (owner !== chargedTo) held.queued_bytes.add(chargedTo, -chargedBytes)
+    held.queued_bytes.add(owner, owner === chargedTo ? queuedBytes - chargedBytes : queuedBytes)
+    this.chargedTo = owner
+    this.chargedBytes = queuedBytes
+  }
+
+  /** Returns true if the message has to wait for memory. The session is woken when it may go. */
+  postpones(message: Message): boolean {
+    return this.memory.isShort && this.memory.pauses(this, sizeOf(message), message.topic)
+  }
+
+  get unreadBytes(): number {
+    return this.connection?.outlet.unsentBytes ?? 0
+  }
+
+  /** The client cannot acknowledge exchanges that wait to be repeated. So these alone must not pause the session. */
+  get sentBytes(): number {
+    const { inflight, outstanding } = this.exchanges
+    return this.unreadBytes + (outstanding === 0 ? 0 : costOf(inflight.bytes, inflight.size))
+  }
+
+  measureSent(): number {
+    let bytes = this.unreadBytes
+    for (const { message } of this.inflight.unordered()) if (message !== null) bytes += partOf(message)
+    return bytes
+  }
+
+  get progress(): number {
+    const outlet = this.connection?.outlet
+    return outlet === undefined ? 0 : outlet.messagesSent - this.exchanges.outstanding - outlet.waitingBytes
+  }
+
+  /** Bridges and message rules have time-outs of their own. */
+  disconnectStalled(): void {
+    if (!isOfClient(this.session.clientId)) return
+    const reason = "the client neither reads nor acknowledges, and queue.max_memory is reached"
+    this.services.counters.quota_exceeded_total++
+    this.connection?.post({ _tag: "Close", reasonCode: ReasonCode.QuotaExceeded, reason })
+  }
+
+  private get overhead(): number {
+    return this.session.isLine === true ? lineOverhead : 0
+  }
+
+  private list(): void {
+    if (this.isListed) return
+    this.isListed = true
+    this.memory.add(this)
+    this.memory.charge(this.overhead)
+  }
+
   private watchMemory(): void {
-    if (!this.isListed) {
-      this.isListed = true
-      this.memory.add(this)
-    }
+    this.list()
     this.memory.watch()
   }
 
-  get heldBytes(): number {
-    return this.queue.bytes + (this.backlog?.heldBytes ?? 0) + (this.connection === null ? this.inflight.bytes : 0)
+  measure(): Holding | null {
+    const { backlog, connection, durable, inflight, overhead, queue } = this
+    if (queue.size + inflight.size + (backlog?.held ?? 0) + overhead === 0) return null
+    const holding = new Holding()
+    holding.pinned = overhead
+    const add = (message: Message, record: DurableDelivery | null) => {
+      if (record !== null && durable !== null) holding.spillable += partOf(message)
+      else holding.addDroppable(message)
+    }
+    for (const { message, record } of queue.toArray()) add(message, record)
+    for (const { message, record } of backlog?.fresh ?? []) add(message, record)
+    for (const { message, record } of inflight.unordered()) {
+      if (message === null) continue
+      if (connection === null) add(message, record)
+      else holding.pinned += partOf(message)
+    }
+    return holding
   }
 
-  get isStored(): boolean {
-    return this.durable !== null
-  }
-
-  giveBack(): void {
-    this.request = "give back"
+  giveBack(keptBytes: number): void {
+    this.request = keptBytes
     this.session.wake()
   }
 
@@ -379,24 +528,44 @@ export class Outgoing implements MemoryHolder {
     const { backlog, connection, durable, queue, session } = this
     if (connection !== null || durable === null || !isOfClient(session.clientId)) return false
     const stored = queue.size - queue.qos0Size + (backlog?.held ?? 0)
-    return stored > fewMessages || (stored > 0 && this.heldBytes > fewBytes)
+    const bytes = queue.bytes + (backlog?.heldBytes ?? 0) + this.inflight.bytes
+    return stored > fewMessages || (stored > 0 && bytes > littleBytes)
   }
 
-  private relieveMemory(): void {
-    const { request } = this
+  private relieveMemory(request: number | "rest"): void {
     this.request = null
     if (request === "rest") {
       if (this.durable !== null && this.mayRest) this.leaveOnDisk(this.durable, 0)
       return
     }
-    // The node's memory for queued messages was full, and this session holds much of it.
-    if (this.memory.isFull && this.durable !== null) {
-      this.leaveOnDisk(this.durable, 0)
-      this.drops.leftOnDisk(this.backlog?.size ?? 0)
+    try {
+      if (this.durable !== null && this.memory.wantsRelief) {
+        this.leaveOnDisk(this.durable, 0)
+        if (this.backlog !== null) this.drops.leftOnDisk(this.backlog.size)
+      }
+      this.dropAbove(request)
+    } finally {
+      this.memory.answered(this)
     }
-    // The remaining messages are not stored.
-    if (this.memory.isFull) this.shorten(this.queue.bytes / 2, 0, "queue.max_memory")
-    this.memory.answered(this)
+  }
+
+  /** Drops messages that are not stored. Those in flight go last, and only if the client is away. */
+  private dropAbove(keptBytes: number): void {
+    const { inflight, memory, queue } = this
+    const mayAbandon = this.connection === null && inflight.bytes > littleBytes
+    const isAbove = () =>
+      memory.wantsRelief && costOf(queue.bytes + (mayAbandon ? inflight.bytes : 0), queue.size) > keptBytes
+    while (isAbove()) {
+      const dropped = queue.takeExcess(0, 0)
+      if (dropped === undefined) break
+      this.drop(dropped, "queue.max_memory")
+      memory.backpressure.resume(this)
+    }
+    for (const entry of mayAbandon ? inflight.inOrder() : []) {
+      if (entry.message === null || entry.record !== null || !isAbove()) continue
+      this.drops.queueFull(entry.message, "queue.max_memory", this.owner)
+      this.exchanges.abandon(entry)
+    }
   }
 
   /** For bridges and message rules, whose queues may have millions of messages. Call it at the end of a turn. */
@@ -425,9 +594,13 @@ export class Outgoing implements MemoryHolder {
   release(): void {
     this.streams?.close()
     this.memory.remove(this)
+    this.memory.backpressure.remove(this)
+    if (this.isListed) this.memory.charge(-this.overhead)
+    this.isListed = false
     this.queue.removeWhere(() => true)
     for (const entry of this.inflight.inOrder()) this.inflight.close(entry)
     this.backlog?.release()
     this.backlog = null
+    this.settle()
   }
 }

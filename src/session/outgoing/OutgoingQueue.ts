@@ -4,7 +4,8 @@
 import type { Message } from "../../mqtt/Message.ts"
 import type { Route } from "../../router/Route.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
-import { QueuedMemory, sizeOf } from "./QueuedMemory.ts"
+import { sizeOf } from "./MemoryHolder.ts"
+import { QueuedMemory } from "./QueuedMemory.ts"
 
 /**
  * Says which message the queue drops if a new one comes while it is full:

@@ -5,6 +5,7 @@ import type { Output } from "../../mqtt/Output.ts"
 import type { Scheduler, Task } from "../../otp/Scheduler.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { FollowedClient, PacketFollower } from "../PacketFollower.ts"
+import { largePacket } from "./MemoryHolder.ts"
 import { QueuedMemory } from "./QueuedMemory.ts"
 
 /** The part of a socket that an outlet needs (`platform/Tcp.ts`). */
@@ -84,6 +85,21 @@ export class Outlet implements Task {
     this.highWatermark = highWatermark
   }
 
+  /** The bytes that the kernel had not taken at the last write. Unless it is 0, `drained` follows. */
+  get unsentBytes(): number {
+    return this.unsent
+  }
+
+  /** The bytes that the kernel has not taken by now. */
+  get waitingBytes(): number {
+    return this.pending + (this.unsent === 0 ? 0 : this.socket.bufferedBytes)
+  }
+
+  /** True if only `replayed` bytes congest the socket. Live messages get half of the watermark beyond them. */
+  hasRoomBehind(replayed: number): boolean {
+    return this.unsent > this.highWatermark && this.waitingBytes <= replayed + this.highWatermark / 2
+  }
+
   /**
    * Adds one whole packet, `buffer[start..end)`, which must not change until the end of the turn. Neighbouring ranges
    * become one.
@@ -108,7 +124,8 @@ export class Outlet implements Task {
       this.end = end
     }
     this.pending += end - start
-    if (this.pending >= earlyFlushBytes) this.flush()
+    // The copy of a large packet has to count before the next session makes its own.
+    if (this.pending >= earlyFlushBytes || end - start >= largePacket) this.flush()
   }
 
   /** Adds a whole control packet, whose bytes nobody else changes. */
@@ -149,9 +166,11 @@ export class Outlet implements Task {
   }
 
   private measure(unsent: number): void {
-    this.congested = unsent > this.highWatermark
-    this.memory.unsentChanged(unsent - this.unsent)
+    const difference = unsent - this.unsent
+    // No session pauses a client that only leaves responses unread. Congestion stops its requests.
+    this.congested = unsent > (this.messagesSent === 0 && this.memory.isShort ? 0 : this.highWatermark)
     this.unsent = unsent
+    this.memory.unsentChanged(difference)
   }
 
   close(): void {

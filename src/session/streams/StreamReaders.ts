@@ -6,6 +6,7 @@ import { Message } from "../../mqtt/Message.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { StreamPlace, Subscription } from "../../router/Subscription.ts"
 import type { Waiter } from "../../store/Journal.ts"
+import type { ReadingSession } from "../../stream/ReaderCounts.ts"
 import { findSuccessor } from "../../stream/reading/findSuccessor.ts"
 import { lossText } from "../../stream/reading/lossText.ts"
 import { Position } from "../../stream/reading/Position.ts"
@@ -17,10 +18,12 @@ import type { DurableState } from "../DurableState.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { noticeTopic } from "./notices.ts"
-import { callerOf } from "./streamRequests.ts"
 
 /** Limit of messages that one session sends in one turn, so that a long replay does not delay other clients. */
 const messagesPerTurn = 512
+
+/** Returns false if the message has to wait for memory. It stays in the stream then. */
+type Accepts = (message: StreamMessage) => boolean
 
 interface Reader {
   readonly subscription: Subscription
@@ -39,14 +42,14 @@ interface Reader {
 
 export class StreamReaders {
   private readonly services: SessionServices
-  private readonly session: Subscriber & Waiter
+  private readonly session: ReadingSession & Subscriber & Waiter
   private readonly connection: ClientConnection
   private readonly durable: DurableState | null
   private readonly byFilter = new Map<string, Reader>()
 
   constructor(
     services: SessionServices,
-    session: Subscriber & Waiter,
+    session: ReadingSession & Subscriber & Waiter,
     connection: ClientConnection,
     durable: DurableState | null
   ) {
@@ -57,7 +60,7 @@ export class StreamReaders {
   }
 
   start(subscription: Subscription, place: StreamPlace, access?: () => ReadJudge | null): void {
-    const { connection: { subject }, services: { streams }, session } = this
+    const { services: { streams }, session } = this
     const { filter, topicFilter } = subscription
     this.stop(topicFilter)
     const position = Position.parse(place.position) ?? new Position(0)
@@ -66,7 +69,7 @@ export class StreamReaders {
       subject: { stream: place.name, filter },
       position,
       until: place.until,
-      caller: callerOf(subject),
+      owner: session.owner,
       delivers: (message) => this.delivers(message, route, access?.()),
       wake: () => session.wake()
     })
@@ -97,12 +100,12 @@ export class StreamReaders {
   }
 
   /** Sends messages as long as the client can take them at once. Returns true if there is more for the next turn. */
-  pump(mayDraw: (route: Route) => boolean, send: (message: Message, route: Route) => void): boolean {
+  pump(mayDraw: (route: Route) => boolean, accepts: Accepts, send: (message: Message, route: Route) => void): boolean {
     let left = messagesPerTurn
     for (const [topicFilter, reader] of [...this.byFilter]) {
       const before = left
       for (; left > 0 && mayDraw(reader.route); left--) {
-        const message = this.nextOf(reader)
+        const message = this.nextOf(reader, accepts)
         if (message === undefined) break
         if (!this.isOwn(message, reader.route)) send(message, reader.route)
       }
@@ -116,12 +119,12 @@ export class StreamReaders {
     return left === 0
   }
 
-  private nextOf(reader: Reader): Message | undefined {
+  private nextOf(reader: Reader, accepts: Accepts): Message | undefined {
     const { cursor } = reader
     if (reader.move !== undefined) return undefined
     const loss = cursor.takeLoss()
     if (loss !== undefined) return this.lossNotice(reader, loss)
-    const message = cursor.take()
+    const message = cursor.take(accepts)
     if (message !== undefined) {
       return message.toMessage(this.connection.version === 5)
     }
@@ -141,7 +144,7 @@ export class StreamReaders {
     const [successor, other] = streams.candidatesFor(subject.filter)
     if (successor === undefined || other !== undefined || successor.name === place.name) return false
     if (unmountedFilter(connection.mountpoint, subscription.topicFilter)?.startsWith("$s/") !== true) return false
-    const search = { ...streams.parts, caller: callerOf(connection.subject), position, sources, subject, until }
+    const search = { ...streams.parts, owner: session.owner, position, sources, subject, until }
     const cancel = sources.fork(Effect.map(findSuccessor(search, successor.name), (found) => {
       if (reader.move !== undefined) reader.move.position = found
       session.wake()
@@ -160,6 +163,7 @@ export class StreamReaders {
       to
     })
     place.name = to
+    this.services.streams.readers.settle(this.session)
     place.position = position.toString()
     this.durable?.advanced(subscription)
     this.start(subscription, place)

@@ -1,7 +1,6 @@
 // Recognises the filters of a SUBSCRIBE that read a stream. Such a request goes on with its inner filter, so access rules,
 // mount points and plugins judge it like any other subscription. Plain functions.
 // Invariant: the name of a stream grants nothing.
-import type { Subject } from "../../access/rules/Rule.ts"
 import type { StreamSettings } from "../../config/Settings.ts"
 import type { StreamRequest, Subscribe, SubscriptionRequest } from "../../mqtt/Packet.ts"
 import { parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
@@ -14,20 +13,14 @@ import type { SessionServices } from "../SessionServices.ts"
 /** With this user property, an MQTT 5 client of EMQX gives the start. */
 const offsetProperty = "stream-offset"
 
-/** A client chooses its id freely, and could get a share for each. */
-export const callerOf = ({ address, userName }: Subject): string =>
-  userName === undefined ? `address ${address}` : `user ${userName}`
-
 /** The prefixes are special only if a stream is declared. Without `client`, an administrator subscribes. */
 export const withStreamRequests = (
   { settings, streams }: Pick<SessionServices, "settings" | "streams">,
-  client: { readonly mountpoint: string; readonly subject: Subject } | undefined,
+  client: { readonly mountpoint: string } | undefined,
   packet: Subscribe
 ): Subscribe => {
   if (streams.declared.length === 0) return packet
-  const [mountpoint, caller] = client === undefined
-    ? ["", "administrator"]
-    : [client.mountpoint, callerOf(client.subject)]
+  const mountpoint = client?.mountpoint ?? ""
   const offset = packet.userProperties.find(([name]) => name === offsetProperty)?.[1]
   const subscriptions = packet.subscriptions.map((request): SubscriptionRequest => {
     const written = request.topicFilter
@@ -36,7 +29,7 @@ export const withStreamRequests = (
     const topicFilter = mountedFilter(settings, mountpoint, written)
     return "fault" in found
       ? { ...request, streamFault: found.fault }
-      : { ...request, topicFilter: found.filter, stream: { name: found.name, range: found.range, caller, topicFilter } }
+      : { ...request, topicFilter: found.filter, stream: { name: found.name, range: found.range, topicFilter } }
   })
   return { ...packet, subscriptions }
 }

@@ -18,6 +18,8 @@ export interface SubscriptionHolder {
   readonly owner: Owner
   /** A negative cost releases. */
   chargeSubscriptions(cost: number): void
+  /** The subscriptions that read streams have changed. */
+  chargeReaders(): void
 }
 
 export class Subscriptions {
@@ -49,6 +51,7 @@ export class Subscriptions {
     if (before === undefined) this.charge(subscriptionCost(topicFilter))
     if (subscription.stream === undefined) this.streams?.delete(topicFilter)
     else (this.streams ??= new Map()).set(topicFilter, subscription)
+    if (subscription.stream !== undefined || before?.stream !== undefined) this.holder.chargeReaders()
     if (this.map !== null) {
       this.map.set(topicFilter, subscription)
       return
@@ -67,7 +70,7 @@ export class Subscriptions {
   delete(topicFilter: string): boolean {
     if (this.get(topicFilter) === undefined) return false
     this.charge(-subscriptionCost(topicFilter))
-    this.streams?.delete(topicFilter)
+    if (this.streams?.delete(topicFilter) === true) this.holder.chargeReaders()
     if (this.map !== null) return this.map.delete(topicFilter)
     this.list = this.list.filter((one) => one.topicFilter !== topicFilter)
     return true

@@ -63,18 +63,16 @@ const settingBehind = ({ connection }: Settings, topicFilter: string, reasonCode
   }
 }
 
-/** Returns the limit that forbids a further subscription. `granted` are those of the same packet. */
+/** Returns the limit that forbids a further subscription. */
 const limitReached = (
   { settings, streams }: SessionServices,
   subscriptions: Subscriptions,
-  granted: ReadonlyArray<Subscription>,
   stream: StreamRequest | undefined
 ): string | undefined => {
   if (subscriptions.size >= settings.session.maxSubscriptions) return "session.max_subscriptions"
   if (stream === undefined) return undefined
   if (subscriptions.ofStreams.size >= mostStreamSubscriptions) return `${mostStreamSubscriptions} streams of a session`
-  const opening = granted.filter((one) => one.stream?.name === stream.name).length
-  return streams.admits(stream.name, stream.caller, opening) ? undefined : `streams.${stream.name}.max_readers`
+  return streams.admits(stream.name, subscriptions.holder.owner) ? undefined : `streams.${stream.name}.max_readers`
 }
 
 /** The decisions on the filters of one SUBSCRIBE. */
@@ -112,7 +110,7 @@ export const grantSubscriptions = (
     const previous = subscriptions.get(topicFilter)
     const existed = previous !== undefined
     const limit = existed ? undefined : services.tallies.subscriptionLimit(owner, subscriptionCost(topicFilter)) ??
-      limitReached(services, subscriptions, granted, request.stream)
+      limitReached(services, subscriptions, request.stream)
     if (limit !== undefined) {
       reasonCodes.push(refuseAtLimit(services, { clientId, owner }, topicFilter, limit))
       continue

@@ -1,5 +1,6 @@
 // Reads one log for a StreamCursor, a page at a time. At the end of the log it waits for the next matching message.
 // Invariant: `notePosition` notes the offset of the first message that the reader has not taken.
+import type { Owner } from "../../ledger/Owner.ts"
 import { Items } from "../log/items.ts"
 import type { Answers, LossCause, LossReason, Question, Questions, Subject } from "./LogSource.ts"
 import type { Position } from "./Position.ts"
@@ -12,7 +13,8 @@ const watchMillis = 30_000
 export const offsetBytes = 8
 
 /** The StreamCursor, as its logs see it. */
-export interface LogOwner {
+export interface LogReader {
+  readonly owner: Owner
   readonly subject: Subject
   readonly until: number
   readonly position: Position
@@ -20,7 +22,7 @@ export interface LogOwner {
   readonly clocks: Clocks
   /** Returns a greater number at each call. It shows whether a question was asked after an answer had come. */
   tick(): number
-  /** `done` is not called if the node is absent. The owner closes its logs then. Returns a function that cancels. */
+  /** `done` is not called if the node is absent. The reader closes its logs then. Returns a function that cancels. */
   ask<Kind extends Question>(
     node: string,
     kind: Kind,
@@ -39,7 +41,7 @@ export class LogCursor implements HeldPage {
   endedAt = 0
   /** True if no further message will come. */
   isFinal = false
-  private readonly owner: LogOwner
+  private readonly reader: LogReader
   private page: Items | undefined = undefined
   private clock: PageClock = { toSteady: 0, correction: 0 }
   /** The position of the next message in the page. */
@@ -51,11 +53,15 @@ export class LogCursor implements HeldPage {
   private cancelRead: (() => void) | undefined = undefined
   private cancelWatch: (() => void) | undefined = undefined
 
-  constructor(owner: LogOwner, node: string, log: string, from: number) {
-    this.owner = owner
+  constructor(reader: LogReader, node: string, log: string, from: number) {
+    this.reader = reader
     this.node = node
     this.log = log
     this.next = from
+  }
+
+  get owner(): Owner {
+    return this.reader.owner
   }
 
   get isEmpty(): boolean {
@@ -68,10 +74,11 @@ export class LogCursor implements HeldPage {
   }
 
   /** If the page was dropped, this reads it again and returns undefined. */
-  take(): StreamMessage | undefined {
+  take(accepts?: (message: StreamMessage) => boolean): StreamMessage | undefined {
     const { page } = this
     if (page === undefined) return void this.read()
     const message = new StreamMessage(page, this.at + offsetBytes, this.clock)
+    if (accepts?.(message) === false) return undefined
     this.at = page.end(this.at + offsetBytes)
     if (this.at === page.length) this.release()
     return message
@@ -80,20 +87,20 @@ export class LogCursor implements HeldPage {
   /** Asks for the next page. */
   read(): void {
     if (this.cancelRead !== undefined) return
-    const { log, node, owner } = this
-    const { sources, subject, until } = owner
-    const askedAt = owner.tick()
-    const question = { ...subject, log, from: this.next, since: owner.position.floor, until, bytes: sources.pageBytes }
-    this.cancelRead = owner.ask(node, "read", question, (response) => {
+    const { log, node, reader } = this
+    const { sources, subject, until } = reader
+    const askedAt = reader.tick()
+    const question = { ...subject, log, from: this.next, since: reader.position.floor, until, bytes: sources.pageBytes }
+    this.cancelRead = reader.ask(node, "read", question, (response) => {
       const { cause, isAtEnd, isFinal, items, loss, next } = response
-      this.clock = clockOfPage(response, owner.clocks)
+      this.clock = clockOfPage(response, reader.clocks)
       this.cancelRead = undefined
       this.droppedTime = Infinity
-      this.cameAt = owner.tick()
+      this.cameAt = reader.tick()
       this.endedAt = isAtEnd ? askedAt : 0
       this.isFinal = isFinal
       this.next = Math.max(this.next, next)
-      if (loss !== undefined) owner.lost(node, loss, cause)
+      if (loss !== undefined) reader.lost(node, loss, cause)
       if (items.length > 0) {
         sources.hold(this, items.length)
         this.page = new Items(items)
@@ -105,14 +112,14 @@ export class LogCursor implements HeldPage {
   /** Asks to be told of the next matching message. `millisLeft` is the time until the reader's range ends. */
   watch(millisLeft: number): void {
     if (this.cancelWatch !== undefined || this.isFinal) return
-    const { log, node, owner } = this
+    const { log, node, reader } = this
     const question = {
-      ...owner.subject,
+      ...reader.subject,
       log,
       from: this.next,
       millis: Math.min(watchMillis, Math.max(100, millisLeft))
     }
-    this.cancelWatch = owner.ask(node, "watch", question, ({ next }) => {
+    this.cancelWatch = reader.ask(node, "watch", question, ({ next }) => {
       this.cancelWatch = undefined
       this.endedAt = 0
       this.next = Math.max(this.next, next)
@@ -141,12 +148,12 @@ export class LogCursor implements HeldPage {
   }
 
   notePosition(): void {
-    const { log, offset, owner: { position } } = this
+    const { log, offset, reader: { position } } = this
     if (position.offsets.get(log) !== offset) position.move(log, offset)
   }
 
   private release(): void {
     this.page = undefined
-    this.owner.sources.release(this)
+    this.reader.sources.release(this)
   }
 }

@@ -1,23 +1,28 @@
 // The nodes that readers ask, and the turns in which they ask them. All cursors of a node share this.
-// Invariants: each caller has a bounded share of the questions under way. So a long replay delays others by a few pages
+// Invariants: each owner has a bounded share of the questions under way. So a long replay delays others by a few pages
 // at most. The pages that wait for slow readers take a bounded amount of memory.
 import type { Effect } from "effect"
+import type { Owner } from "../../ledger/Owner.ts"
+import { Tally } from "../../ledger/Tally.ts"
 import type { Absence, Answers, LogSource, Question, Questions, RemoteSources } from "./LogSource.ts"
 import { Turns } from "./Turns.ts"
 
-/** Questions to one node that are under way: of all callers, and of one. A `watch` only waits, so it does not count. */
+/** Questions to one node that are under way: of all owners, and of one. A `watch` only waits, so it does not count. */
 const turnsPerNode = 8
-const turnsPerCaller = 2
+const turnsPerOwner = 2
 
-/** A search for the last messages holds up to `mostLast` entries of each log. Each caller has one at a time. */
+/** A search for the last messages holds up to `mostLast` entries of each log. Each owner has one at a time. */
 const mostSearches = 4
 
 const largePage = 256 * 1024
 const smallPage = 16 * 1024
+/** Pages may take half of `queue.max_memory`, within these bounds. */
+const leastHeldBytes = 4 * 1024 * 1024
 const mostHeldBytes = 64 * 1024 * 1024
 
 /** A page that waits for its reader. If it is dropped, it is read again later. */
 export interface HeldPage {
+  readonly owner: Owner
   drop(): void
 }
 
@@ -29,14 +34,16 @@ export class Sources {
   readonly fork: (work: Effect.Effect<void>) => () => void
   private readonly local: LogSource
   private readonly ofNodes = new Turns(turnsPerNode)
-  private readonly ofCallers = new Turns(turnsPerCaller)
+  private readonly ofOwners = new Turns(turnsPerOwner)
   private readonly searches = new Turns(mostSearches)
-  private readonly searchesOfCallers = new Turns(1)
+  private readonly searchesOfOwners = new Turns(1)
   /** With their sizes, the oldest first. */
   private readonly held = new Map<HeldPage, number>()
-  private heldBytes = 0
+  readonly heldBytes = new Tally()
+  private readonly heldLimit: number
 
-  constructor(self: string, local: LogSource, fork: Sources["fork"]) {
+  constructor(self: string, local: LogSource, fork: Sources["fork"], memoryLimit: number) {
+    this.heldLimit = Math.max(leastHeldBytes, Math.min(mostHeldBytes, memoryLimit / 2))
     this.self = self
     this.local = local
     this.fork = fork
@@ -47,33 +54,40 @@ export class Sources {
   }
 
   ask<Kind extends Question>(
-    { caller, node }: { readonly caller: string; readonly node: string },
+    { owner, node }: { readonly owner: Owner; readonly node: string },
     kind: Kind,
     question: Questions[Kind]
   ): Effect.Effect<Answers[Kind], Absence> {
     const asking = (node === this.self || this.remote === null ? this.local : this.remote.of(node)).ask(kind, question)
-    return kind === "watch" ? asking : this.ofCallers.take(`${node}\0${caller}`, this.ofNodes.take(node, asking))
+    return kind === "watch" ? asking : this.ofOwners.take(`${node}\0${owner}`, this.ofNodes.take(node, asking))
   }
 
-  search(caller: string, work: Effect.Effect<void>): Effect.Effect<void> {
-    return this.searchesOfCallers.take(caller, this.searches.take("", work))
+  search(owner: Owner, work: Effect.Effect<void>): Effect.Effect<void> {
+    return this.searchesOfOwners.take(owner, this.searches.take("", work))
   }
 
   get pageBytes(): number {
-    return this.heldBytes * 2 < mostHeldBytes ? largePage : smallPage
+    return this.heldBytes.total * 2 < this.heldLimit ? largePage : smallPage
   }
 
+  /** At the limit, the owners that hold at least the average give up their oldest pages. */
   hold(page: HeldPage, bytes: number): void {
-    for (const oldest of this.held.keys()) {
-      if (this.heldBytes + bytes <= mostHeldBytes) break
-      oldest.drop()
+    const { held, heldBytes } = this
+    while (heldBytes.total > 0 && heldBytes.total + bytes > this.heldLimit) {
+      const average = heldBytes.total / heldBytes.byOwner.size
+      for (const oldest of held.keys()) {
+        if (heldBytes.of(oldest.owner) < average) continue
+        oldest.drop()
+        break
+      }
     }
-    this.held.set(page, bytes)
-    this.heldBytes += bytes
+    this.release(page)
+    held.set(page, bytes)
+    heldBytes.add(page.owner, bytes)
   }
 
   release(page: HeldPage): void {
-    this.heldBytes -= this.held.get(page) ?? 0
+    this.heldBytes.add(page.owner, -(this.held.get(page) ?? 0))
     this.held.delete(page)
   }
 }

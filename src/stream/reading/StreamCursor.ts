@@ -4,9 +4,10 @@
 // Invariant: a message is given out only when each other log has a later one, or has reached its end after this message
 // had come. So a publisher's messages stay in order if it moves to another node, unless its former node is absent.
 import { Effect } from "effect"
+import type { Owner } from "../../ledger/Owner.ts"
 import type { Stream } from "../Stream.ts"
 import { findLast } from "./findLast.ts"
-import { LogCursor, type LogOwner } from "./LogCursor.ts"
+import { LogCursor, type LogReader } from "./LogCursor.ts"
 import type { Answers, LossCause, LossReason, Question, Questions, Subject } from "./LogSource.ts"
 import type { Position } from "./Position.ts"
 import type { Sources } from "./Sources.ts"
@@ -22,8 +23,8 @@ export interface CursorOptions {
   readonly position: Position
   /** Later messages are not read, in ms since 1970. */
   readonly until: number
-  /** Readers with the same caller share their turns. */
-  readonly caller: string
+  /** Readers with the same owner share their turns. */
+  readonly owner: Owner
   /** Says whether the reader would deliver a message. Only those count for "lastN". */
   readonly delivers?: (message: StreamMessage) => boolean
   /** Called when `take` may have a result. Without it, the cursor does not wait for new messages. */
@@ -66,7 +67,8 @@ export interface CursorParts extends Clocks {
   readonly onClose: (cursor: StreamCursor) => void
 }
 
-export class StreamCursor implements LogOwner {
+export class StreamCursor implements LogReader {
+  readonly owner: Owner
   readonly subject: Subject
   readonly position: Position
   readonly until: number
@@ -87,6 +89,7 @@ export class StreamCursor implements LogOwner {
   constructor(options: CursorOptions, parts: CursorParts) {
     this.options = options
     this.parts = this.clocks = parts
+    this.owner = options.owner
     this.subject = options.subject
     this.position = options.position
     this.until = options.until
@@ -94,7 +97,7 @@ export class StreamCursor implements LogOwner {
     this.wake = options.wake
     if (this.position.last === 0) this.meetNodes()
     else {
-      const search = this.sources.search(options.caller, findLast({ ...options, ...parts }))
+      const search = this.sources.search(options.owner, findLast({ ...options, ...parts }))
       this.cancelSearch = this.sources.fork(Effect.map(search, () => {
         this.cancelSearch = undefined
         this.meetNodes()
@@ -104,8 +107,8 @@ export class StreamCursor implements LogOwner {
 
   // --- for the reader ----------------------------------------------------------------------------------------------
 
-  /** Returns the next message. If there is none at the moment, the cursor asks for more. */
-  take(): StreamMessage | undefined {
+  /** Returns the next message, unless `accepts` leaves it for later. If there is none, the cursor asks for more. */
+  take(accepts?: (message: StreamMessage) => boolean): StreamMessage | undefined {
     if (!this.isReady) return undefined
     let earliest: LogCursor | undefined
     for (const log of this.logs) if (log.time < (earliest?.time ?? Infinity)) earliest = log
@@ -116,7 +119,7 @@ export class StreamCursor implements LogOwner {
       log.read()
       isSure = false
     }
-    const message = isSure ? earliest.take() : undefined
+    const message = isSure ? earliest.take(accepts) : undefined
     if (message !== undefined) this.parts.stream.totals.read++
     return message
   }
@@ -304,7 +307,7 @@ export class StreamCursor implements LogOwner {
     question: Questions[Kind],
     done: (answer: Answers[Kind]) => void
   ): () => void {
-    const asking = this.sources.ask({ caller: this.options.caller, node }, kind, question)
+    const asking = this.sources.ask({ owner: this.owner, node }, kind, question)
     return this.sources.fork(Effect.match(asking, {
       onSuccess: (answer) => {
         done(answer)

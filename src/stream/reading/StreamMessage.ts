@@ -5,7 +5,7 @@ import { Message } from "../../mqtt/Message.ts"
 import type { PublishProperties, QoS } from "../../mqtt/Packet.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
-import { parsePublishProperties, writeString } from "../../mqtt/publishProperties.ts"
+import { parsePublishProperties, skipPublishProperty, writeString } from "../../mqtt/publishProperties.ts"
 import { uncachedName } from "../../mqtt/TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "../../mqtt/variableByteInteger.ts"
 import { shownId } from "../../config/sessionIds.ts"
@@ -14,6 +14,9 @@ import type { Answers } from "./LogSource.ts"
 
 /** The two user properties without their values: identifier, name and both lengths. */
 const stampBytes = 5 + "ts".length + 5 + "key".length
+
+/** The publisher's own `ts` and `key` get this prefix, so that no client takes them for those of the broker. */
+const ownPrefix = "publisher_"
 
 /** Small packets share a buffer, because making one costs more than filling it. */
 const slabBytes = 8192
@@ -95,6 +98,11 @@ export class StreamMessage {
     return this.end - this.payloadStart
   }
 
+  /** About the size of its packet. */
+  get bytes(): number {
+    return this.end - this.topicStart
+  }
+
   get qos(): QoS {
     return ((this.shape & Shape.QoS) >> 1) as QoS
   }
@@ -116,7 +124,9 @@ export class StreamMessage {
     const { buffer, end, payloadStart, propertiesStart, publisher, topicEnd, topicStart } = this
     const time = isStamped ? `${this.time}000` : ""
     const key = isStamped ? shownId(publisher) : ""
-    const propertiesBytes = payloadStart - propertiesStart +
+    const own = payloadStart === propertiesStart ? undefined : buffer.subarray(propertiesStart, payloadStart)
+    const properties = isStamped && own !== undefined ? withoutStampNames(own) : own
+    const propertiesBytes = (properties?.length ?? 0) +
       (isStamped ? stampBytes + time.length + Buffer.byteLength(key) : 0)
     const identifierBytes = this.qos === 0 ? 0 : 2
     // Without properties, the packet has the form in which MQTT 3 sends it.
@@ -131,7 +141,7 @@ export class StreamMessage {
     at += topicEnd - topicStart
     if (identifierBytes > 0) at = packet.writeUInt16BE(1, at)
     if (propertiesBytes > 0) at = writeVariableByteInteger(packet, at, propertiesBytes)
-    if (payloadStart > propertiesStart) at += buffer.copy(packet, at, propertiesStart, payloadStart)
+    if (properties !== undefined) at += properties.copy(packet, at)
     if (isStamped) at = writeUserProperty(packet, writeUserProperty(packet, at, "ts", time), "key", key)
     buffer.copy(packet, at, payloadStart, end)
 
@@ -143,6 +153,23 @@ export class StreamMessage {
     const topic = uncachedName(buffer, topicStart, topicEnd)
     return new Message(topic, publisher, packet, start, start + size, end - payloadStart, shape, receivedAt, expiresAt)
   }
+}
+
+/** Changes only these names. A client may ignore their case. */
+const withoutStampNames = (properties: Buffer): Buffer => {
+  let renamed: Buffer | undefined
+  let [read, written] = [0, 0]
+  for (let at = 0; at < properties.length; at = skipPublishProperty(properties, at)) {
+    if (properties[at] !== Property.UserProperty) continue
+    const length = properties.readUInt16BE(at + 1)
+    const name = length > "key".length ? "" : properties.toString("latin1", at + 3, at + 3 + length)
+    if (!/^(ts|key)$/i.test(name)) continue
+    // Such a property has at least 7 bytes, and grows by 10.
+    renamed ??= Buffer.allocUnsafe(properties.length * 3)
+    written = writeString(renamed, written + properties.copy(renamed, written, read, at + 1), ownPrefix + name)
+    read = at + 3 + length
+  }
+  return renamed?.subarray(0, written + properties.copy(renamed, written, read)) ?? properties
 }
 
 const writeUserProperty = (target: Buffer, at: number, name: string, value: string): number => {

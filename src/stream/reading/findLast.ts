@@ -1,5 +1,6 @@
 // Finds the position at which the last so many messages of a topic filter begin, on all nodes that answer.
 import { Effect } from "effect"
+import type { Owner } from "../../ledger/Owner.ts"
 import { Items } from "../log/items.ts"
 import { forever } from "../streamFilter.ts"
 import { offsetBytes } from "./LogCursor.ts"
@@ -10,7 +11,7 @@ import { clockOfPage, type Clocks, StreamMessage } from "./StreamMessage.ts"
 
 export interface Search extends Clocks {
   readonly sources: Sources
-  readonly caller: string
+  readonly owner: Owner
   readonly subject: Subject
   readonly until: number
   readonly position: Position
@@ -57,8 +58,8 @@ export const findLast = Effect.fnUntraced(function* (search: Search) {
 
 /** The last `position.last` messages of each log of the node. */
 export const searchNode = Effect.fnUntraced(function* (search: Search, node: string) {
-  const { caller, position, sources, subject, until } = search
-  const asker = { caller, node }
+  const { owner, position, sources, subject, until } = search
+  const asker = { owner, node }
   const { logs } = yield* sources.ask(asker, "seek", { ...subject, since: forever, known: [] })
   return yield* Effect.forEach(logs, ({ log, start: end }) =>
     Effect.gen(function* () {
@@ -79,12 +80,12 @@ export const searchNode = Effect.fnUntraced(function* (search: Search, node: str
 
 /** Reads the messages of the entries, and leaves out those that the reader would not deliver. */
 const delivered = Effect.fnUntraced(function* (search: Search, node: string, log: string, entries: Entries) {
-  const { caller, delivers, sources, subject, until } = search
+  const { owner, delivers, sources, subject, until } = search
   if (delivers === undefined) return entries
   const refused = new Set<number>()
   const bytes = Math.min(sources.pageBytes, entries.length * usualItemBytes)
   for (let from = entries.at(-1)?.[0] ?? Infinity; from <= (entries[0]?.[0] ?? 0);) {
-    const page = yield* sources.ask({ caller, node }, "read", { ...subject, log, from, until, bytes })
+    const page = yield* sources.ask({ owner, node }, "read", { ...subject, log, from, until, bytes })
     const [items, clock] = [new Items(page.items), clockOfPage(page, search)]
     for (let at = 0; at < items.length; at = items.end(at + offsetBytes)) {
       if (!delivers(new StreamMessage(items, at + offsetBytes, clock))) refused.add(items.buffer.readDoubleLE(at))

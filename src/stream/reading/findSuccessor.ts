@@ -6,14 +6,14 @@ import { Position } from "./Position.ts"
 
 /** `search` describes the reader at the end of the former stream. */
 export const findSuccessor = Effect.fnUntraced(function* (search: Search, stream: string) {
-  const { caller, position: former, sources, subject, until } = search
+  const { owner, position: former, sources, subject, until } = search
   const position = new Position(former.since > search.now() ? former.floor : former.since)
   position.floor = former.floor
   const place = Effect.fnUntraced(function* (node: string) {
     const last = yield* searchNode({ ...search, position: new Position(0, 1) }, node)
     const times = last.flatMap(({ found }) => found.map(([, time]) => time))
     const since = Math.max(position.since, ...times)
-    const { logs } = yield* sources.ask({ caller, node }, "seek", { ...subject, stream, since, until, known: [] })
+    const { logs } = yield* sources.ask({ owner, node }, "seek", { ...subject, stream, since, until, known: [] })
     for (const { log, start } of logs) position.move(log, start)
   })
   // A node that does not respond later gives its messages from the reader's start on.

@@ -108,7 +108,10 @@ const checkGroups = (groups): void => {
 const checkMemory = (memory, outgoings, connections): void => {
   checkQueuedMemory(memory, outgoings.flatMap(checkOutgoing))
   rule([...memory.holders].every((one) => outgoings.includes(one)), "the queued memory forgets an ended session")
-  same(memory.begun, sum(connections, ({ chunks }) => chunks.begunBytes), "the size of unfinished packets")
+  rule([...memory.backpressure.senders].every(({ connection }) => connection !== null), "a sender has a client")
+  const unfinished = [...memory.unfinished.held.keys()]
+  same(memory.unfinished.total, sum(unfinished, ({ chunks }) => chunks.begunBytes), "the size of unfinished packets")
+  for (const one of outgoings) same(one.chargedBytes, one.queuedBytes, "the queued bytes in the ledger")
   same(memory.unsent, sum(connections, ({ outlet }) => outlet.unsent), "the size of unsent packets")
 }
 

@@ -1,6 +1,6 @@
 // Checks the invariants of src/session/outgoing: queue, inflight window, backlog and the memory that they share.
 import { ExchangeState } from "../../../src/session/outgoing/InflightWindow.ts"
-import { deliveryOverhead, messageOverhead, sizeOf } from "../../../src/session/outgoing/QueuedMemory.ts"
+import { deliveryOverhead, messageOverhead, sizeOf } from "../../../src/session/outgoing/MemoryHolder.ts"
 import { rule, same, sum } from "./rule.ts"
 
 const messagesOf = (deliveries) => deliveries.map(({ message }) => message).filter((message) => message !== null)
@@ -57,7 +57,7 @@ export const checkQueuedMemory = (memory, held): void => {
   for (const message of held) holders.set(message, (holders.get(message) ?? 0) + 1)
   for (const [message, count] of holders) same(message.holders, count, "the number of holders of a message")
   const bytes = sum([...holders.keys()], sizeOf) + holders.size * messageOverhead + held.length * deliveryOverhead
-  same(memory.used, bytes, "the memory of queued messages")
+  same(memory.used, bytes + sum([...memory.holders], ({ overhead = 0 }) => overhead), "the memory of queued messages")
 }
 
 /** The lines in the queues of all shared groups. */
