@@ -308,7 +308,7 @@ export interface BrokerSettings {
     readonly max_age?: string | number | undefined
     /** The size of the stream on each node, "1MiB" to "16TiB". Above it, the oldest messages are deleted. Each worker of a node gets an equal part. */
     readonly max_bytes?: string | number | undefined
-    /** Subscriptions that read the stream on one node or worker at the same time, 1 to 10,000,000. One user, or one address without a user name, gets half of what the others have left. Further ones are refused with 0x97. */
+    /** Subscriptions that read the stream on one node or worker, 1 to 10,000,000, including those of absent clients. Further ones are refused with 0x97. A tenth more is reserved for users and addresses that have few. */
     readonly max_readers?: number | undefined
   }> | undefined
   /** A message rule picks messages and events with SQL, and writes the results to a sink or publishes them again (docs/rules.md). Each table [message_rules.NAME] is one rule. NAME has letters, digits, - and _. A reload applies changes. */
@@ -1030,7 +1030,7 @@ export interface BrokerSettings {
     readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
     /** false: the broker drops QoS 0 messages for offline clients. MQTT allows both. */
     readonly store_qos0?: boolean | undefined
-    /** Memory for the waiting messages of all sessions together, "0B" to "1TiB". "0B" = a third of the memory that node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for each of them. At this limit, the sessions with the most messages leave them on disk. Sessions that are not stored drop messages according to when_full, and every drop is counted. Large packets have two more limits, each half as high: one for packets that clients have not read yet, and one for packets that have not arrived completely (docs/limits.md). */
+    /** Memory for the waiting messages of all sessions together, "0B" to "1TiB". "0B" = a third of the memory that node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for each of them. At this limit, the largest sessions of the largest owners leave their messages on disk and pause. If that is not enough, they drop messages according to when_full, and every drop is counted. There are two more limits, each half as high: one for packets that clients have not read yet, and one for packets that have not arrived completely (docs/limits.md). */
     readonly max_memory?: string | number | undefined
   } | undefined
   readonly shared?: {
