@@ -4,7 +4,9 @@ import { Effect } from "effect"
 import { type Refusal, SinkFailed } from "../Sink.ts"
 
 /** Thrown for a value that would not arrive unchanged. The message reaches the log, so it never quotes the value. */
-export class Unfit extends Error {}
+export class Unfit extends Error {
+  readonly _tag = "Unfit"
+}
 
 /** UTF-8 has no form for half of a surrogate pair, which JSON can contain. */
 export const wellFormed = (text: string): string => {
