@@ -51,6 +51,7 @@ export const FrameKind = {
   HasGroupQueues: 0xb8,
   GroupOffer: 0xb9,
   GroupGrant: 0xba,
+  GroupLoad: 0xbb,
   /** Directory and take-over. 0x40 to 0x5f */
   Claim: 0x40,
   ClaimAnswer: 0x41,

@@ -24,7 +24,7 @@ const subscriberId = "\0library"
 
 /** Returns the function that ends the subscription. */
 export const subscribeOwn = (
-  { retainer, router, scheduler }: ConnectionServices,
+  { groups, retainer, router, scheduler }: ConnectionServices,
   calls: Calls,
   topicFilter: string,
   handler: (message: Message) => unknown
@@ -35,6 +35,8 @@ export const subscribeOwn = (
   const stream = new MessageStream({
     clientId: subscriberId,
     subscriptions: [subscription],
+    groups,
+    window: Infinity,
     maxBytes: () => Infinity,
     now: () => scheduler.now,
     onDropped: () => {}

@@ -14,8 +14,9 @@ export interface Subscriber {
   readonly durable?: object | null
   /** In a cluster, the later connection of a client id has the greater token. */
   readonly token?: number
-  /** False: the queue of a shared group has to wait. Only for subscribers other than sessions. */
-  readonly hasRoom?: boolean
+  // A shared group asks these two. Only subscribers other than sessions have them.
+  hasRoom?(message?: Message): boolean
+  readonly mayRead?: ((topic: string) => boolean) | null
   /**
    * Puts the message into the inbox of the session. It never blocks and never throws. `route` has the QoS and the
    * subscription identifiers, and may be kept.

@@ -6,6 +6,7 @@
 // invalidates all answers. The cache is bounded. So invalidating answers never costs more than computing them did.
 import { isOfClient } from "../config/sessionIds.ts"
 import type { SharedStrategy } from "../config/Settings.ts"
+import { Tally } from "../ledger/Tally.ts"
 import { isSystemTopic, parseSharedFilter } from "../mqtt/Topic.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
 import { FilterSubscribers } from "./FilterSubscribers.ts"
@@ -53,6 +54,7 @@ export class RouteTable {
   private readonly answers = new Map<string, Matches>()
   private oldest: IterableIterator<string> | undefined = undefined
   private readonly found: Array<Leaf> = []
+  private readonly memberships = new Tally<Subscriber>()
   private subscriptions = 0
   private clientSubscriptions = 0
   private sharedSubscriptions = 0
@@ -243,8 +245,8 @@ export class RouteTable {
     }
     let group = several.group(name)
     if (group === undefined) {
-      const { queues, random, strategy } = this
-      group = new SharedGroup(name, filter, { strategy, random, queues, isLocal: local })
+      const { memberships, queues, random, strategy } = this
+      group = new SharedGroup(name, filter, { strategy, random, queues, memberships, isLocal: local })
       several.addGroup(group)
       this.changed(filter)
     }

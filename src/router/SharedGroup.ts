@@ -1,12 +1,13 @@
 // A shared group: the sessions that subscribed to one filter with one share name. It chooses the member that gets a
-// message. If no member is connected, or older messages wait, the queue of the group gets it. Owned by the RouteTable.
+// message. If no member can take it, or older messages wait, the queue of the group gets it. Owned by the RouteTable.
 // Invariant: a message goes to one member, and each session is a member once.
 import type { SharedStrategy } from "../config/Settings.ts"
+import { Tally } from "../ledger/Tally.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { invariant } from "../otp/invariant.ts"
 import type { GroupElsewhere } from "./GroupElsewhere.ts"
 import { groupKey } from "./groupKey.ts"
-import { noQueues, type Queue, type Queues } from "./Queues.ts"
+import { type Accepts, noQueues, type Queue, type Queues } from "./Queues.ts"
 import { Route, type Share, type Subscriber } from "./Route.ts"
 import type { Subscription } from "./Subscription.ts"
 import { fnv1a } from "./textHash.ts"
@@ -14,13 +15,12 @@ import { fnv1a } from "./textHash.ts"
 /** A random number in [0, 1). */
 export type Random = () => number
 
-/** Narrows the choice among the connected members. */
-type Accepts = (member: Route) => boolean
-
 export interface GroupOptions {
   readonly strategy: SharedStrategy
   readonly random: Random
   readonly queues?: Queues
+  /** The number of groups of each member. All groups of a table share it. */
+  readonly memberships?: Tally<Subscriber>
   /** True for "$local/$share/…". */
   readonly isLocal?: boolean
 }
@@ -42,18 +42,24 @@ export class SharedGroup implements Share {
   private readonly queues: Queues
   private readonly members: Array<Route> = []
   private readonly positions = new Map<Subscriber, number>()
+  private readonly memberships: Tally<Subscriber>
   private turn = 0
   private favourite: Subscriber | undefined = undefined
   /** The members on other nodes. The cluster sets it. */
   elsewhere: GroupElsewhere | undefined = undefined
 
-  constructor(name: string, filter: string, { isLocal, queues = noQueues, random, strategy }: GroupOptions) {
+  constructor(
+    name: string,
+    filter: string,
+    { isLocal, memberships, queues = noQueues, random, strategy }: GroupOptions
+  ) {
     this.name = name
     this.filter = filter
     this.key = groupKey(name, filter, isLocal)
     this.strategy = strategy
     this.random = random
     this.queues = queues
+    this.memberships = memberships ?? new Tally()
   }
 
   get queue(): Queue | undefined {
@@ -71,6 +77,11 @@ export class SharedGroup implements Share {
   /** The members in no particular order. Do not change the array. */
   get routes(): ReadonlyArray<Route> {
     return this.members
+  }
+
+  /** On other nodes, a member brings an equal part of its limits to each of its groups. This is the average part. */
+  get capacityShare(): number {
+    return this.members.reduce((sum, { subscriber }) => sum + 1 / this.memberships.of(subscriber), 0) / this.size
   }
 
   has(subscriber: Subscriber): boolean {
@@ -91,6 +102,7 @@ export class SharedGroup implements Share {
     }
     this.positions.set(subscriber, this.members.length)
     this.members.push(route)
+    this.memberships.add(subscriber, 1)
     return false
   }
 
@@ -99,6 +111,7 @@ export class SharedGroup implements Share {
     const position = this.positions.get(subscriber)
     if (position === undefined) return false
     this.positions.delete(subscriber)
+    this.memberships.add(subscriber, -1)
     const gone = this.members[position]
     invariant(gone?.subscriber === subscriber, "a shared group knows the position of each member")
     const last = this.members.pop()
@@ -118,8 +131,8 @@ export class SharedGroup implements Share {
    */
   pick(message: Message): Route | undefined {
     if (this.elsewhere?.takes(message) === true) return undefined
-    const member = this.queue?.holdsBack(message) === true ? undefined : this.pickConnected(message)
-    return member ?? this.queues.open(this.key)?.route
+    const member = this.queue?.holdsBack(message) === true ? undefined : this.queues.memberFor(this, message)
+    return member ?? this.queues.entrance(this.key)
   }
 
   /** Counts the connected members and stops at `enough`. The cost grows with the number of disconnected members. */
@@ -129,35 +142,29 @@ export class SharedGroup implements Share {
     return count
   }
 
-  /** Returns the next accepted member in the list after this one. Connected members come first. */
-  memberAfter(member: Subscriber, accepts: Accepts): Route | undefined {
-    const { members } = this
-    return members[this.nextConnected((this.positions.get(member) ?? -1) + 1, accepts)] ?? members.find(accepts)
-  }
-
   pickConnected(message: Message, accepts?: Accepts): Route | undefined {
     const count = this.members.length
     if (count === 0) return undefined
     switch (this.strategy) {
       case "round_robin":
       case "local": { // Prefers this node to others. Within a node it is like round_robin.
-        const position = this.nextConnected(this.turn, accepts)
+        const position = this.nextConnected(this.turn, message, accepts)
         if (position < 0) return undefined
         this.turn = position + 1
         return this.members[position]
       }
       case "random":
-        return this.members[this.randomConnected(accepts)]
+        return this.members[this.randomConnected(message, accepts)]
       case "hash_clientid":
-        return this.members[this.nextConnected(hash(message.publisher) % count, accepts)]
+        return this.members[this.nextConnected(hash(message.publisher) % count, message, accepts)]
       case "hash_topic":
-        return this.members[this.nextConnected(hash(message.topic) % count, accepts)]
+        return this.members[this.nextConnected(hash(message.topic) % count, message, accepts)]
       case "sticky": {
         const favourite = this.favourite === undefined
           ? undefined
           : this.members[this.positions.get(this.favourite) ?? -1]
-        if (isAvailable(favourite, accepts)) return favourite
-        const route = this.members[this.randomConnected(accepts)]
+        if (isAvailable(favourite, message, accepts)) return favourite
+        const route = this.members[this.randomConnected(message, accepts)]
         if (route !== undefined) this.favourite = route.subscriber
         return route
       }
@@ -168,28 +175,28 @@ export class SharedGroup implements Share {
    * Returns the position of the first connected member from `start` on. The search continues at the beginning of the
    * list. Returns -1 if no member is connected. The cost grows with the number of disconnected members.
    */
-  private nextConnected(start: number, accepts: Accepts | undefined): number {
+  private nextConnected(start: number, message: Message, accepts: Accepts | undefined): number {
     const members = this.members
     const count = members.length
     for (let step = 0, position = start >= count ? start % count : start; step < count; step++) {
-      if (isAvailable(members[position], accepts)) return position
+      if (isAvailable(members[position], message, accepts)) return position
       if (++position === count) position = 0
     }
     return -1
   }
 
-  private randomConnected(accepts: Accepts | undefined): number {
+  private randomConnected(message: Message, accepts: Accepts | undefined): number {
     const count = this.members.length
     for (let draw = 0; draw < randomDraws; draw++) {
       const position = Math.floor(this.random() * count)
-      if (isAvailable(this.members[position], accepts)) return position
+      if (isAvailable(this.members[position], message, accepts)) return position
     }
-    return this.nextConnected(Math.floor(this.random() * count), accepts)
+    return this.nextConnected(Math.floor(this.random() * count), message, accepts)
   }
 }
 
-const isAvailable = (member: Route | undefined, accepts: Accepts | undefined): boolean =>
-  member !== undefined && member.subscriber.connected && (accepts === undefined || accepts(member))
+const isAvailable = (member: Route | undefined, message: Message, accepts: Accepts | undefined): boolean =>
+  member !== undefined && member.subscriber.connected && (accepts === undefined || accepts(member, message))
 
 /**
  * FNV-1a over UTF-16 units. The high bits are mixed into the low bits, because the callers use the remainder. Never

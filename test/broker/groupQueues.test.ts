@@ -105,7 +105,8 @@ describe("while all members are away", () => {
     await publish(range(1, 4_000))
     expect(services().memory.used).toBeLessThanOrEqual(1_000_000)
     await crash()
-    expect([waiting(), services().memory.used]).toEqual([4_000, 0])
+    // Only the objects of the queue are in memory.
+    expect([waiting(), services().memory.used]).toEqual([4_000, 3_072])
     expect(await peek(await member("slow", 1), 1)).toEqual(["1"])
     expect(await take(await member("fast"), 3_999)).toEqual(range(2, 4_000))
   })
@@ -136,9 +137,99 @@ describe("while all members are away", () => {
   })
 })
 
-describe("a member that goes away", () => {
-  it.each([false, true])("gives back its messages ahead of newer ones (crash: %s)", async (crashes) => {
+describe("a member that cannot take a message", () => {
+  it.each(["round_robin", "random", "local"] as const)("gets no more than its window (%s)", async (strategy) => {
+    await start({ shared: { strategy }, store: { durability: "memory" } })
+    const stuck = await join("stuck", 1, 2)
+    const worker = await broker.connect(5, { properties: { receiveMaximum: 3 } })
+    await worker.subscribe(jobs, 1)
+    await publish(range(1, 20))
+    expect(waiting()).toBe(15)
+    const kept = await peek(stuck, 2)
+    expect(await take(worker, 18)).toEqual(range(1, 20).filter((one) => !kept.includes(one)))
+  })
+
+  it("leaves a message above its Maximum Packet Size to a busy or absent member, and gets the next one", async () => {
     await start()
+    const busy = await join("busy", 1, 1)
+    const small = await broker.connect(5, { properties: { maximumPacketSize: 100 } })
+    await small.subscribe(jobs, 1)
+    const large = range(1, 4).map((one) => one.repeat(90))
+    await publish([...large.slice(0, 3), "x".repeat(89)])
+    expect(await take(small, 1)).toEqual(["x".repeat(89)])
+    busy.drop()
+    await isAway("busy")
+    await publish([...large.slice(3), "y"])
+    expect(await take(small, 1)).toEqual(["y"])
+    await crash()
+    expect((await take(await member("busy"), 4)).toSorted()).toEqual(large)
+  })
+})
+
+describe("a member of many groups", () => {
+  const greedy = async () => {
+    const client = await member("greedy")
+    for (const name of range(1, 10)) await client.subscribe(`$share/${name}/own`, 1)
+    await client.subscribe(jobs, 1)
+    await client.disconnect()
+    await isAway("greedy")
+  }
+  const flood = () => publish(range(10, 39), () => "own")
+
+  // A tenth of the limit is a reserve for the shorter queues.
+  it.each([{ capacity: 20 }, { maxBytes: 240 }])("brings %o once, and the others bring theirs", async (queue) => {
+    await start({ queue })
+    await away("modest")
+    await greedy()
+    await flood()
+    expect(waiting()).toBeGreaterThanOrEqual(20)
+    expect(waiting()).toBeLessThanOrEqual(22)
+    await publish(range(10, 27))
+    expect(await take(await member("modest"), 18)).toEqual(range(10, 27))
+  })
+
+  it("makes no more queues than it has capacity", async () => {
+    await start({ queue: { capacity: 4 }, store: { durability: "memory" } })
+    await greedy()
+    await publish(["1"], () => "own")
+    expect([services().groups.size, services().counters.deliveries_dropped_queue_full_total]).toEqual([4, 6])
+  })
+
+  it("is charged for its queues, also after a restart, until they end", async () => {
+    await start()
+    await greedy()
+    await publish(["10"], () => "own")
+    const held = () => services().ledger.held.queued_bytes
+    expect([...held().byOwner]).toEqual([["address 127.0.0.1", 120]])
+    await crash()
+    await eventually("it is charged", () => held().of("address 127.0.0.1") >= 120)
+    await end("greedy")
+    expect([held().total, services().memory.used]).toEqual([0, 0])
+  })
+
+  it("gets its capacity back when it reads, and not by a restart", async () => {
+    await start({ queue: { capacity: 20 } })
+    await greedy()
+    await flood()
+    await crash()
+    await flood()
+    expect(waiting()).toBeLessThanOrEqual(22)
+    const count = waiting()
+    const client = await member("greedy")
+    await take(client, count)
+    await client.disconnect()
+    await isAway("greedy")
+    await publish(range(1, 20))
+    expect(waiting()).toBe(20)
+  })
+})
+
+describe("a member that goes away", () => {
+  // With this strategy, messages wait in the session of a busy member.
+  const shared = { strategy: "sticky" } as const
+
+  it.each([false, true])("gives back its messages ahead of newer ones (crash: %s)", async (crashes) => {
+    await start({ shared })
     const one = await join("one", 1, 2)
     await publish(range(1, 8))
     await peek(one, 2)
@@ -182,7 +273,7 @@ describe("a member that goes away", () => {
   })
 
   it("cannot make the queue grow without end by taking messages and leaving", async () => {
-    await start({ queue: { capacity: 10 } })
+    await start({ shared, queue: { capacity: 10 } })
     await away("one")
     for (let round = 0; round < 8; round++) {
       const stuck = await member("one", 1)
@@ -195,7 +286,7 @@ describe("a member that goes away", () => {
   })
 
   it("gives back a long queue from disk, and keeps its own messages", async () => {
-    await start({ queue: { capacity: 10_000 } })
+    await start({ shared, queue: { capacity: 10_000 } })
     const one = await join("one", 1, 1)
     await one.subscribe("own", 1)
     const isOwn = (payload: string) => Number(payload) % 10 === 0
@@ -211,7 +302,7 @@ describe("a member that goes away", () => {
   })
 
   it("gives back its unsent messages when it unsubscribes", async () => {
-    await start()
+    await start({ shared })
     await away("two")
     const one = await join("one", 1, 1)
     await publish(range(1, 4))

@@ -9,7 +9,8 @@ import { changes, session, subscription } from "../store/rows.ts"
 
 let broker: DurableBroker
 beforeEach(async () => {
-  broker = await new DurableBroker().start()
+  // With this strategy, messages wait in the session of a busy member.
+  broker = await new DurableBroker((all) => ({ ...all, shared: { strategy: "sticky" } })).start()
 })
 afterEach(() => broker.stop())
 

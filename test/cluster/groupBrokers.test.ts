@@ -56,6 +56,34 @@ describe("the queue of a shared group in a cluster", { timeout: 60_000 }, () => 
     expect((await take(fast, 299)).toSorted()).toEqual(range(2, 300).toSorted())
   })
 
+  it.each(["round_robin", "local"] as const)("passes over the node of a member that hangs (%s)", async (strategy) => {
+    const [a, b, c] = await start(strategy)
+    const [stuck, worker] = [await member(a, "stuck", 1), await b.connect(5)]
+    for (const client of [stuck, worker]) await client.subscribe(jobs, 1)
+    await cluster.settled()
+    await publish(a, range(1, 10))
+    expect([...await peek(stuck, 1), ...await take(worker, 9)].toSorted()).toEqual(range(1, 10).toSorted())
+    const isBusy = (node: string) => c.remote.loads.of(node, jobs).isBusy
+    await until("c knows who is busy", () => isBusy("a") && !isBusy("b"))
+    const arrivals = vi.spyOn(a.remote, "deliver")
+    await publish(c, range(11, 20))
+    expect(await take(worker, 10)).toEqual(range(11, 20))
+    expect(arrivals).not.toHaveBeenCalled()
+    stuck.send({ cmd: "puback", messageId: 1 })
+    await until("c knows that it has room", () => !isBusy("a"))
+  })
+
+  it("gets a part of the capacity of a member of several groups on another node", async () => {
+    cluster = new BrokerCluster((all) => ({ ...all, queue: { ...all.queue, capacity: 10 } }))
+    const [a, b] = await cluster.start("a", "b")
+    await away(a, "one")
+    await away(b, "two")
+    await away(b, "two", "$share/other/own")
+    await until("a knows", () => a.remote.otherMembers.shares(jobs) === 0.5)
+    await publish(a, range(1, 20))
+    expect(waiting(a)).toBe(15)
+  })
+
   it("follows hash_topic across nodes", async () => {
     const [a, b] = await start("hash_topic")
     await away(a, "one")

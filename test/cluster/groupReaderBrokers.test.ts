@@ -2,8 +2,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { afterEach, expect, it } from "vitest"
-import { refusedHops } from "../../src/cluster/forward/Entry.ts"
+import { afterEach, expect, it, vi } from "vitest"
+import { searchHops } from "../../src/cluster/forward/Entry.ts"
+import type { SharedStrategy } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { jobs, publishJobs, range, take } from "../support/groupMembers.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
@@ -15,13 +16,14 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-const start = () => {
+const start = (strategy: SharedStrategy = "round_robin") => {
   directory = mkdtempSync(join(tmpdir(), "emqttd-readers-"))
   const path = join(directory, "acl")
   // Mosquitto's access rules grant every subscription with a wildcard, and judge each message.
   writeFileSync(path, "user worker\ntopic readwrite jobs/#\n")
   cluster = new BrokerCluster((all) => ({
     ...all,
+    shared: { strategy },
     queue: { ...all.queue, capacity: 20 },
     authorization: { ...all.authorization, sources: [{ type: "mosquitto", path }] }
   }))
@@ -54,6 +56,32 @@ it.each(["the same", "another"])("the backlog outlives a stranger on %s node", {
   expect(got.toSorted()).toEqual(range(1, 60).toSorted())
 })
 
+it.each(["round_robin", "hash_topic"] as const)(
+  "a busy worker gets all messages beside a stranger on another node (%s)",
+  { timeout: 60_000 },
+  async (strategy) => {
+    const [a, b] = await start(strategy)
+    const one = await a.connect(5, { username: "worker", properties: { receiveMaximum: 1 } })
+    for (const member of [one, await b.connect(5, { username: "stranger" })]) await member.subscribe(jobs, 1)
+    await cluster.settled()
+    await publishJobs(await b.connect(5, { username: "worker" }), range(1, 16), (payload) => `jobs/${payload}`)
+    const arrivals = vi.spyOn(b.remote, "deliver")
+    expect((await take(one, 16)).toSorted()).toEqual(range(1, 16).toSorted())
+    expect(b.broker.counters.deliveries_filtered_total).toBeGreaterThan(0)
+    expect(arrivals).not.toHaveBeenCalled()
+  }
+)
+
+it("a message that no member on any node may read is dropped, and the log says so", { timeout: 60_000 }, async () => {
+  const [a, b] = await start()
+  for (const node of [a, b]) await (await node.connect(5, { username: "stranger" })).subscribe(jobs, 1)
+  await cluster.settled()
+  const about = vi.spyOn(b.broker.services.log, "about")
+  await publishJobs(await a.connect(5, { username: "worker" }), range(1, 4))
+  await until("all are dropped", () => about.mock.calls.filter(([subject]) => subject === jobs).length === 4)
+  expect([a, b].map(({ broker }) => broker.services.groups.waiting)).toEqual([0, 0])
+})
+
 it("a refused message goes to a member that has connected while it was on its way", { timeout: 60_000 }, async () => {
   const [a] = await start()
   const [one, two] = [await worker(a, "one"), await worker(a, "two")]
@@ -62,12 +90,12 @@ it("a refused message goes to a member that has connected while it was on its wa
   await until("it is away", () => a.broker.sessions.get("one")?.connected === false)
   const options = { topic: "jobs", payload: "1", qos: 1, retain: false, publisher: "p", properties: null } as const
   const message = Message.make({ ...options, now: a.broker.services.scheduler.now })
-  a.remote.deliver(message, { routes: false, groups: [jobs], hops: refusedHops })
+  a.remote.deliver(message, { routes: false, groups: [jobs], hops: searchHops.over })
   expect(await take(two, 1)).toEqual(["1"])
 })
 
 it(
-  "a member that connects just as a stranger goes gets what the absent members keep",
+  "a member that connects just as a stranger goes gets the parked messages",
   { timeout: 60_000 },
   async () => {
     const [a, b] = await start()
@@ -81,7 +109,7 @@ it(
     const known = () => b.remote.otherMembers.count(jobs)
     await until("b knows that the member is away", () => known().all === 1 && known().connected === 0)
     await publishJobs(await a.connect(5, { username: "worker" }), range(1, 5))
-    await until("the absent member keeps all", () => a.broker.sessions.get("one")?.owed === 5)
+    await until("all are parked", () => a.broker.services.router.queues.get(jobs)?.lines.parked?.size === 5)
     // The queue gets no turn between the two changes.
     const queue = a.broker.services.router.queues.get(jobs)
     const { wake } = queue

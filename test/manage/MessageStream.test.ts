@@ -19,6 +19,8 @@ const setUp = (maxBytes: number) => {
   const stream = new MessageStream({
     clientId: "s",
     subscriptions: [],
+    groups: { passOn: () => false, wakeQueuesOf: () => {} },
+    window: Infinity,
     maxBytes: () => maxBytes,
     now: () => clock.now,
     onDropped: () => clock.dropped++

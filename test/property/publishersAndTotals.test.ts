@@ -58,7 +58,8 @@ history("CallerPermissions keeps its bound, and gives each request its own permi
 
 history("MessageStream keeps its bound, reports each gap where it is, and follows the present rules", (random) => {
   const maxBytes = 300 + random.below(3_000)
-  const stream = new MessageStream({ maxBytes: () => maxBytes, now: () => 0, onDropped: () => {} })
+  const groups = { wakeQueuesOf: () => {} }
+  const stream = new MessageStream({ groups, maxBytes: () => maxBytes, now: () => 0, onDropped: () => {} })
   const sizeOf = (entry) => typeof entry === "number" ? 0 : entry.end - entry.start + 100
   const model = []
   let denied = ""
@@ -72,7 +73,7 @@ history("MessageStream keeps its bound, reports each gap where it is, and follow
     } else {
       const message = messageOn(random.one(["a", "b", "c"]), random.below(400))
       const bytes = sum(model, sizeOf)
-      stream.deliver(message)
+      stream.deliver(message, {})
       if (message.topic === denied) return
       if (bytes === 0 || bytes + sizeOf(message) <= maxBytes) model.push(message)
       else model.push(typeof model.at(-1) === "number" ? model.pop() + 1 : 1)

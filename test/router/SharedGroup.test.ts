@@ -17,7 +17,7 @@ const strategies: ReadonlyArray<SharedStrategy> = [
 const waiting = new Recorder("queue")
 const queueOf = (holdsBack: boolean) => {
   const queue = { route: Route.of(waiting, subscription("$share/g/x/+"), undefined), holdsBack: () => holdsBack }
-  return { ...noQueues, get: () => queue, open: () => queue }
+  return { ...noQueues, get: () => queue, entrance: () => queue.route }
 }
 
 const groupOf = (strategy: SharedStrategy, count: number, queues = queueOf(false)) => {

@@ -92,6 +92,7 @@ export const makeClusterRoutes = (
   membership.listen(routes.gaps)
   membership.listen(routes.holders)
   membership.listen(routes.absent)
+  membership.listen(routes.loads)
   membership.listen({
     memberChanged: (name, status) => {
       if (status === "left" || status === "forgotten") journal.deleteRecordLazily(memberKind, name)
@@ -101,6 +102,7 @@ export const makeClusterRoutes = (
   cluster.add(
     routes.stores,
     routes.otherMembers,
+    routes.loads,
     routes,
     routes.routes,
     routes.forwarder,

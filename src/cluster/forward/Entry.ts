@@ -24,10 +24,10 @@ export const toRoutes: Target = { routes: true, groups: noGroupKeys, hops: 0 }
 /** A message with this many hops goes to the queue of its group. Messages from another node's queue have them at once. */
 export const mostHops = 3
 /**
- * This number marks a message that the members on its last node may not read. An absent member keeps it. Release 0.2.0
- * counts up to 7, but only over nodes that have just lost their last member.
+ * These numbers mark a message that the members on its last node do not accept (`Search`). Release 0.2.0 counts up to 7,
+ * but only over nodes that have just lost their last member.
  */
-export const refusedHops = 6
+export const searchHops = { running: 4, awaited: 5, over: 6 } as const
 
 /**
  * A gap key may stand where a target has the key of a shared group. It selects the sessions that have this gap

@@ -20,7 +20,7 @@ import {
   mostHops,
   originalPosition,
   type PeerMessage,
-  refusedHops,
+  searchHops,
   type Target,
   toRoutes
 } from "../forward/Entry.ts"
@@ -32,6 +32,7 @@ import { Redelivery, redeliveryKeys } from "../forward/Redelivery.ts"
 import { SessionGaps } from "../forward/SessionGaps.ts"
 import { AbsentSubscribers, type AbsentSubscribersOptions } from "./AbsentSubscribers.ts"
 import { ClientPacer } from "./ClientPacer.ts"
+import { GroupLoads } from "./GroupLoads.ts"
 import { HolderLists } from "./HolderLists.ts"
 import { QueueRelay } from "./QueueRelay.ts"
 import type { RemoteGroup } from "./RemoteGroup.ts"
@@ -136,6 +137,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   readonly holders: HolderLists
   readonly absent: AbsentSubscribers
   readonly otherMembers: QueueRelay
+  readonly loads: GroupLoads
   /** Set before the first link is up. */
   sessions: SessionKnowledge = { hasEnded: () => false, mayLack: () => true }
   /** The result of `publish`, used again for each message. */
@@ -249,11 +251,13 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       routesHere: (topicName) => this.router.match(topicName).forwardedRoutes,
       hasEnded: (holder, node) => this.sessions.hasEnded(holder, node)
     })
+    this.loads = new GroupLoads(bus, post)
     this.otherMembers = new QueueRelay({
       ...options,
       forwarder,
       table,
       nodes: this,
+      loads: this.loads,
       shared: this.shared,
       queues: () => this.router.queues,
       send: (node, key, message, hops) => this.hand(node, message, key, hops),
@@ -368,6 +372,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     if (group.size === 0) this.groups.delete(key)
     else if (this.groups.get(key) !== group) this.groups.set(key, group)
     else return this.touch(key)
+    this.loads.set(key, { share: group.size === 0 ? 1 : group.capacityShare })
     this.link(key)
     this.touch(key)
   }
@@ -412,6 +417,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       if (next.done === true) return
       const [key, group] = next.value
       looked += group.size
+      this.loads.set(key, { share: group.capacityShare })
       if (this.stateOf(key) !== this.routes.ownState(key)) this.touch(key)
     }
   }
@@ -468,11 +474,24 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     const keeper = queue?.isBacklog === true ? undefined : this.shared.nodeWithBacklog(group)
     if (keeper !== undefined) return keeper
     const ownState = group.local === undefined ? 0 : this.routes.ownState(group.key)
-    const node = this.shared.node(group, ownState, message) ?? here
+    const isBusy = queue?.isBusy === true && !queue.isBacklog
+    const node = this.nodeWithRoom(group, ownState, message, isBusy) ?? this.shared.node(group, ownState, message) ??
+      here
     if (node === here) return here
     if (!this.canServe(group, node)) return message.qos === 0 && group.local === undefined ? node : here
     // A node of an earlier release gets the queue only slowly, so new messages must not wait behind it.
-    return queue?.holdsBack(message) === true && this.otherMembers.hasQueues(node) ? here : node
+    return !isBusy && queue?.holdsBack(message) === true && this.otherMembers.hasQueues(node) ? here : node
+  }
+
+  /** Undefined: no node is busy, or all are. */
+  private nodeWithRoom(group: RemoteGroup, ownState: number, message: Message, notHere: boolean): number | undefined {
+    if (message.qos === 0) return undefined
+    let except: Array<number> | undefined
+    for (const { node } of group.nodes) {
+      if (this.loads.of(this.nameOf(node), group.key).isBusy) (except ??= []).push(node)
+    }
+    if (except === undefined && !notHere) return undefined
+    return this.shared.node(group, ownState, message, { notHere, except: except ?? [], onlyConnected: true })
   }
 
   private canServe(group: RemoteGroup, node: number): boolean {
@@ -481,7 +500,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   /** Returns false if the group has no member. */
   private enqueue(key: string, message: Message): boolean {
-    const route = this.router.queues.open(key)?.route
+    const route = this.router.queues.entrance(key)
     route?.subscriber.deliver(message, route)
     return route !== undefined
   }
@@ -721,15 +740,18 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     const { queues } = this.router
     if (hops >= mostHops) {
       const queue = queues.open(key)
+      const search = (["running", "awaited", "over"] as const).find((one) => searchHops[one] === hops)
+      const remote = this.routes.table.group(key)
       if (queue === undefined) this.options.counts.forward_nobody_total++
-      else if (hops === refusedHops) queue.keepForAbsent(message)
-      else queue.takeOver(message)
+      else if (search === undefined) queue.takeOver(message)
+      else queue.takeRefused(message, search, remote !== undefined && this.shared.nodeWithBacklog(remote) !== undefined)
       return null
     }
     if (queues.get(key)?.holdsBack(message) !== true) {
       const node = this.nextNode(key, message, except)
       if (node !== here) return this.hand(node, message, key, hops + 1)
-      const member = this.groups.get(key)?.pickConnected(message)
+      const own = this.groups.get(key)
+      const member = own && queues.memberFor(own, message)
       member?.subscriber.deliver(message, member)
       if (member !== undefined) return null
     }

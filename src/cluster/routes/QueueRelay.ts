@@ -3,17 +3,18 @@
 // A part of the cluster; the queues call it in their own turns.
 // Invariant: a queue sends no more than it was granted. A node of an earlier release grants nothing, so it gets a few
 // messages each second.
-import type { Message } from "../../mqtt/Message.ts"
-import { type MemberCounts, noMembers, type OtherMembers } from "../../router/GroupElsewhere.ts"
-import type { Queues } from "../../router/Queues.ts"
+import { Message } from "../../mqtt/Message.ts"
+import { type MemberCounts, noMembers, type OtherMembers, type Taker } from "../../router/GroupElsewhere.ts"
+import type { Offer, Queues } from "../../router/Queues.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
-import { mostHops, refusedHops } from "../forward/Entry.ts"
+import { mostHops, searchHops } from "../forward/Entry.ts"
 import type { Forwarder } from "../forward/Forwarder.ts"
-import type { RemoteGroup } from "./RemoteGroup.ts"
+import type { GroupLoads } from "./GroupLoads.ts"
+import type { NodeMembers, RemoteGroup } from "./RemoteGroup.ts"
 import type { RemoteTable } from "./RemoteTable.ts"
-import { groupState } from "./routeKey.ts"
+import { groupState, inexactCount } from "./routeKey.ts"
 import { here, type Nodes, type SharedPick } from "./SharedPick.ts"
 
 export interface QueueRelayOptions {
@@ -21,6 +22,7 @@ export interface QueueRelayOptions {
   readonly forwarder: Forwarder
   readonly table: RemoteTable
   readonly nodes: Nodes
+  readonly loads: GroupLoads
   readonly shared: SharedPick
   readonly queues: () => Queues
   readonly now: () => number
@@ -79,12 +81,25 @@ export class QueueRelay implements BusPart, OtherMembers {
   // --- the queues of this node -------------------------------------------------------------------------------------
 
   count(key: string): MemberCounts {
-    const { nodes, table } = this.options
-    return (table.group(key)?.nodes ?? []).reduce((sum, { all, connected, node }) => ({
+    const { nodes } = this.options
+    return this.nodesOf(key).reduce((sum, { all, connected, node }) => ({
       all: sum.all + all,
       connected: sum.connected + connected,
       reachable: sum.reachable + (nodes.isUp(node) ? connected : 0)
     }), noMembers)
+  }
+
+  private nodesOf(key: string): ReadonlyArray<NodeMembers> {
+    return this.options.table.group(key)?.nodes ?? []
+  }
+
+  shares(key: string): number {
+    const { loads, nodes } = this.options
+    return this.nodesOf(key).reduce((sum, { all, node }) => sum + all * loads.of(nodes.nameOf(node), key).share, 0)
+  }
+
+  busyChanged(key: string, isBusy: boolean): void {
+    this.options.loads.set(key, { isBusy })
   }
 
   get areKnown(): boolean {
@@ -97,47 +112,77 @@ export class QueueRelay implements BusPart, OtherMembers {
     return group !== undefined && shared.node(group, groupState(connectedHere, connectedHere), message) !== here
   }
 
-  give(key: string, message: Message, toAny: boolean): boolean {
+  give(key: string, message: Message, taker: Taker): boolean {
     const { nodes, send, table } = this.options
     const group = table.group(key)
-    const node = group === undefined ? undefined : this.nodeFor(group, message, toAny)
+    const node = group === undefined ? undefined : this.nodeFor(group, message, taker)
     if (group === undefined || node === undefined || (this.wouldHide(group, node) && !this.isLeaving)) return false
-    if (!this.hasRoom(key, node, toAny)) return false
+    if (!this.hasRoom(key, node, message, taker)) return false
     this.grantOf(key, nodes.nameOf(node)).messages--
     send(node, key, message, mostHops)
     return true
   }
 
-  passOn(key: string, message: Message): boolean {
-    const { nodes, send, table } = this.options
-    const resting = table.group(key)?.nodes.filter((one) => one.all > 0 && one.connected === 0 && nodes.isUp(one.node))
-    const next = resting?.[this.passedOn++ % resting.length]
-    if (next !== undefined) send(next.node, key, message, refusedHops)
+  /** The message visits the nodes in the order of their names, so that its way has an end. */
+  search(key: string, message: Message, isNew: boolean, isAwaited: boolean): boolean {
+    const { nodes, send } = this.options
+    const after = isNew ? "" : nodes.nameOf(here)
+    const [next] = this.nodesOf(key)
+      .filter(({ connected, node }) => connected > 0 && nodes.isUp(node) && nodes.nameOf(node) > after)
+      .sort((one, other) => nodes.nameOf(one.node) < nodes.nameOf(other.node) ? -1 : 1)
+    if (next !== undefined) send(next.node, key, message, isAwaited ? searchHops.awaited : searchHops.running)
     return next !== undefined
   }
 
+  passOn(key: string, message: Message): boolean {
+    const { nodes, send } = this.options
+    const resting = this.nodesOf(key).filter(({ all, connected, node }) => all > connected && nodes.isUp(node))
+    const next = resting[this.passedOn++ % resting.length]
+    if (next !== undefined) send(next.node, key, message, searchHops.over)
+    return next !== undefined
+  }
+
+  mayHaveAbsent(key: string): boolean {
+    const { nodes } = this.options
+    return !this.areKnown || this.nodesOf(key).some(({ all, node }) => all >= inexactCount || !nodes.isUp(node))
+  }
+
+  isCongested(key: string): boolean {
+    const { nodes } = this.options
+    return this.nodesOf(key).some(({ node }) => nodes.isUp(node) && this.isFull(nodes.nameOf(node)))
+  }
+
+  private isFull(peer: string): boolean {
+    return this.options.bus.isCongested(peer) || this.options.forwarder.stream(peer).isHalfFull
+  }
+
   /** A node without room loses its turn, unless the strategy ties the message to it. */
-  private nodeFor(group: RemoteGroup, message: Message, toAny: boolean): number | undefined {
+  private nodeFor(group: RemoteGroup, message: Message, taker: Taker): number | undefined {
     const { shared } = this.options
+    const toAny = taker === "any"
     const busy = toAny || shared.tiesMessages
       ? []
-      : group.nodes.filter(({ connected, node }) => connected > 0 && !this.hasRoom(group.key, node, false))
+      : group.nodes.filter(({ connected, node }) => connected > 0 && !this.hasRoom(group.key, node, message, taker))
     const except = busy.map(({ node }) => node)
     return shared.node(group, 0, message, { notHere: true, onlyConnected: !toAny, except })
   }
 
   /** Asks the node if it has granted nothing. */
-  private hasRoom(key: string, node: number, isOrphan: boolean): boolean {
+  private hasRoom(key: string, node: number, message: Message, taker: Taker): boolean {
     const { bus, forwarder, nodes, now, post } = this.options
     const peer = nodes.nameOf(node)
-    if (!nodes.isUp(node) || bus.isCongested(peer) || forwarder.stream(peer).isHalfFull) return false
+    if (!nodes.isUp(node) || this.isFull(peer)) return false
+    // Release 0.2.0 does not say whether its members have more room than those here.
+    if (taker === "accepting" && !this.peers.has(peer)) return false
     const grant = this.grantOf(key, peer)
     if (grant.messages > 0 || now() - grant.askedAt < askAgainMillis) return grant.messages > 0
     grant.askedAt = now()
     if (!this.peers.has(peer)) grant.messages = unaskedMessages
     else {
+      const writer = new BodyWriter().text(key).uint8(Number(taker === "any"))
+      if (taker === "accepting") writer.text(message.topic).uint8(message.qos).uint32(message.end - message.start)
+      const body = writer.written()
       // The question follows the messages, so that the peer counts them.
-      const body = new BodyWriter().text(key).uint8(Number(isOrphan)).written()
       post(() => forwarder.whenSent(peer, () => bus.send(peer, FrameKind.GroupOffer, body)))
     }
     return grant.messages > 0
@@ -175,17 +220,27 @@ export class QueueRelay implements BusPart, OtherMembers {
     }
     const reader = new BodyReader(body)
     const key = reader.text()
-    if (kind === FrameKind.GroupOffer) return this.onOffer(name, key, reader.uint8() === 1)
-    this.grants.get(key)?.set(name, { messages: reader.uint32(), askedAt: -Infinity })
-    this.options.queues().get(key)?.wake()
+    if (kind === FrameKind.GroupOffer) return this.onOffer(name, key, reader.uint8() === 1, this.firstOf(reader))
+    const queue = this.options.queues().get(key)
+    this.grants.get(key)?.set(name, { messages: Math.min(reader.uint32(), queue?.spare ?? 0), askedAt: -Infinity })
+    queue?.wake()
   }
 
-  private onOffer(peer: string, key: string, isOrphan: boolean): void {
+  private firstOf(reader: BodyReader): Offer["first"] {
+    if (reader.atEnd) return null
+    const topic = reader.text()
+    const qos = ([0, 1, 2] as const)[reader.uint8()] ?? 2
+    const now = this.options.now()
+    const head = Message.make({ topic, qos, payload: "", retain: false, publisher: "", properties: null, now })
+    return { head, bytes: reader.uint32() }
+  }
+
+  private onOffer(peer: string, key: string, isOrphan: boolean, first: Offer["first"]): void {
     const { bus, queues } = this.options
     const grant = (messages: number) =>
       void bus.send(peer, FrameKind.GroupGrant, new BodyWriter().text(key).uint32(messages).written())
     if (isOrphan) grant(orphanedMessages)
-    else queues().open(key)?.whenIdle(peer, grant)
+    else queues().open(key)?.whenIdle(peer, { first, grant })
   }
 
   /** A node announces its backlogs only while all its peers understand that. */

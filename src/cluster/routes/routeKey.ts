@@ -12,13 +12,15 @@ export const groupOf = (key: string): { readonly name: string; readonly filter: 
 }
 
 const most = 0x7fff
+/** A count from here on may stand for a larger one. */
+export const inexactCount = 16
 
 /**
  * Numbers up to 16 are exact, larger ones keep only their upper four bits. So a group with thousands of members is not
  * announced again for each member that joins or leaves.
  */
 const rounded = (count: number): number => {
-  if (count <= 16) return count
+  if (count <= inexactCount) return count
   const step = 2 ** (Math.floor(Math.log2(count)) - 3)
   return Math.min(most, count - count % step)
 }

@@ -2,11 +2,15 @@
 // until the reader has room.
 // Invariants: the queue has a limit in bytes. Messages above it are dropped, and the reader learns how many messages
 // are missing and where. After a change of the access rules the subscriptions are checked again before the next message
-// is sent.
+// is sent. A message of a shared group that the reader does not get goes back to the group.
+import { noOwner, type Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import type { Route } from "../../router/Route.ts"
 import type { Subscriber, Subscription } from "../../router/Subscriber.ts"
+import type { Groups } from "../../session/groups/Groups.ts"
+import { costOf, Holding, littleBytes, type MemoryHolder, partOf, sizeOf } from "../../session/outgoing/MemoryHolder.ts"
+import type { SessionServices } from "../../session/SessionServices.ts"
 
 type Entry =
   | { readonly _tag: "Message"; readonly message: Message; readonly isRetained: boolean }
@@ -14,6 +18,11 @@ type Entry =
   | { readonly _tag: "End"; readonly reason: string }
   /** The search went through many retained messages without a match. It continues in another turn. */
   | { readonly _tag: "Pause" }
+
+interface Waiting {
+  readonly message: Message
+  readonly route: Route
+}
 
 /** The memory of a waiting message besides its packet. */
 const bytesPerMessage = 100
@@ -27,21 +36,28 @@ const keptTaken = 1_024
 export interface StreamOptions {
   readonly clientId: string
   readonly subscriptions: ReadonlyArray<Subscription>
+  readonly groups: Pick<Groups, "passOn" | "wakeQueuesOf">
+  /** While this many messages wait, shared groups give the reader no more with QoS 1 or 2. */
+  readonly window: number
   readonly maxBytes: () => number
   readonly now: () => number
-  readonly onDropped: () => void
+  /** `limit` is the setting whose limit was reached. */
+  readonly onDropped: (limit: string) => void
+  /** Without it, the waiting messages are charged to nobody and never dropped for memory. */
+  readonly account?: Pick<SessionServices, "ledger" | "memory"> & { readonly owner: Owner }
 }
 
-export class MessageStream implements Subscriber {
+export class MessageStream implements MemoryHolder, Subscriber {
+  readonly owner: Owner
   readonly clientId: string
-  readonly connected = true
+  connected = true
   readonly subscriptions: ReadonlyArray<Subscription>
   /** Says whether the reader may read this topic. Null if the rules allow every topic that the filters match. */
   mayRead: ((topic: string) => boolean) | null = null
   private readonly options: StreamOptions
   private readonly retained: Array<RetainedReading> = []
   /** The waiting messages. A number in the queue says how many messages were dropped at that point. */
-  private queue: Array<Message | number> = []
+  private queue: Array<Waiting | number | undefined> = []
   private taken = 0
   private bytes = 0
   private onArrival: (() => void) | undefined
@@ -51,28 +67,86 @@ export class MessageStream implements Subscriber {
     this.options = options
     this.clientId = options.clientId
     this.subscriptions = options.subscriptions
+    this.owner = options.account?.owner ?? noOwner
+    options.account?.memory.add(this)
   }
 
-  get hasRoom(): boolean {
-    return this.endedBecause === undefined && this.bytes * 2 <= this.options.maxBytes()
+  hasRoom(message?: Message): boolean {
+    const { account, window } = this.options
+    const isBehind = message?.qos !== 0 &&
+      this.queue.length - this.taken >= (account?.memory.isFull === true ? 1 : window)
+    if (!this.connected || isBehind) return false
+    return this.exceededLimit(message === undefined ? this.bytes : sizeOf(message)) === undefined
   }
 
-  deliver(message: Message, _route: Route): void {
+  private exceededLimit(packetBytes: number): string | undefined {
+    const { bytes, options: { account, maxBytes } } = this
+    // A message that is larger than the whole queue still fits into an empty one.
+    if (bytes > 0 && bytes + packetBytes + bytesPerMessage > maxBytes()) return "http.stream_buffer"
+    // A reader that keeps up loses nothing because others have used up the quota.
+    return bytes <= littleBytes ? undefined : account?.ledger.exceededQuota("queued_bytes", this.owner, packetBytes)
+  }
+
+  deliver(message: Message, route: Route): void {
     if (this.endedBecause !== undefined) return
     if (this.mayRead !== null && !this.mayRead(message.topic)) return
-    const size = sizeOf(message)
-    // A message that is larger than the whole queue still fits into an empty one.
-    if (this.bytes > 0 && this.bytes + size > this.options.maxBytes()) {
-      this.options.onDropped()
-      const last = this.queue.at(-1)
-      if (typeof last === "number") this.queue[this.queue.length - 1] = last + 1
-      else this.queue.push(1)
-      return
+    const limit = this.exceededLimit(sizeOf(message))
+    if (limit !== undefined) {
+      this.options.onDropped(limit)
+      return this.addGap(1)
     }
     message.detach()
-    this.bytes += size
-    this.queue.push(message)
+    this.charge(message, 1)
+    this.queue.push({ message, route })
+    this.options.account?.memory.watch()
     this.arrived()
+  }
+
+  private addGap(count: number): void {
+    const last = this.queue.at(-1)
+    if (typeof last === "number") this.queue[this.queue.length - 1] = last + count
+    else this.queue.push(count)
+  }
+
+  private charge(message: Message, sign: 1 | -1): void {
+    const { account } = this.options
+    this.bytes += sign * (sizeOf(message) + bytesPerMessage)
+    account?.ledger.held.queued_bytes.add(this.owner, sign * sizeOf(message))
+    if (sign > 0) account?.memory.hold(message)
+    else account?.memory.release(message)
+  }
+
+  measure(): Holding | null {
+    if (this.bytes === 0) return null
+    const holding = new Holding()
+    for (const entry of this.queue) {
+      if (typeof entry !== "object") continue
+      if (isJob(entry)) holding.pinned += partOf(entry.message)
+      else holding.addDroppable(entry.message)
+    }
+    return holding
+  }
+
+  /** Keeps the oldest messages. */
+  giveBack(keptBytes: number): void {
+    let cost = 0
+    for (const entry of this.takeAll()) {
+      if (typeof entry === "number") this.addGap(entry)
+      else if (isJob(entry) || (cost += costOf(sizeOf(entry.message), 1)) <= keptBytes) this.queue.push(entry)
+      else {
+        this.charge(entry.message, -1)
+        this.options.onDropped("queue.max_memory")
+        this.addGap(1)
+      }
+    }
+    this.options.account?.memory.answered(this)
+  }
+
+  private takeAll(): ReadonlyArray<Waiting | number> {
+    const entries = this.queue.filter((entry) => entry !== undefined)
+    this.queue = []
+    this.taken = 0
+    return entries
   }
 
   /** These messages come before all others. */
@@ -83,14 +157,24 @@ export class MessageStream implements Subscriber {
   /** The reader gets the waiting messages first, and then this reason. */
   end(reason: string): void {
     this.endedBecause ??= reason
+    this.connected = false
     this.arrived()
   }
 
   /** The reader gets this reason, and none of the messages that wait. */
   endNow(reason: string): void {
-    this.retained.length = this.taken = this.bytes = 0
-    this.queue = []
     this.end(reason)
+    this.options.account?.memory.remove(this)
+    this.retained.length = 0
+    for (const entry of this.takeAll()) {
+      if (typeof entry === "number") continue
+      this.charge(entry.message, -1)
+      this.passOn(entry)
+    }
+  }
+
+  private passOn({ message, route }: Waiting): void {
+    if (route.group !== undefined) this.options.groups.passOn(message, route.topicFilter)
   }
 
   /** Returns undefined if no entry waits. Then `whenArrived` says when to ask again. */
@@ -106,20 +190,23 @@ export class MessageStream implements Subscriber {
       this.retained.shift()
     }
     while (this.taken < this.queue.length) {
-      const next = this.queue[this.taken++]
+      const next = this.queue[this.taken]
+      this.queue[this.taken++] = undefined
       if (this.taken >= keptTaken && this.taken * 2 >= this.queue.length) {
         this.queue = this.queue.slice(this.taken)
         this.taken = 0
       }
       if (next === undefined) break
       if (typeof next === "number") return { _tag: "Dropped", count: next }
-      this.bytes -= sizeOf(next)
+      const { message } = next
+      this.charge(message, -1)
       // The rules may have changed since the message came.
-      const isReadable = this.mayRead === null || this.mayRead(next.topic)
-      if (isReadable && !next.isExpired(now)) return { _tag: "Message", message: next, isRetained: false }
+      if (this.mayRead?.(message.topic) === false) this.passOn(next)
+      else if (!message.isExpired(now)) return { _tag: "Message", message, isRetained: false }
     }
     this.queue = []
     this.taken = 0
+    this.options.groups.wakeQueuesOf(this)
     return this.endedBecause === undefined ? undefined : { _tag: "End", reason: this.endedBecause }
   }
 
@@ -136,4 +223,5 @@ export class MessageStream implements Subscriber {
   }
 }
 
-const sizeOf = ({ end, start }: Message): number => end - start + bytesPerMessage
+/** Such a message is like one in flight: it is not dropped for memory, because its group may get it back. */
+const isJob = ({ message, route }: Waiting): boolean => route.group !== undefined && message.qos > 0

@@ -129,9 +129,18 @@ class StreamReader implements OpenStream {
     const stream = new MessageStream({
       clientId: sessionIdOf(subject.clientId),
       subscriptions,
+      groups: node.services.groups,
+      window: entriesAtOnce,
       maxBytes: () => node.builtIn.settings().http.streamBuffer,
       now: () => scheduler.now,
-      onDropped: () => counters.event_streams_messages_dropped_total++
+      account: { ledger: node.services.ledger, memory: node.services.memory, owner: ownerOf(subject) },
+      onDropped: (limit) => {
+        counters.event_streams_messages_dropped_total++
+        if (limit === "http.stream_buffer") return
+        if (limit !== "queue.max_memory") counters.quota_exceeded_total++
+        const fields = { limit, owner: ownerOf(subject) }
+        log.about(this.caller.name, "warning", "event stream is too slow: message dropped", fields)
+      }
     })
     stream.mayRead = this.judgeOf(decisions)
     router.others.set(stream, subscriptions)

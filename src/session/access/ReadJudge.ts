@@ -9,13 +9,11 @@ import { isOfClient } from "../../config/sessionIds.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Route } from "../../router/Route.ts"
-import type { Subscriber } from "../../router/Subscriber.ts"
 import { judgedFilter } from "../../router/Subscription.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import { countDrop } from "../outgoing/ZoneDrops.ts"
 import { isNotice } from "../streams/notices.ts"
-import { isShared } from "../subscriptions/isShared.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 
 /** Number of topics whose answer is remembered. */
@@ -27,9 +25,6 @@ const remembered = 1_024
  * Mosquitto's file has allowed.
  */
 const lookedThrough = 1_000
-
-/** The members of shared groups that may not read a message. It is not offered to them again. */
-const refusedBy = new WeakMap<Message, Set<Subscriber>>()
 
 export class ReadJudge {
   private readonly connection: ClientConnection
@@ -81,10 +76,9 @@ export class ReadJudge {
   refuses(message: Message, qos: number, route: Route | null): boolean {
     if (this.allows(message, qos)) return false
     const { topic } = message
-    const { services: { counters, drops, log }, sessionId } = this.connection
+    const { services: { counters, drops, groups, log }, sessionId } = this.connection
     countDrop(drops, "denied")
-    const isPassedOn = route !== null && isShared(route.topicFilter) && this.offer(message, route)
-    if (isPassedOn) counters.shared_redispatched_total++
+    const isPassedOn = route !== null && groups.passOn(message, route.topicFilter)
     if (this.checksAll) counters.deliveries_filtered_total++
     else if (!isPassedOn) {
       counters.deliveries_dropped_denied_total++
@@ -92,17 +86,6 @@ export class ReadJudge {
       log.history.record(sessionId, { event: "messages_dropped", reason: "the client may not read them any more" })
     }
     return true
-  }
-
-  /**
-   * Offers the message to each other member on this node once. If it were offered to connected members on other nodes
-   * too, a message that no member may read would never stop moving between them.
-   */
-  private offer(message: Message, route: Route): boolean {
-    const refused = refusedBy.get(message) ?? new Set()
-    refusedBy.set(message, refused)
-    refused.add(route.subscriber)
-    return this.connection.services.groups.passOn(message, route, refused)
   }
 
   private mayRead(topic: string, qos: number): boolean {

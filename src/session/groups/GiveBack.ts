@@ -67,6 +67,7 @@ export class GiveBack {
     if (this.isOver) return
     this.isOver = true
     for (const group of this.groups.values()) group?.messages?.close()
+    this.session.lazyOutgoing?.settle()
     this.done()
   }
 
@@ -120,6 +121,7 @@ export class GiveBack {
   /** Each page waits for a commit. So it shows the present state of its deliveries, and no batch grows long. */
   private read(session: number, range: Range, after: number): void {
     const { journal, reads, scheduler } = this.session.services
+    this.session.lazyOutgoing?.settle()
     const reply = (page: DeliveryPage) => scheduler.enqueue({ run: () => this.take(page, session, range) })
     whenCommitted(journal, journal.barrier(), () => reads.request({ session, after, limit: pageSize, reply }))
   }

@@ -6,23 +6,26 @@
 import type { Message } from "../../mqtt/Message.ts"
 import type { Task } from "../../otp/Scheduler.ts"
 import type { Timed, Timer } from "../../otp/TimerWheel.ts"
-import { type MemberCounts, noOtherMembers, type OtherMembers } from "../../router/GroupElsewhere.ts"
+import { type MemberCounts, noOtherMembers, type OtherMembers, type Search } from "../../router/GroupElsewhere.ts"
 import { isLocalGroup } from "../../router/groupKey.ts"
-import type { Queue } from "../../router/Queues.ts"
+import type { Offer, Queue } from "../../router/Queues.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { SharedGroup } from "../../router/SharedGroup.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
+import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { QueueStatus } from "./Groups.ts"
 import { type Connected, Keepers } from "./Keepers.ts"
 import { type Line, routeTo } from "./Line.ts"
 import { Lines, type Return } from "./Lines.ts"
-import { canKeep, hasRoom, isAbsent, isSession, mayRead, type MemberSession, qosFor } from "./Member.ts"
+import { accepts, hasRoom, isSession, memberForNew, memberForWaiting, type MemberSession, qosFor } from "./Member.ts"
 import { Members } from "./Members.ts"
+import { Payer } from "./Payer.ts"
+import { Refusals } from "./Refusals.ts"
 
 /** The list of all queues, as one of them sees it. */
-export interface QueueOwner {
+export interface QueueList {
   /** False until the node has read its store and knows which other nodes there are. */
   readonly isStarted: boolean
   ended(queue: GroupQueue): void
@@ -55,13 +58,18 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   readonly route: Route
   readonly members: Members
   readonly lines: Lines
+  readonly payer = new Payer()
   isBacklog = false
-  private readonly services: SessionServices
-  private readonly owner: QueueOwner
-  private readonly others: OtherMembers
-  private readonly keepers = new Keepers(() => this.connectedNow())
+  isBusy = false
+  readonly services: SessionServices
+  readonly others: OtherMembers
+  readonly keepers = new Keepers(() => this.connectedNow())
+  private readonly list: QueueList
+  private readonly refusals: Refusals = new Refusals(this)
+  /** Collects the messages that members pass on, until the next turn. */
+  private passedOn: Return | null = null
   /** The nodes that have messages for the group, and wait for an idle member here. */
-  private readonly offers = new Map<string, (messages: number) => void>()
+  private readonly offers = new Map<string, Offer>()
   /** True if the next message is for a member on another node. */
   private awaitsNode = false
   private heir: Heir | null = null
@@ -70,19 +78,20 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private isOver = false
 
   /** `services` are those of the node. `stored` has the lines from before a restart. */
-  constructor(key: string, services: SessionServices, owner: QueueOwner, stored: ReadonlyArray<StoredSession>) {
+  constructor(key: string, services: SessionServices, list: QueueList, stored: ReadonlyArray<StoredSession>) {
     this.key = key
     this.services = services
-    this.owner = owner
+    this.list = list
     this.others = isLocalGroup(key) ? noOtherMembers : services.router.remote.otherMembers
     this.route = routeTo({ clientId: key, connected: false, deliver: (message) => this.add(message) }, key)
     this.members = new Members(services)
     const routes = services.router.share(key)?.routes ?? []
     for (const route of routes) this.members.add(route)
+    this.payer.review(this.members, services.ledger, 0)
     // The zone of a member decides which message is dropped, and whether messages with QoS 0 wait.
     const zoned = routes.map(({ subscriber }) => subscriber).find(isSession)?.services ?? services
-    this.lines = new Lines(key, zoned, this, stored)
-    this.raiseLimits()
+    this.lines = new Lines(this, zoned, stored)
+    this.countOthers()
     this.wake()
   }
 
@@ -104,12 +113,20 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     return this.members.hadDurable || this.lines.main.isSaved || this.members.isEmpty
   }
 
-  /** The queue holds as much as the queues of all members together. Without a member here it serves as an outbox. */
-  private raiseLimits(): void {
-    const { key, lines, members, others, services: { settings: { cluster, queue } } } = this
-    const { all } = others.count(key)
-    lines.main.allow(members.capacity + all * queue.capacity, members.maxBytes + all * queue.maxBytes)
-    if (all > 0 && members.isEmpty) lines.main.allow(cluster.outboxMessages, 0)
+  /** Busy members here keep half of the messages, so that these do not go back and forth. */
+  get spare(): number {
+    return this.isBusy ? Math.ceil(this.lines.size / 2) : Infinity
+  }
+
+  /** Members on other nodes bring their share of the limits. Without a member here the queue serves as an outbox. */
+  private countOthers(): void {
+    const { key, lines, members, members: { elsewhere }, others, services: { settings: { cluster, queue } } } = this
+    const shares = others.shares(key)
+    const outbox = members.isEmpty ? Math.min(1, shares) * cluster.outboxMessages : 0
+    const capacity = shares === 0 ? 0 : Math.round(Math.max(outbox, shares * queue.capacity))
+    if (capacity < elsewhere.capacity) lines.main.keepLimits()
+    elsewhere.capacity = capacity
+    elsewhere.maxBytes = shares === 0 ? 0 : Math.round(shares * queue.maxBytes)
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------
@@ -120,27 +137,62 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
    */
   holdsBack(message: Message): boolean {
     const { lines } = this
-    return (message.qos === 0 ? lines.hasQos0 : !lines.isEmpty) && !lines.mayBeOvertaken
+    if (message.qos === 0 ? !lines.hasQos0 : lines.isEmpty) return false
+    return lines.main.reserve(message) || this.makeRoom() || !lines.mayBeOvertaken
   }
 
-  private add(message: Message): void {
-    this.lines.main.add(message, this.isStored)
+  /** A burst can fill the queue before its turn, although a member has room. Returns true if a message has left. */
+  private makeRoom(): boolean {
+    const { key, lines, lines: { main, main: { first } }, services: { journal, router } } = this
+    if (first === undefined || journal.lacksLease || lines.next() !== main) return false
+    if (main.dropObsolete(first)) return true
+    const group = router.share(key)
+    const member = group?.tiesMessages === false ? memberForNew(group, first.message) : undefined
+    return member !== undefined && this.giveTo(member, main, first)
+  }
+
+  /** `hasWaited`: the message comes from the queue of another node. */
+  private add(message: Message, hasWaited = false): void {
+    if (hasWaited) this.admit(message)
+    // Another member may have quota left.
+    else if (this.services.ledger.exceededQuota("queued_bytes", this.payer.owner, sizeOf(message))) this.settle()
+    // A line may be set to keep no messages with QoS 0.
+    if (message.qos === 0 && this.isRefused(message)) return this.refusals.add(message, "new")
+    this.lines.main.reserve(message)
+    this.lines.main.add(message, hasWaited || this.isStored, !hasWaited)
+  }
+
+  private isRefused(message: Message): boolean {
+    const { list } = this.members
+    return list.some(({ subscriber }) => subscriber.connected) && !list.some(({ route }) => accepts(route, message))
   }
 
   takeOver(message: Message): void {
-    const { main } = this.lines
-    main.allow(Math.min(main.size + 1, this.services.settings.cluster.outboxMessages), 0)
-    main.add(message, true)
+    this.add(message, true)
   }
 
-  keepForAbsent(message: Message): void {
-    const { connected, group } = this.present()
-    // A member that has connected while the message was on its way may be able to read it.
-    const absent = group === undefined || connected > 0 ? [] : group.routes.filter(isAbsent)
-    const keeper = absent.find(canKeep) ?? absent[0]
-    if (keeper === undefined) return this.takeOver(message)
-    keeper.subscriber.deliver(message, keeper)
-    if (isSession(keeper.subscriber)) this.keptBy(keeper.subscriber)
+  /** The message was within the limits of another node. */
+  private admit(message: Message): void {
+    const { key, lines, members, others, services: { settings: { cluster, queue } } } = this
+    const all = members.list.length + others.count(key).all
+    members.raiseFloor(
+      Math.min(lines.size + 1, Math.max(cluster.outboxMessages, all * queue.capacity)),
+      Math.min(lines.bytes + sizeOf(message), all * queue.maxBytes)
+    )
+  }
+
+  takeRefused(message: Message, search: Search, isBacklog: boolean): void {
+    const group = this.services.router.share(this.key)
+    if (group?.routes.some((route) => accepts(route, message)) !== true) return this.refusals.add(message, search)
+    // From the queue, a hash would send the message back to the node that has refused it.
+    const member = group.tiesMessages || message.qos === 0 ? memberForNew(group, message) : undefined
+    if (member !== undefined) return member.subscriber.deliver(message, member)
+    this.add(message, isBacklog)
+  }
+
+  /** A member has got the message, and does not send it. */
+  passOn(message: Message): boolean {
+    return (this.passedOn ??= this.beginReturn()).add(message, null)
   }
 
   beginReturn(): Return {
@@ -152,8 +204,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     this.keepers.add(member)
   }
 
-  whenIdle(node: string, grant: (messages: number) => void): void {
-    this.offers.set(node, grant)
+  whenIdle(node: string, offer: Offer): void {
+    this.offers.set(node, offer)
     this.wake()
   }
 
@@ -171,22 +223,35 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   }
 
   run(): void {
+    this.passedOn?.close()
+    this.passedOn = null
     this.isDue = false
     if (this.isOver || this.endIfDeserted()) return
     const present = this.present()
     const { connected, isOrphan, others } = present
     const served = connected + others.reachable
-    this.raiseLimits()
+    this.countOthers()
     this.keepers.recall()
+    if (served === 0 || isOrphan || this.heir !== null) this.refusals.giveBack()
+    const hadMessages = !this.lines.isEmpty
     if (served === 0 && this.lines.size > 0) this.announce(true)
     const isWanted = served > 0 || isOrphan || this.heir !== null
     this.lines.read(isWanted)
     if (isWanted) this.giveOut(present)
+    this.settle()
+    this.noteLoad(present, hadMessages)
     this.answerOffers(present)
     if (this.lines.isEmpty) this.releaseHeir()
     const isAsleep = !isWanted && others.connected === 0 && !this.lines.isUntidy &&
       (!this.lines.isEmpty || (this.keepers.size > 0 && !this.isBacklog))
     if (!isAsleep) this.timer ??= this.services.wheel.schedule(this.services.scheduler.now + lookMillis, this)
+  }
+
+  private settle(): void {
+    const { lines, lines: { all }, members, payer, payer: { owner }, services } = this
+    for (const line of all) line.settle()
+    payer.review(members, services.ledger, lines.bytes)
+    if (payer.owner !== owner) { for (const line of all) line.settle() }
   }
 
   private present(): Present {
@@ -207,6 +272,12 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     this.others.queueChanged(this.key)
   }
 
+  private noteLoad({ connected, group, others }: Present, hadMessages: boolean): void {
+    const isBusy = others.reachable > 0 && connected > 0 && group?.tiesMessages === false &&
+      (this.refusals.areRecent || ((hadMessages || this.isBusy) && !group.routes.some(isIdle)))
+    if (this.isBusy !== isBusy) this.others.busyChanged(this.key, this.isBusy = isBusy)
+  }
+
   // --- messages out ------------------------------------------------------------------------------------------------
 
   private giveOut(present: Present): void {
@@ -214,26 +285,40 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     // Another node may have this queue by now, and give out the same messages.
     if (this.lines.main.isSaved && journal.lacksLease) return journal.wait(this)
     this.awaitsNode = false
+    let { deferred } = this.lines
     for (let given = 0; given < messagesPerTurn && !scheduler.spend(stepsPerMessage); given++) {
-      const line = this.lines.next()
+      const line = deferred !== null && deferred.size > 0 ? deferred : this.lines.next()
       const first = line?.first
       if (line === undefined || first === undefined) return this.lines.read(true)
-      if (!line.dropObsolete(first) && !this.give(line, first, present)) return
+      if (line.dropObsolete(first) || this.give(line, first, present)) continue
+      // An idle member that does not accept this message may accept the next one.
+      const { group } = present
+      if (group?.tiesMessages !== false) return
+      if (!group.routes.some((member) => isIdle(member) && !accepts(member, first.message))) return
+      if (line !== deferred) this.lines.putAside("deferred", takeFirst(line, first), this.isStored)
+      deferred = null
     }
     this.wake()
   }
 
   /** Returns false if the message has to wait. */
   private give(line: Line, delivery: Delivery, { connected, group, isOrphan }: Present): boolean {
-    const { key, heir, others } = this
+    const { key, heir, others, services: { journal } } = this
     const { message } = delivery
     if (heir !== null) return this.giveTo(heir.route, line, delivery)
-    if (group !== undefined && connected > 0 && !others.claims(key, message, connected)) {
-      const member = memberFor(group, message)
+    const isForHere = group !== undefined && connected > 0 && !others.claims(key, message, connected)
+    if (isForHere) {
+      const member = memberForWaiting(group, message)
       if (member !== undefined) return this.giveTo(member, line, delivery)
-      if (group.tiesMessages) return false
+      if (this.isRefused(message)) {
+        if (others.isCongested(key)) return false
+        this.refusals.add(takeFirst(line, delivery), "new")
+        return true
+      }
+      // The way to another node leads through the store.
+      if (group.tiesMessages || journal.failing !== null) return false
     }
-    this.awaitsNode = !others.give(key, message, isOrphan)
+    this.awaitsNode = !others.give(key, message, isOrphan ? "any" : isForHere ? "accepting" : "connected")
     if (!this.awaitsNode) line.removeFirst(false)
     return !this.awaitsNode
   }
@@ -256,9 +341,11 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     if (connected === 0) offers.clear()
     // Two queues whose next messages are for each other must not wait for ever.
     if (offers.size === 0 || !(lines.isEmpty || this.awaitsNode)) return
-    if (group?.routes.some((member) => hasRoom(member, 1)) !== true) return
-    for (const grant of offers.values()) grant(Math.ceil(messagesPerTurn / offers.size))
-    offers.clear()
+    const messages = Math.ceil(messagesPerTurn / offers.size)
+    for (const [node, { first, grant }] of offers) {
+      const takes = (member: Route) => isIdle(member) && (first === null || accepts(member, first.head, first.bytes))
+      if (group?.routes.some(takes) === true && offers.delete(node)) grant(messages)
+    }
   }
 
   // --- the end -----------------------------------------------------------------------------------------------------
@@ -283,6 +370,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   leave(member: Subscriber): void {
     this.members.delete(member)
+    this.lines.main.keepLimits()
+    for (const line of this.lines.all) line.forget(member)
     if (isSession(member)) this.keepers.delete(member)
     if (this.heir?.route.subscriber === member) this.releaseHeir()
     if (!this.endIfDeserted()) this.membersChanged()
@@ -291,12 +380,13 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   onTimer(): void {
     this.timer = undefined
     if (this.lines.isEmpty) this.announce(false)
-    if (this.lines.tidy() && this.keepers.size === 0 && this.offers.size === 0) this.end()
+    this.refusals.tick()
+    if (this.lines.tidy() && this.keepers.size === 0 && this.offers.size === 0 && !this.isBusy) this.end()
     else this.wake()
   }
 
   private endIfDeserted(): boolean {
-    if (!this.owner.isStarted || this.hasMembers || !this.others.areKnown) return false
+    if (!this.list.isStarted || this.hasMembers || !this.others.areKnown) return false
     const { counters, log } = this.services
     const messages = this.lines.size
     counters.deliveries_dropped_session_ended_total += messages
@@ -313,17 +403,17 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
     this.lines.end()
     this.releaseHeir()
-    this.owner.ended(this)
+    this.list.ended(this)
+    this.others.busyChanged(this.key, false)
     this.others.queueChanged(this.key)
   }
 }
 
-/** Returns the connected member that gets the message by `shared.strategy`. Undefined: it has no room now. */
-const memberFor = (group: SharedGroup, message: Message): Route | undefined => {
-  const isFree = (member: Route) => hasRoom(member, qosFor(member, message))
-  const isReader = (member: Route) => member.subscriber.connected && mayRead(member, message)
-  // If no connected member may read the message, one of them refuses it and passes it on (ReadJudge.ts).
-  if (!group.routes.some(isReader)) return group.routes.find(isFree)
-  const member = group.pickConnected(message, group.tiesMessages ? isReader : (one) => isFree(one) && isReader(one))
-  return member !== undefined && isFree(member) ? member : undefined
+const isIdle = (member: Route): boolean => hasRoom(member, 1)
+
+/** The members stop covering the message in this line, so that they can cover it in another one. */
+const takeFirst = (line: Line, { message }: Delivery): Message => {
+  line.removeFirst(false)
+  line.settle()
+  return message
 }

@@ -7,15 +7,19 @@ import { groupKeyOf, isLocalGroup } from "../../router/groupKey.ts"
 import type { Queues } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
 import type { StoredSession } from "../../store/Engine.ts"
+import { DropLog } from "../outgoing/DropLog.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { isShared } from "../subscriptions/isShared.ts"
+import { hasCapacityLeft } from "./Allowance.ts"
 import { GiveBack } from "./GiveBack.ts"
-import { GroupQueue, type QueueOwner } from "./GroupQueue.ts"
+import { GroupQueue, type QueueList } from "./GroupQueue.ts"
 import type { Groups } from "./Groups.ts"
-import { canKeep, isMember, isSession, type MemberSession } from "./Member.ts"
+import { routeTo } from "./Line.ts"
+import { isMember, isSession, memberForNew, type MemberSession, ownerOfMember, servicesOf } from "./Member.ts"
 
-export class GroupQueues implements Groups, QueueOwner, Queues {
+export class GroupQueues implements Groups, QueueList, Queues {
   isStarted = true
+  readonly memberFor = memberForNew
   private readonly byKey = new Map<string, GroupQueue>()
   private readonly ofMember = new Map<Subscriber, Set<GroupQueue>>()
   /** The sessions whose stored messages are being searched for those of shared groups. */
@@ -56,6 +60,21 @@ export class GroupQueues implements Groups, QueueOwner, Queues {
     const isHere = router.share(key)?.routes.some(({ subscriber, topicFilter }) => isMember(subscriber, topicFilter))
     const isElsewhere = !isLocalGroup(key) && router.remote.otherMembers.count(key).all > 0
     return isHere === true || isElsewhere ? this.create(key, []) : undefined
+  }
+
+  /** A group whose members have no capacity left gets no queue. So a client cannot make one for each of its groups. */
+  entrance(key: string): Route | undefined {
+    const services = this.services()
+    const { router, settings } = services
+    const members = this.byKey.has(key) ? [] : router.share(key)?.routes.map(({ subscriber }) => subscriber) ?? []
+    const [first] = members
+    if (
+      first === undefined || members.some((one) => hasCapacityLeft(one, servicesOf(one, services).settings.queue)) ||
+      router.remote.otherMembers.shares(key) * settings.queue.capacity >= 1
+    ) return this.open(key)?.route
+    const drops = new DropLog(services, first.clientId)
+    const deliver = (message: Message) => drops.queueFull(message, "queue.capacity", ownerOfMember(first))
+    return routeTo({ clientId: key, connected: false, deliver }, key)
   }
 
   private create(key: string, stored: ReadonlyArray<StoredSession>): GroupQueue {
@@ -151,19 +170,10 @@ export class GroupQueues implements Groups, QueueOwner, Queues {
     giveBack.begin()
   }
 
-  passOn(message: Message, { subscriber, topicFilter }: Route, refused: ReadonlySet<Subscriber>): boolean {
+  passOn(message: Message, topicFilter: string): boolean {
     const key = groupKeyOf(topicFilter)
-    if (key === undefined) return false
-    const { router } = this.services()
-    const group = router.share(key)
-    const isWilling = (one: Route) => !refused.has(one.subscriber) && isMember(one.subscriber, one.topicFilter)
-    // A whole backlog may come this way, and one member alone could not keep it.
-    const withRoom = group?.memberAfter(subscriber, (one) => isWilling(one) && canKeep(one))
-    if (withRoom === undefined && !isLocalGroup(key) && router.remote.otherMembers.passOn(key, message)) return true
-    const next = withRoom ?? group?.memberAfter(subscriber, isWilling)
-    if (next === undefined) return false
-    next.subscriber.deliver(message, next)
-    if (!next.subscriber.connected && isSession(next.subscriber)) this.open(key)?.keptBy(next.subscriber)
-    return true
+    const isTaken = key !== undefined && this.open(key)?.passOn(message) === true
+    if (isTaken) this.services().counters.shared_redispatched_total++
+    return isTaken
   }
 }

@@ -2,7 +2,7 @@
 // interface. It stands apart because the queues use the services of sessions, which include them.
 import type { Message } from "../../mqtt/Message.ts"
 import type { MemberCounts } from "../../router/GroupElsewhere.ts"
-import type { Route, Subscriber } from "../../router/Route.ts"
+import type { Subscriber } from "../../router/Route.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import type { StoredQueue } from "../../store/StoredState.ts"
 
@@ -30,11 +30,8 @@ export interface Groups {
   wakeQueuesOf(session: Subscriber): void
   /** See GiveBack.ts. `done` is called when the session has given back everything, which may be at once. */
   takeBack(session: Subscriber, done?: () => void): void
-  /**
-   * The member of this route may not read the message, so another member of this node gets it, or an absent one on
-   * another node. `refused` has all that may not read it. Returns false if no other member is left.
-   */
-  passOn(message: Message, route: Route, refused: ReadonlySet<Subscriber>): boolean
+  /** Gives a message that a member does not send back to the group of this filter. False: there is no such group. */
+  passOn(message: Message, topicFilter: string): boolean
   /** The session moves to another node. Calls `done` when it has the messages of groups that end here without it. */
   bequeath(session: Subscriber, done: () => void): void
   /** This comes before the router knows of the end, so that the client's next session finds no old queue. */

@@ -2,7 +2,13 @@
 // One member may go and another may connect between two turns of the queue. So the sum of the connected members does
 // not show a newcomer.
 import type { Subscriber } from "../../router/Route.ts"
-import type { MemberSession } from "./Member.ts"
+
+/** A session, or the parked messages of the queue. */
+export interface Keeper {
+  readonly connected: boolean
+  readonly isFinished: boolean
+  giveBack(): void
+}
 
 export interface Connected {
   readonly here: ReadonlySet<Subscriber>
@@ -11,7 +17,7 @@ export interface Connected {
 }
 
 export class Keepers {
-  private readonly members = new Set<MemberSession>()
+  private readonly members = new Set<Keeper>()
   private readonly connected: () => Connected
   private before: Connected = { here: new Set(), elsewhere: 0 }
   private hasNewcomer = false
@@ -24,12 +30,12 @@ export class Keepers {
     return this.members.size
   }
 
-  add(member: MemberSession): void {
+  add(member: Keeper): void {
     if (this.members.size === 0) this.before = this.connected()
     this.members.add(member)
   }
 
-  delete(member: MemberSession): void {
+  delete(member: Keeper): void {
     this.members.delete(member)
   }
 

@@ -4,7 +4,7 @@
 // it, and an earlier release keeps its messages.
 // Invariant: a line has a row in the store from its first stored message to its end.
 import { ruleZone } from "../../config/ruleNames.ts"
-import { noOwner } from "../../ledger/Owner.ts"
+import type { Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
@@ -13,7 +13,10 @@ import type { Waiter } from "../../store/Journal.ts"
 import { DurableState } from "../DurableState.ts"
 import { Outgoing } from "../outgoing/Outgoing.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
+import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import type { SessionServices } from "../SessionServices.ts"
+import { Allowance } from "./Allowance.ts"
+import type { Member, Members } from "./Members.ts"
 
 const zone = ruleZone("$group")
 
@@ -25,6 +28,13 @@ export const groupOfRow = (row: SessionRow): string | undefined =>
 export const routeTo = (subscriber: Subscriber, key: string): Route =>
   Route.stored(subscriber, { qos: 2, retain: true, topicFilter: key, subscriptionIdentifiers: [] })
 
+/** The queue, as its lines see it. */
+export interface LineQueue extends Waiter {
+  readonly key: string
+  readonly members: Members
+  readonly payer: { readonly owner: Owner }
+}
+
 export class Line implements Subscriber, Waiter {
   /** The key of the group. The log shows it with each dropped message. */
   readonly clientId: string
@@ -34,19 +44,23 @@ export class Line implements Subscriber, Waiter {
   isSaved: boolean
   private isOver = false
   private readonly services: SessionServices
-  readonly owner = noOwner
-  private readonly waiter: Waiter
+  private readonly queue: LineQueue
+  private readonly allowedMessages: Allowance
+  private readonly allowedBytes: Allowance
   private readonly state: DurableState | null
   private readonly outgoing: Outgoing
   private readonly route: Route
   /** Deliveries that sessions without a store have taken. They stay on disk until their clients acknowledge them. */
   private loans: Array<DurableDelivery> = []
 
-  constructor(key: string, services: SessionServices, waiter: Waiter, stored?: StoredSession) {
+  constructor(queue: LineQueue, services: SessionServices, stored?: StoredSession) {
+    const { key, members } = queue
     const { journal } = services
     this.clientId = key
     this.services = services
-    this.waiter = waiter
+    this.queue = queue
+    this.allowedMessages = new Allowance("capacity", members)
+    this.allowedBytes = new Allowance("maxBytes", members)
     this.isSaved = stored !== undefined
     this.state = stored !== undefined
       ? new DurableState(journal, stored.row.session, stored.lastSequence, stored.owedBytes)
@@ -55,7 +69,12 @@ export class Line implements Subscriber, Waiter {
       : null
     this.outgoing = new Outgoing(services, this, this.state, stored?.owed)
     this.route = routeTo(this, key)
-    this.allow(this.size, this.bytes)
+    this.outgoing.queue.capacity = this.outgoing.queue.maxBytes = Infinity
+    this.keepLimits()
+  }
+
+  get owner(): Owner {
+    return this.queue.payer.owner
   }
 
   /** The number of its row in the store. */
@@ -71,44 +90,69 @@ export class Line implements Subscriber, Waiter {
     return this.outgoing.queue.bytes + (this.outgoing.backlog?.bytes ?? 0)
   }
 
-  /** How much of its limits the line uses, from 0 to 1. */
-  get filling(): number {
-    return this.fillingBy(this)
-  }
-
-  /** How much of the limits of this line other messages would use. */
-  fillingBy({ bytes, size }: Pick<Line, "bytes" | "size">): number {
-    const { capacity, maxBytes } = this.outgoing.queue
-    return Math.max(size / capacity, bytes / maxBytes)
-  }
-
   get hasQos0(): boolean {
     return this.outgoing.queue.qos0Size > 0
   }
 
-  /** Raises the limits. They never fall, because that would drop messages that were acknowledged. */
-  allow(messages: number, bytes: number): void {
-    const { queue } = this.outgoing
-    queue.capacity = Math.max(queue.capacity, messages)
-    queue.maxBytes = Math.max(queue.maxBytes, bytes)
+  wake(): void {
+    this.queue.wake()
   }
 
-  wake(): void {
-    this.waiter.wake()
+  // --- limits ------------------------------------------------------------------------------------------------------
+
+  /**
+   * Sets the limits for one more message, and returns true if it fits. They never fall below what the line holds,
+   * because that would drop messages that were acknowledged. Without this call a line has no limits.
+   */
+  reserve(message: Message, isSponsor?: (member: Member) => boolean): boolean {
+    const { bytes, outgoing: { queue }, size } = this
+    const wanted = bytes + sizeOf(message)
+    queue.maxBytes = Math.max(this.allowedBytes.request(wanted, isSponsor), Math.min(queue.maxBytes, bytes))
+    const capacity = this.allowedMessages.request(size + 1, isSponsor)
+    // An empty queue would take one message of any size.
+    queue.capacity = Math.max(queue.maxBytes === 0 ? 0 : capacity, Math.min(queue.capacity, size))
+    return size < queue.capacity && wanted <= queue.maxBytes
+  }
+
+  /** The members cover what the line holds, as far as they can. */
+  cover(): void {
+    this.allowedMessages.request(this.size)
+    this.allowedBytes.request(this.bytes)
+  }
+
+  /** Brings the ledger and the accounts of the members up to date. */
+  settle(): void {
+    this.outgoing.settle()
+    this.allowedMessages.release(this.size)
+    this.allowedBytes.release(this.bytes)
+  }
+
+  /** From now on the queue may hold as much as this line has now. */
+  keepLimits(): void {
+    const { capacity, maxBytes } = this.outgoing.queue
+    this.queue.members.raiseFloor(Math.min(this.size, capacity), Math.min(this.bytes, maxBytes))
+  }
+
+  forget(member: Subscriber): void {
+    this.allowedMessages.forget(member)
+    this.allowedBytes.forget(member)
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------
 
   deliver(message: Message): void {
-    this.add(message, this.isSaved)
+    this.add(message, this.isSaved, true)
   }
 
-  /** Returns false if the line has ended. */
-  add(message: Message, isStored: boolean): boolean {
+  /** Returns false if the line has ended. A quota refuses only a new message. */
+  add(message: Message, isStored: boolean, isNew = false): boolean {
     if (this.isOver) return false
-    const { route, state } = this
+    const { outgoing, route, state } = this
     if (isStored && message.qos > 0) this.save()
-    this.outgoing.deliver(message, route, this.isSaved ? state?.deliver(message, route, message.retain) ?? null : null)
+    const record = this.isSaved ? state?.deliver(message, route, message.retain) ?? null : null
+    if (isNew) outgoing.deliver(message, route, record)
+    else outgoing.takeOver(message, route, record)
+    outgoing.settle()
     this.wake()
     return true
   }
@@ -127,7 +171,6 @@ export class Line implements Subscriber, Waiter {
   read(isWanted: boolean): void {
     const { outgoing, outgoing: { queue } } = this
     outgoing.readBack()
-    outgoing.settle()
     if (isWanted) outgoing.backlog?.readOn(queue.size, true, queue.bytes)
   }
 
@@ -153,7 +196,6 @@ export class Line implements Subscriber, Waiter {
   /** With `isLent`, the session that has taken the message finishes its record. */
   removeFirst(isLent: boolean): void {
     const record = this.outgoing.queue.shift()?.record ?? null
-    this.outgoing.settle()
     if (record === null) return
     if (isLent) this.loans.push(record)
     else this.services.journal.done(record)
@@ -162,7 +204,7 @@ export class Line implements Subscriber, Waiter {
   // --- the end -----------------------------------------------------------------------------------------------------
 
   /** Forgets the loans that are acknowledged. Returns true if nothing is left of the line. */
-  settle(): boolean {
+  tidy(): boolean {
     this.loans = this.loans.filter(({ done }) => !done)
     return this.size === 0 && this.loans.length === 0
   }
@@ -176,6 +218,7 @@ export class Line implements Subscriber, Waiter {
     // The store must get no later change of these deliveries.
     for (const loan of this.loans) loan.done = true
     this.outgoing.release()
+    this.settle()
     if (this.isSaved) this.state?.end()
   }
 }

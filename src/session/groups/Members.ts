@@ -1,17 +1,32 @@
-// The members of one shared group on this node, and the sum of their limits. Unlike the router, it also counts a session
-// that is on its way to another node. Plain state of one GroupQueue.
+// The members of one shared group on this node, and the limits that its queue has besides theirs. Unlike the router, it
+// also counts a session that is on its way to another node. Plain state of one GroupQueue.
 import type { Route, Subscriber } from "../../router/Route.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { isMember, isSession } from "./Member.ts"
+import { isMember, servicesOf } from "./Member.ts"
+
+export interface Limits {
+  capacity: number
+  maxBytes: number
+}
+
+export interface Member {
+  /** The route forgets its subscriber when it leaves the router. */
+  readonly subscriber: Subscriber
+  readonly route: Route
+  readonly limits: Readonly<Limits>
+}
+
+const isCurrent = ({ route, subscriber }: Member): boolean => isMember(subscriber, route.topicFilter)
 
 export class Members {
-  /** The sums of `queue.capacity` and `queue.max_bytes`. */
-  capacity = 0
-  maxBytes = 0
+  /** What the members on other nodes bring. */
+  readonly elsewhere: Limits = { capacity: 0, maxBytes: 0 }
+  /** A line may always hold this much. So a restart or a lost member drops nothing that was acknowledged. */
+  readonly floor: Limits = { capacity: 0, maxBytes: 0 }
   /** True if some member had a durable subscription. */
   hadDurable = false
-  /** Each member with its filter, as its client wrote it. */
-  private readonly filters = new Map<Subscriber, string>()
+  private readonly members = new Map<Subscriber, Member>()
+  private listed: ReadonlyArray<Member> | null = null
   private readonly services: SessionServices
 
   constructor(services: SessionServices) {
@@ -19,33 +34,50 @@ export class Members {
   }
 
   get all(): Iterable<Subscriber> {
-    return this.filters.keys()
+    return this.members.keys()
+  }
+
+  get list(): ReadonlyArray<Member> {
+    return this.listed ??= [...this.members.values()]
   }
 
   get isEmpty(): boolean {
-    for (const [member, topicFilter] of this.filters) if (isMember(member, topicFilter)) return false
+    for (const member of this.members.values()) if (isCurrent(member)) return false
     return true
   }
 
-  /** Undefined: the session has ended or has unsubscribed, or it never was a member. */
-  filterOf(member: Subscriber): string | undefined {
-    const topicFilter = this.filters.get(member)
-    return topicFilter !== undefined && isMember(member, topicFilter) ? topicFilter : undefined
+  get hasAbsent(): boolean {
+    return this.list.some((member) => !member.subscriber.connected && isCurrent(member))
   }
 
-  add({ qos, subscriber, topicFilter }: Route): void {
-    if (!this.filters.has(subscriber)) this.count(subscriber, 1)
-    this.filters.set(subscriber, topicFilter)
+  /** Undefined: the session has ended or has unsubscribed, or it never was a member. */
+  filterOf(subscriber: Subscriber): string | undefined {
+    const member = this.members.get(subscriber)
+    return member !== undefined && isCurrent(member) ? member.route.topicFilter : undefined
+  }
+
+  add(route: Route): void {
+    const { qos, subscriber } = route
+    const limits = servicesOf(subscriber, this.services).settings.queue
+    this.members.set(subscriber, { subscriber, route, limits })
+    this.listed = null
     if (qos > 0 && (subscriber.durable ?? null) !== null) this.hadDurable = true
   }
 
-  delete(member: Subscriber): void {
-    if (this.filters.delete(member)) this.count(member, -1)
+  delete(subscriber: Subscriber): void {
+    this.members.delete(subscriber)
+    this.listed = null
   }
 
-  private count(member: Subscriber, sign: 1 | -1): void {
-    const { capacity, maxBytes } = (isSession(member) ? member.services : this.services).settings.queue
-    this.capacity += sign * capacity
-    this.maxBytes += sign * maxBytes
+  areHalfFilledBy({ bytes, size }: { readonly bytes: number; readonly size: number }): boolean {
+    const sum = (limit: keyof Limits) =>
+      this.list.reduce((all, { limits }) => all + limits[limit], this.elsewhere[limit])
+    return 2 * size >= sum("capacity") || 2 * bytes >= sum("maxBytes")
+  }
+
+  raiseFloor(messages: number, bytes: number): void {
+    const { floor } = this
+    floor.capacity = Math.max(floor.capacity, messages)
+    floor.maxBytes = Math.max(floor.maxBytes, bytes)
   }
 }

@@ -33,8 +33,6 @@ import { RetainedDeliveries } from "./RetainedDeliveries.ts"
 const fewMessages = 32
 const longQueue = 50_000
 const longQueueBytes = 64 * 1024 * 1024
-/** The queue of a shared group gives a member at most this many messages at a time. */
-const mostRoom = 64
 /** Size in bytes of the objects of a line in the queue of a shared group. */
 const lineOverhead = 3 * 1024
 
@@ -123,7 +121,7 @@ export class Outgoing implements MemoryHolder, Sender {
   get room(): number {
     const { backlog, exchanges, queue } = this
     if (queue.size > 0 || backlog !== null || this.memory.backpressure.isPaused(this)) return 0
-    return Math.min(exchanges.room, queue.capacity, mostRoom)
+    return exchanges.room
   }
 
   // --- the connection comes and goes -------------------------------------------------------------------------------

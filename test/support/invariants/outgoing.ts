@@ -61,4 +61,4 @@ export const checkQueuedMemory = (memory, held): void => {
 }
 
 /** The lines in the queues of all shared groups. */
-export const linesOf = (groups) => [...groups.values()].flatMap(({ lines }) => [lines.main, ...lines.returned])
+export const linesOf = (groups) => [...groups.values()].flatMap(({ lines }) => lines.all)
