@@ -67,6 +67,10 @@ export class RuleNotices {
     this.warn("message rule: a payload is not Sparkplug B, so its parts are null", label, () => ({ reason }))
   }
 
+  badMetric(reason: string, label: MessageLabel): void {
+    this.warn("message rule: a metric of Sparkplug B cannot be decoded", label, () => ({ reason }))
+  }
+
   tooLarge(reason: string, label: MessageLabel): void {
     this.warn("message rule: a message has reached a limit, its results are dropped", label, () => ({ reason }))
   }

@@ -147,6 +147,7 @@ export class RunningRule {
   accept({ limit, messages, results, scope }: Outcome, now: number): ReadonlyArray<Message> {
     if (scope.unreadable !== undefined) this.notices.notJson(scope.unreadable, messageLabelOf(scope.columns))
     if (scope.notSparkplug !== undefined) this.notices.notSparkplug(scope.notSparkplug, messageLabelOf(scope.columns))
+    if (scope.badMetric !== undefined) this.notices.badMetric(scope.badMetric, messageLabelOf(scope.columns))
     if (limit !== undefined) {
       this.tally.matched++
       this.tally.tooLarge++

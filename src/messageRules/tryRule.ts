@@ -23,9 +23,10 @@ export function* tryRule(rule: ParsedRule, columns: Columns): Work<TriedRule> {
   const fill: TriedRule["fill"] = (template, result) =>
     filledText(template, { id: columns.get("id") ?? null, ...rule.forTemplates(result, template.paths, scope) })
   const warnings = () => {
-    const { notSparkplug, unreadable } = scope
+    const { badMetric, notSparkplug, unreadable } = scope
     return [
       ...notSparkplug === undefined ? [] : [`this is not Sparkplug B: ${notSparkplug}`],
+      ...badMetric === undefined ? [] : [`a metric cannot be decoded: ${badMetric}`],
       ...unreadable === undefined
         ? []
         : [`this is not JSON, so its parts are null: ${unreadable.fault.message}\n${excerptOf(unreadable)}`]

@@ -1,23 +1,29 @@
 // Keeps the births of Sparkplug B that are published on this node, for the dashboard and for message rules.
-// Invariant: a birth is known before any subscriber or message rule of this node gets it.
+// Invariant: a birth is known before any subscriber or message rule of this node gets it. A retained copy is
+// that of the last birth.
 import type { SparkplugSettings } from "../config/sections/sparkplug.ts"
+import type { Ledger } from "../ledger/Ledger.ts"
+import { ownerOf } from "../ledger/Owner.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { Message } from "../mqtt/Message.ts"
-import { type Birth, Births } from "../mqtt/sparkplug/Births.ts"
 import { certificateOf, sparkplugTopic } from "../mqtt/sparkplug/sparkplugTopic.ts"
 import { validateTopicName } from "../mqtt/Topic.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
+import type { Retainer } from "../retain/Retainer.ts"
 import { noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Router } from "../router/Router.ts"
 import type { Subscriber, Subscription } from "../router/Subscriber.ts"
 import type { BirthKeeper } from "./MessageHooks.ts"
 import { PublishQueue, type PublishQueueParts } from "./PublishQueue.ts"
 import { brokerSource } from "./Source.ts"
+import { type Birth, Births } from "./sparkplug/Births.ts"
 
 export interface SparkplugBirthsParts extends PublishQueueParts {
   readonly counters: Counters
+  readonly ledger: Ledger
   readonly log: Pick<EventLog, "warning">
+  readonly retainer: Pick<Retainer, "get" | "limitFor">
   readonly router: Router
   readonly scheduler: Scheduler
   readonly settings: () => SparkplugSettings
@@ -25,6 +31,8 @@ export interface SparkplugBirthsParts extends PublishQueueParts {
 
 /** This many certificates may wait for a step of `publish`. */
 const queueCapacity = 10_000
+/** A copy from another node may seem this much later than its birth. */
+const copyLeewayMillis = 1_000
 
 const subscriptionTo = (filter: string): Subscription => ({
   topicFilter: filter,
@@ -48,16 +56,19 @@ export class SparkplugBirths implements BirthKeeper {
     connected: true,
     deliver: (birth) => this.remember(birth)
   }
+  /** A copy is read once. Otherwise each message would read a birth again for which there is no memory. */
+  private readonly spentCopies = new WeakSet<Message>()
   private followed: ReadonlyArray<string> = []
 
   constructor(parts: SparkplugBirthsParts) {
-    const { counters, log, settings } = this.parts = parts
+    const { counters, ledger, log, settings } = this.parts = parts
     this.certificates = new PublishQueue(parts, brokerSource, queueCapacity)
     this.births = new Births({
       maxBytes: () => settings().birthsMemory,
-      onForgotten: (topic) => {
+      tally: ledger.held.birth_bytes,
+      onForgotten: (topic, { owner }) => {
         counters.sparkplug_births_forgotten_total++
-        log.warning("Sparkplug birth forgotten", { topic, limit: "sparkplug.births_memory" })
+        log.warning("Sparkplug birth forgotten", { topic, owner, limit: "sparkplug.births_memory" })
       },
       onUnreadable: (topic, { message }) => log.warning("Sparkplug birth cannot be read", { topic, reason: message })
     })
@@ -67,12 +78,25 @@ export class SparkplugBirths implements BirthKeeper {
     const { scheduler, settings } = this.parts
     this.remember(birth)
     // `publish` is still at work on the birth itself.
-    if (settings().retainBirths) scheduler.enqueue({ run: () => this.retain(birth) })
+    if (settings().retainBirths || this.copyOf(birth.topic) !== undefined) {
+      scheduler.enqueue({ run: () => this.retain(birth) })
+    }
   }
 
   of(topic: string): Birth | undefined {
     const birthTopic = sparkplugTopic(topic)?.birthTopic
-    return birthTopic === undefined ? undefined : this.births.of(birthTopic)
+    if (birthTopic === undefined) return undefined
+    const known = this.births.of(birthTopic)
+    const copy = this.parts.settings().retainBirths ? this.copyOf(birthTopic) : undefined
+    if (copy === undefined || this.spentCopies.has(copy)) return known
+    // The copy stands in for a birth that this node has missed, as before its start. It has lost its publisher, so
+    // its topic takes that place.
+    const at = this.timeOf(copy)
+    const isOriginal = known !== undefined && known.payer.publisher !== birthTopic
+    if (isOriginal && at <= known.at + copyLeewayMillis) return known
+    this.spentCopies.add(copy)
+    this.births.remember(birthTopic, copy.payload, at, { owner: ownerOf(copy.origin), publisher: birthTopic })
+    return this.births.of(birthTopic)
   }
 
   follow(filters: ReadonlyArray<string>): void {
@@ -87,16 +111,36 @@ export class SparkplugBirths implements BirthKeeper {
     }
   }
 
-  private remember({ payload, receivedAt, topic }: Message): void {
-    this.births.remember(topic, payload, Math.round(this.parts.scheduler.clock.toSystemTime(receivedAt)))
+  private remember(birth: Message): void {
+    const { origin, payload, publisher, topic } = birth
+    const outdated = this.copyOf(topic)
+    if (outdated !== undefined) this.spentCopies.add(outdated)
+    this.births.remember(topic, payload, this.timeOf(birth), { owner: ownerOf(origin), publisher })
   }
 
-  private retain({ payload, topic: birthTopic }: Message): void {
+  private timeOf({ receivedAt }: Message): number {
+    return Math.round(this.parts.scheduler.clock.toSystemTime(receivedAt))
+  }
+
+  /** Only the broker's own copies count. A client may have the right for their topic, but not for that of the birth. */
+  private copyOf(birthTopic: string): Message | undefined {
+    const copy = this.parts.retainer.get(certificateOf(birthTopic))
+    return copy?.publisher === "" ? copy : undefined
+  }
+
+  private retain({ origin, payload, receivedAt: now, topic: birthTopic }: Message): void {
+    const { log, retainer, settings } = this.parts
     const topic = certificateOf(birthTopic)
     if (!validateTopicName(topic)) {
-      return this.parts.log.warning("Sparkplug birth not retained: its topic is too long", {})
+      return log.warning("Sparkplug birth not retained: its topic is too long", {})
     }
-    const { now } = this.parts.scheduler
-    this.certificates.push(Message.make({ topic, payload, qos: 1, retain: true, publisher: "", properties: null, now }))
+    const publisher = { clientId: "", userName: undefined, address: undefined, owner: ownerOf(origin) }
+    const fields = { topic, qos: 1, retain: true, publisher, properties: null, now } as const
+    const copy = settings().retainBirths ? Message.make({ ...fields, payload }) : undefined
+    // The copy of the former birth would give wrong names.
+    if ((copy === undefined || retainer.limitFor(copy) !== undefined) && this.copyOf(birthTopic) !== undefined) {
+      this.certificates.push(Message.make({ ...fields, payload: "" }))
+    }
+    if (copy !== undefined) this.certificates.push(copy)
   }
 }

@@ -3,7 +3,7 @@
 import { afterAll, afterEach, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
 import { readingsAt, recordedDay } from "../../scripts/dashboard/recordedDay.ts"
 import { startBroker } from "../../scripts/dashboard/startBroker.ts"
-import { boilerBirth, boilerData, boilerTopic, encodedFields } from "../sparkplug/eclipse.ts"
+import { boilerBirth, boilerData, boilerTopic, compressed, encodedFields } from "../sparkplug/eclipse.ts"
 import { eventually } from "../support/eventually.ts"
 import { openPage, patient } from "./openPage.ts"
 import { chromiumMissing, startBrowser } from "./startBrowser.ts"
@@ -173,11 +173,20 @@ describe("the topic view", patient, () => {
     await clickField("Offset: -5")
     await eventually("the chart has the metric", async () => (await reading()).value === -5)
 
-    const large = [{ alias: 9, longValue: "18446744073709551615" }, { name: "Log", stringValue: "x".repeat(5_000) }]
+    const large = [{ alias: 9, datatype: 8, longValue: "18446744073709551615" }, {
+      name: "Log",
+      stringValue: "x".repeat(5_000)
+    }]
     await publish(boilerTopic("DDATA"), encodedFields({ metrics: large }))
     await ui.sees("alias 9: 18446744073709551615", ui.details)
     await ui.sees("The broker knows no birth for these aliases", ui.details)
     await ui.checkAccessibility("Sparkplug B")
+    await publish(boilerTopic("DDATA"), compressed(boilerData(12.5), "GZIP"))
+    await ui.sees("Temperature: 12.5", ui.details)
+    await publish(boilerTopic("DDATA"), compressed(encodedFields({ metrics: [{ alias: 9, intValue: 200 }] })))
+    await ui.sees("A metric cannot be decoded", ui.details)
+    await publish(boilerTopic("DDATA"), compressed(Buffer.alloc(300_000)))
+    await ui.sees("it decompresses to more than", ui.details)
     await publish(boilerTopic("DDATA"), "plain text")
     await ui.sees("cannot be read as Sparkplug B", ui.details)
   })

@@ -8,7 +8,7 @@ import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
-import { boilerBirth, boilerData, boilerMetrics, boilerTopic } from "./eclipse.ts"
+import { boilerBirth, boilerData, boilerMetrics, boilerTopic, compressed } from "./eclipse.ts"
 
 /** The manual's settings, and a message rule as for EMQX. */
 const settings = `
@@ -84,7 +84,7 @@ describe("emqttd sub", () => {
   it("--sparkplug gets a birth that it has missed, and prints only what it was asked for", async () => {
     const sub = start(emqttd("sub"), [...options(boilerTopic("DDATA"), 2), "--sparkplug", "-d"])
     await eventually("two messages are printed", async () => {
-      await edge.publishAsync(boilerTopic("DDATA"), boilerData(), { qos: 1 })
+      await edge.publishAsync(boilerTopic("DDATA"), compressed(boilerData()), { qos: 1 })
       return sub.child.exitCode !== null
     })
     const lines = (await sub.ended).stdout.split("\n").filter((line) => line.startsWith("{"))
@@ -102,7 +102,7 @@ describe("emqttd sub", () => {
       run(emqttd("sub"), [...options("spBv1.0/old/DDATA/n/+", 2), "--sparkplug"])
     ])
     assert.strictEqual(plain.stdout, older.toString("latin1"))
-    assert.include(decoded.stdout, `{"alias":0,"value":20}`, "a birth names no message that is older")
+    assert.include(decoded.stdout, `{"alias":0,"type":"Unknown","value":20}`, "a birth names no message that is older")
     assert.include(decoded.stdout.split("\n"), "{}")
     assert.include(decoded.stderr, "metrics have no names until a birth comes on spBv1.0/old/DBIRTH/n/d")
     assert.include(decoded.stderr, "spBv1.0/old/DDATA/n/text cannot be read as Sparkplug B")

@@ -1,20 +1,28 @@
 // Our decoder of Sparkplug B reads what Eclipse's package writes.
 import { assert, describe, it } from "@effect/vitest"
-import { Births } from "../../src/mqtt/sparkplug/Births.ts"
 import { decodeSparkplug, valueAt, valuesByName } from "../../src/mqtt/sparkplug/decodeSparkplug.ts"
 import { MetricNames } from "../../src/mqtt/sparkplug/MetricNames.ts"
 import { ProtobufFault } from "../../src/mqtt/sparkplug/readProtobuf.ts"
 import { birthFiltersOf, certificateOf, isBirthTopic, sparkplugTopic } from "../../src/mqtt/sparkplug/sparkplugTopic.ts"
+import { unpackSparkplug } from "../../src/platform/unpackSparkplug.ts"
 import { valueOf } from "../messageRules/sql/functions/evaluate.ts"
-import { boilerBirth, boilerData, boilerMetrics, decodedByEclipse, encoded, encodedFields } from "./eclipse.ts"
+import {
+  boilerBirth,
+  boilerData,
+  boilerMetrics,
+  compressed,
+  decodedByEclipse,
+  encoded,
+  encodedFields
+} from "./eclipse.ts"
 
 const orThrow = <A>(result: A | ProtobufFault): A => {
   if (result instanceof ProtobufFault) throw result
   return result
 }
 const metricsOf = (payload: Uint8Array, birth?: Uint8Array) =>
-  orThrow(decodeSparkplug(payload, birth && orThrow(MetricNames.ofBirth(birth)))).metrics
-const faultOf = (payload: Uint8Array) => (decodeSparkplug(payload) as ProtobufFault).message
+  orThrow(decodeSparkplug(unpackSparkplug(payload), birth && orThrow(MetricNames.ofBirth(birth)))).metrics
+const faultOf = (payload: Uint8Array) => (decodeSparkplug(unpackSparkplug(payload)) as ProtobufFault).message
 const hex = (digits: string) => Buffer.from(digits.replaceAll(" ", ""), "hex")
 
 /** Returns numbers from 0 to 1. */
@@ -141,6 +149,52 @@ describe("values", () => {
     assert.strictEqual(valueAt(valuesByName(metricsOf(data, birth)), "Line/Motor/rpm"), -900)
   })
 
+  it("the alias of a member counts in its own template", () => {
+    const instance = (head: object, ...metrics: Array<object>) => ({ ...head, templateValue: { metrics } })
+    const birth = encodedFields({
+      metrics: [
+        instance({ name: "A/1", alias: 1 }, { name: "rpm", alias: 1, datatype: 3 }, { name: "x", alias: 7 }),
+        instance({ name: "B", alias: 2 }, instance({ name: "In", alias: 7 }, { name: "t", alias: 8, datatype: 1 })),
+        instance({ name: "C", alias: 3 }, { name: "count", alias: 1, datatype: 7 })
+      ]
+    })
+    const data = encodedFields({
+      metrics: [
+        instance({ alias: 1 }, { alias: 1, intValue: -5 }),
+        instance({ name: "B" }, instance({ alias: 7 }, { alias: 8, intValue: 255 })),
+        instance({ alias: 3 }, { alias: 1, intValue: -5 }, { alias: 2, intValue: 1 }),
+        { alias: 8, intValue: 254 },
+        { alias: 7, intValue: 1 },
+        { name: "A/1/rpm", intValue: -6 }
+      ]
+    })
+    const inBroker = orThrow(MetricNames.ofBirth(birth))
+    for (const names of [inBroker, MetricNames.ofList(JSON.parse(JSON.stringify(inBroker.all)))]) {
+      assert.deepEqual(valuesByName(orThrow(decodeSparkplug(data, names)).metrics), {
+        "A/1": { rpm: -5 },
+        "B": { In: { t: -1 } },
+        "C": { "count": 4_294_967_291, "alias 2": 1 },
+        "B/In/t": -2,
+        "alias 7": 1,
+        "A/1/rpm": -6
+      })
+    }
+  })
+
+  it.each([
+    [{ intValue: -5 }, { untyped: 4_294_967_291 }],
+    [{ intValue: 128 }, { untyped: 128 }],
+    [{ intValue: 65_535, datatype: 99 }, { untyped: 65_535 }],
+    [{ longValue: "18446744073709551615" }, { untyped: 2n ** 64n - 1n }],
+    [{ bytesValue: "AP8=" }, { untyped: "AP8=" }],
+    [{ intValue: 127 }, 127],
+    [{ longValue: 200 }, 200]
+  ])("the type of %j is not guessed", (metric, expected) => {
+    const [{ error, type, value }] = metricsOf(encodedFields({ metrics: [metric] }))
+    assert.deepEqual([type, value], ["datatype" in metric ? "type 99" : "Unknown", expected])
+    assert.strictEqual(error !== undefined, typeof expected === "object")
+  })
+
   it("aliases get names and types from the birth", () => {
     assert.deepEqual(metricsOf(boilerData(), boilerBirth()), boilerMetrics)
     assert.deepEqual(Object.keys(valuesByName(metricsOf(boilerData()))), ["alias 0", "alias 1", "alias 2"])
@@ -151,14 +205,31 @@ describe("bad payloads", () => {
   it("name their fault", () => {
     assert.strictEqual(faultOf(boilerBirth().subarray(0, 10)), "a field is cut off at byte 5")
     assert.strictEqual(faultOf(Buffer.from(`{"a":1}`)), "a field has an unknown type at byte 1")
-    const array = (datatype: number, digits: string) =>
-      encodedFields({ metrics: [{ datatype, bytesValue: hex(digits) }] })
-    assert.match(faultOf(array(24, "010203")), /Int32Array has a wrong length/)
-    assert.match(faultOf(array(32, "ffffffff 01")), /BooleanArray has a wrong length/)
     assert.match(faultOf(Buffer.alloc(600_000, hex("1200"))), /more than 100000 values/)
     let metric = {}
     for (let depth = 0; depth < 40; depth++) metric = { templateValue: { metrics: [metric] } }
     assert.match(faultOf(encodedFields({ metrics: [metric] })), /more than 64 levels/)
+  })
+
+  it("cost only the bad metric or member", () => {
+    const good = encodedFields({ metrics: [{ name: "good", datatype: 3, intValue: -5 }] })
+    const array = (datatype: number, digits: string) => ({ name: "a", datatype, bytesValue: hex(digits) })
+    const cases = [
+      [encodedFields({ metrics: [array(24, "010203")] }), /Int32Array has a wrong length/],
+      [encodedFields({ metrics: [array(32, "ffffffff 01")] }), /BooleanArray has a wrong length/],
+      [hex("12 06 0a 02 b0 43 50 01"), /a name is not UTF-8/],
+      [hex("12 08 50 01 4a 02 0a 09 20 03"), /a field is cut off/]
+    ] as const
+    for (const [bad, reason] of cases) {
+      const payload = Buffer.concat([...Array(70).fill(bad), good])
+      const metrics = metricsOf(payload)
+      assert.match(metrics[0].error, reason)
+      assert.deepEqual([metrics[0].value, metrics[70]], [null, { name: "good", type: "Int32", value: -5 }])
+      assert.strictEqual(orThrow(MetricNames.ofBirth(payload)).withName("good").datatype, 3)
+    }
+    const templateValue = { metrics: [array(24, "01"), { name: "b", intValue: 1 }] }
+    const [{ error, value }] = metricsOf(encodedFields({ metrics: [{ templateValue }] }))
+    assert.deepEqual([value, error], [{ a: null, b: 1 }, "a value of the type Int32Array has a wrong length"])
   })
 
   it("never throw (seed 32)", () => {
@@ -197,18 +268,23 @@ describe("topics", () => {
   })
 })
 
-it("births stay within their memory, and those in use stay longest", () => {
-  const forgotten: Array<string> = []
-  const births = new Births({ maxBytes: () => 4_000, onForgotten: (topic) => forgotten.push(topic), onUnreadable() {} })
-  births.remember("used", boilerBirth(), 1)
-  for (let number = 0; number < 50; number++) {
-    births.remember(`other ${number}`, boilerBirth(), 2)
-    assert.lengthOf(births.of("used").names.all, 3)
-    assert.isAtMost(births.bytes, 4_000)
-  }
-  assert.deepEqual([forgotten[0], births.of("other 0")], ["other 0", undefined])
-  births.remember("used", Buffer.alloc(5_000), 3)
-  assert.isUndefined(births.of("used"), "the names of the former birth are no longer valid")
+describe("a compressed payload", () => {
+  it.each(["GZIP", "deflate", undefined])("is unpacked with the algorithm %s", (algorithm) => {
+    assert.deepEqual(metricsOf(compressed(boilerData(), algorithm), boilerBirth()), boilerMetrics)
+  })
+
+  it("never passes for a measurement", () => {
+    assert.match(faultOf(compressed(boilerData(), "LZ4")), /not with GZIP or DEFLATE/)
+    assert.match(faultOf(compressed(boilerData(), "gzip")), /body is damaged/)
+    assert.match(faultOf(compressed(compressed(boilerData(), "GZIP"))), /compressed twice/)
+    assert.throws(() => valueOf("spb_metrics(payload)", compressed(Buffer.alloc(300_000))), /more than 262144 bytes/)
+  })
+
+  it("keeps its body in spb_decode, for message rules that unpack it themselves", () => {
+    for (const sql of ["spb_decode(payload)", "spb_decode(gunzip(map_get('body', spb_decode(payload))))"]) {
+      assert.strictEqual(valueOf(sql, compressed(boilerBirth(), "GZIP")).metrics[0].name, "Temperature")
+    }
+  })
 })
 
 describe("spb_decode", () => {

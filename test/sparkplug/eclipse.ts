@@ -1,5 +1,6 @@
 // Payloads of Sparkplug B from Eclipse's package, which is the oracle of these tests.
 import { createRequire } from "node:module"
+import { deflateSync, gzipSync } from "node:zlib"
 
 const require = createRequire(import.meta.url)
 const { Payload } = require("sparkplug-payload/lib/sparkplugPayloadProto.js").org.eclipse.tahu.protobuf
@@ -13,6 +14,14 @@ export const decodedByEclipse = decodePayload
 /** Takes the fields of the schema in camel case. Only this way gives arrays, and data without a type. */
 export const encodedFields = (payload: object): Buffer =>
   Buffer.from(Payload.encode(Payload.fromObject(payload)).finish())
+
+/** Without an algorithm, the envelope has no metric and means DEFLATE. */
+export const compressed = (payload: Buffer, algorithm?: string): Buffer =>
+  encoded({
+    uuid: "SPBV1.0_COMPRESSED",
+    body: (algorithm === "GZIP" ? gzipSync : deflateSync)(payload),
+    metrics: algorithm === undefined ? [] : [{ name: "algorithm", type: "String", value: algorithm }]
+  })
 
 export const boilerBirth = (timestamp = 1_000): Buffer =>
   encoded({

@@ -1,6 +1,5 @@
 // Turns payloads of Sparkplug B into JSON for `emqttd sub`, with the names of the births that it has seen.
 // Invariant: a birth that the user has not subscribed to is not printed, and names no message that is older than itself.
-import { Births } from "../../mqtt/sparkplug/Births.ts"
 import { decodeSparkplug, type SparkplugPayload } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import type { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { ProtobufFault, ValueCount } from "../../mqtt/sparkplug/readProtobuf.ts"
@@ -8,13 +7,16 @@ import { birthFiltersOf, certificateOf, sparkplugTopic } from "../../mqtt/sparkp
 import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { covers } from "../../mqtt/topicRelations.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
+import { unpackSparkplug } from "../../platform/unpackSparkplug.ts"
+import { Births } from "../../publish/sparkplug/Births.ts"
 import type { Warn } from "./printError.ts"
 
 const birthsMemory = 256 * 1024 * 1024
 /** Nobody else waits for this program, so it takes more values than the broker. */
 const mostValues = 10_000_000
 
-const decoded = (payload: Buffer, names?: MetricNames) => decodeSparkplug(payload, names, new ValueCount(mostValues))
+const decoded = (payload: Buffer, names?: MetricNames) =>
+  decodeSparkplug(unpackSparkplug(payload), names, new ValueCount(mostValues))
 
 const timeOf = (payload: SparkplugPayload | ProtobufFault): number | undefined =>
   payload instanceof ProtobufFault || payload.timestamp === undefined ? undefined : Number(payload.timestamp)

@@ -9,11 +9,12 @@ export const sparkplug = section({
   isLive: true,
   fields: {
     birthsMemory: setting("births_memory", size("64KiB", "4GiB"), "64MiB")`
-      Memory for births, {range}. Above it the broker forgets those that were not used for the longest time
-      (sparkplug_births_forgotten_total). Their metrics then have only aliases.`,
+      Memory for births, {range}. Above it the largest publisher of the largest owner loses the birth that was not used
+      for the longest time (sparkplug_births_forgotten_total). Its metrics then have only aliases.`,
     retainBirths: setting("retain_births", trueOrFalse, false)`
       true: the broker retains a copy of each birth under "$sparkplug/certificates/" and its topic. So clients that have
-      missed a birth get it, such as "emqttd sub --sparkplug". Access rules judge the copy by its own topic.`
+      missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a restart.
+      Access rules judge the copy by its own topic.`
   }
 })
 

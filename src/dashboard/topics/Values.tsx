@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
 import { chartedNumber } from "../../manage/topicTree/chartedNumber.ts"
+import { firstError } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { type Content, differences, toBase64 } from "../format/payload.ts"
 import { go } from "../state/route.ts"
 import { texts } from "../texts.ts"
@@ -12,6 +13,7 @@ import { Table } from "../widgets/Table.tsx"
 import { Name, Text, Time } from "../widgets/Text.tsx"
 import { chart, type ChartedField, chartedFields, isCharted, mostFields, removeFromChart } from "./address.ts"
 import { fieldAt } from "./fields.ts"
+import { unpack } from "./sparkplugContent.ts"
 import { type FollowedValues, loadPayload, type Value } from "./useValues.ts"
 
 const t = texts.values
@@ -42,6 +44,7 @@ export const Values = ({ followed: { answer, values }, stream, topic }: Props) =
   if (value === undefined) return <p class="empty">{answer.value ? t.none : texts.page.loading}</p>
   const loadAll = async () => {
     const whole = await loadPayload(topic, value.id)
+    await unpack(topic, whole)
     setHeld(held ?? values)
     return whole
   }
@@ -136,8 +139,10 @@ const SparkplugNotes = ({ of }: { readonly of: Content }) => {
   if (of.kind !== "sparkplug") {
     return of.notSparkplug === undefined ? null : <p class="note warn">{t.notSparkplug(of.notSparkplug)}</p>
   }
+  const error = firstError(of.payload.metrics)
   return (
     <>
+      {error !== undefined && <p class="note warn">{t.badMetric(error)}</p>}
       {of.payload.metrics.some(({ name }) => name === undefined) && <p class="note warn">{t.noBirth}</p>}
       <div class="payload sparkplug">
         <div class="content" tabIndex={0}>

@@ -49,6 +49,7 @@ export const topicTexts = {
     toDatabase: "Write to a database",
     wholeSparkplug: "With types, times and properties",
     noBirth: "The broker knows no birth for these aliases. They get names when the device publishes its birth again.",
+    badMetric: (reason: string) => `A metric cannot be decoded: ${reason}.`,
     notSparkplug: (reason: string) => `This payload cannot be read as Sparkplug B: ${reason}.`,
     publish: {
       open: "Publish…",

@@ -6,7 +6,7 @@ import { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { type Content, fromBase64 } from "../format/payload.ts"
 import { ask, messageOf, request, withQuery } from "../state/api.ts"
 import { type Answer, useAnswers } from "../state/live.ts"
-import { readerOf, type ReadPayload } from "./sparkplugContent.ts"
+import { readerOf, type ReadPayload, unpack } from "./sparkplugContent.ts"
 
 export interface Value extends TopicValue {
   /** The payload, or its start. */
@@ -33,7 +33,7 @@ export const loadPayload = async (topic: string, id: string): Promise<Uint8Array
 /** Undefined if the node with the birth has not answered. The next value then asks again. */
 const loadBirth = async (topic: string): Promise<FollowedValues["birth"]> => {
   const { at, metrics } = await ask<KnownBirth>(withQuery("topics/birth", { topic }))
-  return at === null ? undefined : { at, names: new MetricNames(metrics) }
+  return at === null ? undefined : { at, names: MetricNames.ofList(metrics) }
 }
 
 const withAnswer = async (
@@ -49,6 +49,7 @@ const withAnswer = async (
     const loads = wantsWhole && value === arrived.at(-1) && given.length < size && size <= mostLoadedBytes
     // The broker has only the latest payload as a whole. If another has come since, this one shows that it is cut.
     const start = loads ? await loadPayload(topic, id).catch(() => given) : given
+    await unpack(topic, start)
     const read = readerOf(topic, [birth, known.birth].find((one) => one && one.at - birthLeewayMillis <= at)?.names)
     return { ...value, start, read, content: read(start, start.length < size) }
   }

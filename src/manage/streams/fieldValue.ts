@@ -5,8 +5,8 @@ import { JsonFault, readJson, readLazily } from "../../platform/json/readJson.ts
 import { chartedNumber } from "../topicTree/chartedNumber.ts"
 
 export interface ValueReader {
-  /** Returns undefined if the payload has no such value. */
-  readonly valueOf: (payload: Buffer) => number | undefined
+  /** Returns undefined if the payload has no such value. `onUnpacked` gets the real size of a compressed one. */
+  readonly valueOf: (payload: Buffer, onUnpacked?: (bytes: number) => void) => number | undefined
   /** Messages from this time on need another reader. */
   readonly validBefore: number
 }

@@ -38,9 +38,11 @@ const valueReaders = Effect.fnUntraced(function* (node: ManagedNode, name: strin
   const stream = keepers.includes(name) ? name : keepers[0] ?? name
   const caller = (yield* Caller).name
   const births = yield* openCursor(node, { subject: { stream, filter }, position: new Position(0), until, caller })
-  const names = alias === undefined && datatype === undefined
-    ? node.services.publish.hooks.births?.of(topic)?.names ?? noNames
-    : new MetricNames([{ name: field, alias, datatype }])
+  const known = node.services.publish.hooks.births?.of(topic)?.names ?? noNames
+  // A member needs the aliases of its templates too, which the query cannot give.
+  const names = alias === undefined && (datatype === undefined || known.withName(field)?.parent !== undefined)
+    ? known
+    : MetricNames.ofList([{ name: field, alias, datatype }])
   return sparkplugMetric(field, names, births)
 })
 
@@ -49,11 +51,12 @@ function* add(intervals: Intervals, messages: ReadonlyArray<StreamMessage>, from
   let index = from
   for (let next = messages[index]; next !== undefined && next.time < reader.validBefore; next = messages[++index]) {
     const { correctedTime, payload, time } = next
+    let size = payload.length
     intervals.add(
       intervals.has(correctedTime) ? correctedTime : time,
-      payload.length > mostPayloadBytes ? undefined : reader.valueOf(payload)
+      payload.length > mostPayloadBytes ? undefined : reader.valueOf(payload, (bytes) => size += bytes)
     )
-    yield costOfMessage + payload.length / bytesPerStep
+    yield costOfMessage + size / bytesPerStep
   }
   return index
 }

@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import { decodeSparkplug, valueAt, valuesByName } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { MetricNames, noNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { ProtobufFault, ValueCount } from "../../mqtt/sparkplug/readProtobuf.ts"
+import { unpackSparkplug } from "../../platform/unpackSparkplug.ts"
 import type { StreamCursor } from "../../stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
 import { chartedNumber } from "../topicTree/chartedNumber.ts"
@@ -13,8 +14,8 @@ import type { ValueReader } from "./fieldValue.ts"
 const mostValues = 50_000
 const birthsAtOnce = 100
 
-const metricValue = (field: string, names: MetricNames) => (payload: Uint8Array): number | undefined => {
-  const decoded = decodeSparkplug(payload, names, new ValueCount(mostValues))
+const metricValue = (field: string, names: MetricNames): ValueReader["valueOf"] => (payload, onUnpacked) => {
+  const decoded = decodeSparkplug(unpackSparkplug(payload, onUnpacked), names, new ValueCount(mostValues))
   return decoded instanceof ProtobufFault ? undefined : chartedNumber(valueAt(valuesByName(decoded.metrics), field))
 }
 
@@ -34,7 +35,7 @@ export const sparkplugMetric = (field: string, first: MetricNames, births: Strea
       coming = messages.toReversed()
       hasAllBirths = isAtEnd
     }
-    const read = birth === undefined ? names : MetricNames.ofBirth(birth.payload)
+    const read = birth === undefined ? names : MetricNames.ofBirth(unpackSparkplug(birth.payload))
     names = read instanceof ProtobufFault ? noNames : read
     return { valueOf: metricValue(field, names), validBefore: nextBirthAt() }
   })

@@ -71,7 +71,10 @@ export const KnownBirth = Schema.Struct({
     name: Schema.String,
     /** In decimal digits, because it has 64 bits. */
     alias: Schema.optional(Schema.String),
-    datatype: Schema.optional(Schema.Int)
+    datatype: Schema.optional(Schema.Int),
+    /** For a member: the position of its template in this list, and its alias in this template. */
+    parent: Schema.optional(Schema.Int),
+    member_alias: Schema.optional(Schema.String)
   })),
   missing
 })

@@ -47,6 +47,8 @@ export class Scope {
   unreadable: Unreadable | undefined = undefined
   /** The reason why bytes were not Sparkplug B. */
   notSparkplug: string | undefined = undefined
+  /** The error of the first metric of Sparkplug B that has one. */
+  badMetric: string | undefined = undefined
   private readonly memo: JsonMemo
   private readonly stepsPerByte: number
   private made: Budget | undefined = undefined

@@ -10,11 +10,17 @@ const typeNames = [
 
 export const typeName = (datatype: number): string => typeNames[datatype] ?? `type ${datatype}`
 
+export const isKnownType = (datatype: number): boolean => datatype > 0 && datatype < typeNames.length
+
+/** True if a signed type of one of these widths would make the integer negative. */
+export const mayBeNegative = (unsigned: Integer, widths: ReadonlyArray<number>): boolean =>
+  widths.some((bits) => unsigned >= 2 ** (bits - 1) && unsigned < 2 ** bits)
+
 const signedBits = new Map([["Int8", 8], ["Int16", 16], ["Int32", 32], ["Int64", 64]])
 
 /** Encoders fill the upper bits of a negative number with ones or with zeros. Both give the same result. */
-export const typedInteger = (unsigned: Integer, type: string | undefined): Integer => {
-  const bits = signedBits.get(type ?? "")
+export const typedInteger = (unsigned: Integer, type: string): Integer => {
+  const bits = signedBits.get(type)
   return bits === undefined ? unsigned : integerOf(BigInt.asIntN(bits, BigInt(unsigned)))
 }
 

@@ -1,9 +1,10 @@
 // Decodes a payload of Sparkplug B for people and databases: each metric gets its name, its type and one `value`.
 // The page, `emqttd sub`, message rules and charts share it.
-// Invariant: the result is JSON, except that integers above 2^53 are bigints.
-import { shortFloat, typedInteger, typeName, unpackArray } from "./dataTypes.ts"
-import { type MetricNames, noNames } from "./MetricNames.ts"
-import { type Integer, orFault, type ProtobufFault, ValueCount } from "./readProtobuf.ts"
+// Invariant: the result is JSON, except that integers above 2^53 are bigints. No type is guessed, and a bad metric
+// does not affect the others.
+import { isKnownType, mayBeNegative, shortFloat, typedInteger, typeName, unpackArray } from "./dataTypes.ts"
+import { type MetricNames, noNames, type ResolvedMetric } from "./MetricNames.ts"
+import { type Integer, orFault, ProtobufFault, ValueCount } from "./readProtobuf.ts"
 import {
   readWirePayload,
   type WireDataSet,
@@ -20,10 +21,12 @@ export type ValuesByName = { readonly [name: string]: MetricValue }
 export type Metric =
   & Pick<WireMetric, "alias" | "is_historical" | "is_transient" | "metadata" | "name" | "timestamp">
   & {
-    /** A name such as "Int32". It is missing if neither the message nor a birth has given it. */
-    readonly type?: string
+    /** A name such as "Int32". It is "Unknown" if neither the message nor a birth has given it. */
+    readonly type: string
     /** A template is an object of its members, and a data set is a list of rows. Bytes are base64. */
     readonly value: MetricValue
+    /** Why the value, or a part of the metric, is null or `{ untyped }`. It quotes nothing of the payload. */
+    readonly error?: string
     readonly properties?: ValuesByName
     /** All that a template has beside the values of its members. */
     readonly template?: Pick<WireTemplate, "is_definition" | "template_ref" | "version"> & {
@@ -54,7 +57,8 @@ const base64Of = (bytes: Uint8Array & { toBase64?(): string }): string => {
 /** The bytes of a text that is not UTF-8 must not look like a text. */
 const marked = <A>(value: A | Uint8Array) => value instanceof Uint8Array ? { base64: base64Of(value) } : value
 
-const nameOfType = (datatype: number | undefined) => datatype === undefined ? undefined : typeName(datatype)
+export const firstError = (metrics: ReadonlyArray<{ readonly error?: string }>): string | undefined =>
+  metrics.find(({ error }) => error !== undefined)?.error
 
 /** A metric whose birth is unknown has the name "alias 7". If a name occurs twice, the last value counts. */
 export const valuesByName = (metrics: ReadonlyArray<Metric>): ValuesByName =>
@@ -63,42 +67,48 @@ export const valuesByName = (metrics: ReadonlyArray<Metric>): ValuesByName =>
 class Typing {
   private readonly names: MetricNames
   private readonly values: ValueCount
+  /** The first error in the current metric and its members. */
+  private error: string | undefined
 
   constructor(names: MetricNames, values: ValueCount) {
     this.names = names
     this.values = values
   }
 
-  /** `prefix` names the templates around the metric. */
-  metric(wire: WireMetric, prefix = ""): Metric {
+  metric(wire: WireMetric, parent?: ResolvedMetric): Metric {
     const { alias, is_historical, is_transient, metadata, properties, template_value: template, timestamp } = wire
-    // Some encoders write an empty name beside an alias.
-    const name = wire.name || (prefix === "" ? this.names.withAlias(alias)?.name : undefined)
-    const path = prefix + (name ?? "")
+    const resolved = this.names.resolve(wire, parent)
+    const { datatype = 0, name, path } = resolved
     this.values.add(path.length >> 7)
-    const type = nameOfType(wire.datatype || this.names.withName(path)?.datatype)
+    this.error = parent === undefined ? wire.error : this.error ?? wire.error
     return {
       ...(name !== undefined && { name }),
       ...(alias !== undefined && { alias }),
       ...(timestamp !== undefined && { timestamp }),
-      ...(type !== undefined && { type }),
-      value: template === undefined
-        ? this.value(wire, type)
-        : valuesByName(template.metrics.map((member) => this.metric(member, `${path}/`))),
+      type: typeName(datatype),
+      value: wire.error !== undefined
+        ? null
+        : template === undefined
+        ? this.value(wire, datatype)
+        : valuesByName(template.metrics.map((member) => this.metric(member, resolved))),
       ...(is_historical === true && { is_historical }),
       ...(is_transient === true && { is_transient }),
       ...(metadata !== undefined && { metadata }),
       ...(properties !== undefined && { properties: this.properties(properties) }),
-      ...(template !== undefined && { template: this.template(template) })
+      ...(template !== undefined && { template: this.template(template) }),
+      ...(this.error !== undefined && { error: this.error })
     }
   }
 
-  private value(wire: WireValue, type: string | undefined): MetricValue {
+  private value(wire: WireValue, datatype = 0): MetricValue {
     const { bytes_value: bytes, int_value, long_value } = wire
     const integer = int_value ?? long_value
     if (wire.is_null === true) return null
-    if (integer !== undefined) return typedInteger(integer, type)
-    if (bytes !== undefined) return unpackArray(bytes, type ?? "", this.values)?.map(marked) ?? base64Of(bytes)
+    if (integer !== undefined) {
+      if (isKnownType(datatype)) return typedInteger(integer, typeName(datatype))
+      return mayBeNegative(integer, int_value === undefined ? [64] : [8, 16, 32]) ? this.untyped(integer) : integer
+    }
+    if (bytes !== undefined) return isKnownType(datatype) ? this.bytes(bytes, datatype) : this.untyped(base64Of(bytes))
     if (wire.float_value !== undefined) return shortFloat(wire.float_value)
     if (wire.dataset_value !== undefined) return this.rows(wire.dataset_value)
     if (wire.propertyset_value !== undefined) return this.properties(wire.propertyset_value)
@@ -108,32 +118,48 @@ class Typing {
     return wire.double_value ?? wire.boolean_value ?? marked(wire.string_value) ?? null
   }
 
+  /** For a value that has different meanings with different types. */
+  private untyped(raw: Integer | string): MetricValue {
+    this.error ??= "neither the message nor a birth gives a known type"
+    return { untyped: raw }
+  }
+
+  private bytes(bytes: Uint8Array, datatype: number): MetricValue {
+    try {
+      return unpackArray(bytes, typeName(datatype), this.values)?.map(marked) ?? base64Of(bytes)
+    } catch (thrown) {
+      const error = this.values.tolerate(thrown)
+      this.error ??= error
+      return null
+    }
+  }
+
   private rows({ columns, rows, types }: WireDataSet): MetricValue {
     // Each row repeats the names of the columns.
     this.values.add(Math.floor(rows.length * columns.join("").length / 128))
     const cell = (element: WireValue, at: number) =>
-      [columns[at] ?? String(at), this.value(element, nameOfType(types[at]))] as const
+      [columns[at] ?? String(at), this.value(element, types[at])] as const
     return rows.map(({ elements }) => Object.fromEntries(elements.map(cell)))
   }
 
   private properties({ keys, values }: WireProperties): ValuesByName {
-    return Object.fromEntries(values.map((one, at) => [keys[at] ?? String(at), this.value(one, nameOfType(one.type))]))
+    return Object.fromEntries(values.map((one, at) => [keys[at] ?? String(at), this.value(one, one.type)]))
   }
 
   private template(wire: WireTemplate): NonNullable<Metric["template"]> {
     const { metrics: _, parameters, ...facts } = wire
-    const pairs = parameters.map((one) => [one.name ?? "", this.value(one, nameOfType(one.type))] as const)
+    const pairs = parameters.map((one) => [one.name ?? "", this.value(one, one.type)] as const)
     return { ...facts, parameters: Object.fromEntries(pairs) }
   }
 }
 
-/** `names` are those of the last birth of the node or device. A birth itself needs none. */
+/** Takes the result of `unpackSparkplug`, and the names of the last birth. A birth itself needs none. */
 export const decodeSparkplug = (
-  bytes: Uint8Array,
+  bytes: Uint8Array | ProtobufFault,
   names = noNames,
   values = new ValueCount(mostValues)
 ): SparkplugPayload | ProtobufFault =>
-  orFault(() => {
+  bytes instanceof ProtobufFault ? bytes : orFault(() => {
     const { body, metrics, ...head } = readWirePayload(bytes, values)
     const typing = new Typing(names, values)
     return { ...head, metrics: metrics.map((one) => typing.metric(one)), ...(body && { body: base64Of(body) }) }

@@ -13,6 +13,8 @@ export type Kind = "uint32" | "uint64" | "bool" | "float" | "double" | "string" 
 
 /** The fields of a message by their numbers. The reader skips all others. */
 export interface Fields {
+  /** An error in such an inner message ends only this message. It keeps the fields before, and gets the field `error`. */
+  readonly isIsolated?: true
   readonly [number: number]: readonly [name: string, kind: Kind, repeated?: "repeated"]
 }
 
@@ -25,6 +27,9 @@ export class ProtobufFault extends Error {
     this.isLimit = isLimit
   }
 }
+
+/** An exception takes as long as this many values. */
+const valuesOfError = 20
 
 /** Counts the values of one message, because each takes time and memory. */
 export class ValueCount {
@@ -39,6 +44,13 @@ export class ValueCount {
   add(values: number): void {
     this.count += values
     if (this.count > this.most) throw new ProtobufFault(`it has more than ${this.most} values`, true)
+  }
+
+  /** Returns the text of an error that concerns only a part of the message. Throws all others again. */
+  tolerate(thrown: unknown): string {
+    if (!(thrown instanceof ProtobufFault) || thrown.isLimit) throw thrown
+    this.add(valuesOfError)
+    return thrown.message
   }
 }
 
@@ -65,7 +77,7 @@ const repeatedByFields = new Map<Fields, ReadonlyArray<string>>()
 const repeatedNames = (fields: Fields): ReadonlyArray<string> => {
   const known = repeatedByFields.get(fields)
   if (known !== undefined) return known
-  const names = Object.values(fields).flatMap(([name, , repeated]) => repeated === undefined ? [] : [name])
+  const names = Object.values(fields).flatMap((field) => field[2] === "repeated" ? [field[0]] : [])
   repeatedByFields.set(fields, names)
   return names
 }
@@ -89,8 +101,7 @@ class Reader {
   }
 
   /** A missing field is left out. A repeated field is always a list. */
-  message(fields: Fields): object {
-    const message: Record<string, unknown> = {}
+  message(fields: Fields, message: Record<string, unknown> = {}): object {
     while (this.at < this.end) {
       this.values.add(1)
       const tag = Number(this.varint())
@@ -101,6 +112,19 @@ class Reader {
     }
     for (const name of repeatedNames(fields)) message[name] ??= []
     return message
+  }
+
+  private inner(fields: Fields): object {
+    if (fields.isIsolated !== true) return this.message(fields)
+    const { depth, end } = this
+    const message = {}
+    try {
+      return this.message(fields, message)
+    } catch (thrown) {
+      this.at = this.end = end
+      this.depth = depth
+      return { ...message, error: this.values.tolerate(thrown) }
+    }
   }
 
   private field(message: Record<string, unknown>, [name, kind, repeated]: Fields[number], wire: number): void {
@@ -147,7 +171,7 @@ class Reader {
         return text
       }
       default:
-        return this.within(() => this.message(kind()))
+        return this.within(() => this.inner(kind()))
     }
   }
 

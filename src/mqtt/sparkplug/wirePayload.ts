@@ -1,6 +1,6 @@
 // The payload of Sparkplug B as it is on the wire, with the field names of the specification's schema.
 // decodeSparkplug.ts gives its values their types.
-import { type Fields, type Float, type Integer, readProtobuf, type ValueCount } from "./readProtobuf.ts"
+import { type Fields, type Float, type Integer, ProtobufFault, readProtobuf, type ValueCount } from "./readProtobuf.ts"
 
 /** A value has one of these fields. A signed integer stands in an unsigned field. */
 export type WireValue = {
@@ -47,6 +47,8 @@ export type WireMetric = WireValue & {
   readonly is_transient?: boolean
   readonly metadata?: { readonly [name: string]: boolean | Integer | string }
   readonly properties?: WireProperties
+  /** Why the rest of the metric cannot be read. */
+  readonly error?: string
 }
 
 export type WirePayload = {
@@ -106,7 +108,7 @@ const metadata: Fields = {
   8: ["description", "string"]
 }
 
-const identity: Fields = { 1: ["name", "string"], 2: ["alias", "uint64"], 4: ["datatype", "uint32"] }
+const identity: Fields = { isIsolated: true, 1: ["name", "string"], 2: ["alias", "uint64"], 4: ["datatype", "uint32"] }
 const metric: Fields = {
   ...identity,
   3: ["timestamp", "uint64"],
@@ -129,14 +131,29 @@ const payload: Fields = {
   5: ["body", "bytes"]
 }
 
+export const compressedUuid = "SPBV1.0_COMPRESSED"
+
+/** The metric of an envelope must never pass for a measurement. */
+const uncompressed = (read: WirePayload): WirePayload => {
+  if (read.uuid === compressedUuid) {
+    throw new ProtobufFault("it is compressed twice, or has data beside its compressed body")
+  }
+  return read
+}
+
+/** Reads a payload that may be compressed. Throws ProtobufFault. */
+export const readWireEnvelope = (bytes: Uint8Array, values: ValueCount): WirePayload =>
+  readProtobuf(bytes, payload, values)
+
 /** Throws ProtobufFault. */
 export const readWirePayload = (bytes: Uint8Array, values: ValueCount): WirePayload =>
-  readProtobuf(bytes, payload, values)
+  uncompressed(readWireEnvelope(bytes, values))
 
 /** A payload and a template both have their metrics in field 2. */
 const members: Fields = { 2: ["metrics", () => member, "repeated"] }
 const member: Fields = { ...identity, 18: ["template_value", () => members] }
+const birth: Fields = { ...members, 4: ["uuid", "string"] }
 
 /** Reads only the names, aliases and types of the metrics. Throws ProtobufFault. */
 export const readWireNames = (bytes: Uint8Array, values: ValueCount): ReadonlyArray<WireMetric> =>
-  readProtobuf<WirePayload>(bytes, members, values).metrics
+  uncompressed(readProtobuf(bytes, birth, values)).metrics

@@ -15,7 +15,7 @@ const hashing = (algorithm: string) =>
   })
 
 /** Setting up zlib takes about this many steps. */
-const zlibSteps = 10_000
+export const zlibSteps = 10_000
 
 /** The usual level takes too long for some data, so more bytes than this get the fastest. */
 const mostAtUsualLevel = 64 * 1024

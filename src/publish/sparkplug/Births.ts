@@ -1,0 +1,107 @@
+// Remembers the last birth of each node and device of Sparkplug B. A birth is read only when somebody needs its names.
+// Invariant: the estimated memory stays within the limit. The largest publisher of the largest owner pays, with the birth
+// that was not used for the longest time.
+import { noOwner, type Owner } from "../../ledger/Owner.ts"
+import type { Tally } from "../../ledger/Tally.ts"
+import { MetricNames, noNames } from "../../mqtt/sparkplug/MetricNames.ts"
+import { ProtobufFault } from "../../mqtt/sparkplug/readProtobuf.ts"
+import { unpackSparkplug } from "../../platform/unpackSparkplug.ts"
+import { Holder } from "./Holder.ts"
+
+export interface Birth {
+  /** The time that `remember` has got. */
+  readonly at: number
+  readonly names: MetricNames
+  readonly payer: Payer
+}
+
+export interface Payer {
+  readonly owner: Owner
+  readonly publisher: string
+}
+
+export interface BirthsOptions {
+  readonly maxBytes: () => number
+  readonly tally?: Tally
+  /** The limit has removed this birth. */
+  readonly onForgotten: (birthTopic: string, payer: Payer) => void
+  /** This birth gives no names. */
+  readonly onUnreadable: (birthTopic: string, fault: ProtobufFault) => void
+}
+
+interface Kept {
+  readonly topic: string
+  readonly at: number
+  readonly content: Uint8Array | MetricNames
+  readonly bytes: number
+  readonly payer: Payer
+  readonly holder: Holder
+}
+
+/** It includes the records of a publisher. */
+const bytesOfEntry = 800
+const nobody: Payer = { owner: noOwner, publisher: "" }
+
+export class Births {
+  private readonly kept = new Map<string, Kept>()
+  private readonly owners = new Holder()
+  /** The births of each publisher, in the order of their last use. */
+  private readonly byPublisher = new Map<Holder, Set<Kept>>()
+  private readonly options: BirthsOptions
+
+  constructor(options: BirthsOptions) {
+    this.options = options
+  }
+
+  /** Copies the payload. It replaces the former birth, because the aliases of that one are no longer valid. */
+  remember(birthTopic: string, payload: Uint8Array, at: number, payer = nobody): void {
+    this.keep(birthTopic, new Uint8Array(payload), at, payer)
+  }
+
+  of(birthTopic: string): Birth | undefined {
+    const kept = this.kept.get(birthTopic)
+    if (kept === undefined) return undefined
+    const { at, content, holder, payer } = kept
+    if (content instanceof MetricNames) {
+      const births = this.byPublisher.get(holder)
+      births?.delete(kept)
+      births?.add(kept)
+      return { at, names: content, payer }
+    }
+    const read = MetricNames.ofBirth(unpackSparkplug(content))
+    if (read instanceof ProtobufFault) this.options.onUnreadable(birthTopic, read)
+    const names = read instanceof ProtobufFault ? noNames : read
+    this.keep(birthTopic, names, at, payer)
+    return { at, names, payer }
+  }
+
+  private keep(topic: string, content: Kept["content"], at: number, payer: Payer): void {
+    const { maxBytes, onForgotten, tally } = this.options
+    const { owner, publisher } = payer
+    const bytes = bytesOfEntry + 2 * (topic.length + owner.length + publisher.length) +
+      (content instanceof MetricNames ? content.bytes : content.length)
+    const former = this.kept.get(topic)
+    if (former !== undefined) this.remove(former)
+    if (bytes > maxBytes()) return onForgotten(topic, payer)
+    const holder = this.owners.child(owner).child(publisher)
+    const kept = { topic, at, content, bytes, payer, holder }
+    this.kept.set(topic, kept)
+    this.byPublisher.set(holder, (this.byPublisher.get(holder) ?? new Set<Kept>()).add(kept))
+    holder.add(bytes)
+    tally?.add(owner, bytes)
+    while (this.owners.bytes > maxBytes()) {
+      const [unused = kept] = this.byPublisher.get(this.owners.largest) ?? []
+      this.remove(unused)
+      onForgotten(unused.topic, unused.payer)
+    }
+  }
+
+  private remove(kept: Kept): void {
+    const { bytes, holder, payer, topic } = kept
+    this.kept.delete(topic)
+    holder.add(-bytes)
+    this.options.tally?.add(payer.owner, -bytes)
+    if (holder.bytes === 0) this.byPublisher.delete(holder)
+    else this.byPublisher.get(holder)?.delete(kept)
+  }
+}
