@@ -48,9 +48,18 @@ export class BridgeTally {
   /** `why` says what is wrong and names the setting or the limit of the peer. */
   drop(drop: BridgeDrop, topic: string, why: string): void {
     this.count(drop)
-    const key = `${drop} ${topic}`
-    if (this.logged.has(key)) return
-    if (this.logged.size < loggedTopics) this.logged.add(key)
+    if (!this.isNew(`${drop} ${topic}`)) return
     this.log.warning("bridge: message dropped", { bridge: this.name, topic, reason: why })
+  }
+
+  /** For a fact about the peer that each connection finds again. */
+  warnOnce(message: string, fields: Record<string, string | number>): void {
+    if (this.isNew(message + JSON.stringify(fields))) this.log.warning(message, { bridge: this.name, ...fields })
+  }
+
+  private isNew(key: string): boolean {
+    if (this.logged.has(key)) return false
+    if (this.logged.size < loggedTopics) this.logged.add(key)
+    return true
   }
 }

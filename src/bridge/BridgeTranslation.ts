@@ -50,8 +50,22 @@ export class BridgeTranslation implements Translation {
 
   /** The peer has named its limits. */
   limitTo({ maximumQoS, retainAvailable }: Pick<ReceivedConnack, "maximumQoS" | "retainAvailable">): void {
-    if (maximumQoS < this.maximumQoS) this.maximumQoS = maximumQoS
+    this.limitQoS(maximumQoS, "its CONNACK has this limit")
     if (!retainAvailable) this.sendsRetain = false
+  }
+
+  /** MQTT 3 has no other way to name this limit. The next connection tries QoS 2 again. */
+  lowerQoS(): void {
+    this.limitQoS(1, "it acknowledges QoS 2 with PUBACK")
+  }
+
+  private limitQoS(qos: QoS, reason: string): void {
+    if (qos >= this.maximumQoS) return
+    this.maximumQoS = qos
+    const { mappings, tally } = this.parts
+    if (mappings.localSubscriptions.some((wanted) => wanted.qos > qos)) {
+      tally.warnOnce("bridge: the peer takes messages with a lower QoS", { qos, reason })
+    }
   }
 
   toClient(message: Message): Message | undefined {

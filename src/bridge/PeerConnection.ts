@@ -382,12 +382,11 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
 
   private warnOf(refused: ReadonlyArray<RefusedFilter>): void {
     for (const { reasonCode, topicFilter } of refused) {
-      const what = reasonCode < 0x80 ? "grants a subscription with a lower QoS" : "refuses a subscription"
-      this.services.log.warning(`bridge: the peer ${what}`, {
-        client_id: this.clientId,
-        topic_filter: topicFilter,
-        reason: reasonCode < 0x80 ? `QoS ${reasonCode}` : reasonName(reasonCode)
-      })
+      const reason = reasonCode < 0x80 ? `QoS ${reasonCode}` : reasonName(reasonCode)
+      const fields = { client_id: this.clientId, topic_filter: topicFilter, reason }
+      if (reasonCode < 0x80) {
+        this.parts.tally.warnOnce("bridge: the peer grants a subscription with a lower QoS", fields)
+      } else this.services.log.warning("bridge: the peer refuses a subscription", fields)
     }
   }
 

@@ -6,6 +6,8 @@ import type { QoS } from "../mqtt/Packet.ts"
 export interface Translation {
   /** The client gets no message with a higher QoS. */
   readonly maximumQoS: QoS
+  /** The client has sent PUBACK for a message with QoS 2. Only a client with this method may do so. */
+  lowerQoS?(): void
   /** False: the client does not take RETAIN. */
   readonly sendsRetain: boolean
   /** Returns the message as the client gets it. It is only used for one packet. Undefined: the client does not get it. */

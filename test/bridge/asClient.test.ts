@@ -1,5 +1,6 @@
 // A bridge keeps to the client's half of MQTT, and to the limits that the peer names in CONNACK.
 import { describe, expect, it } from "vitest"
+import { bridgeClientId } from "../../src/config/bridgeNames.ts"
 import { eventually } from "../support/eventually.ts"
 import { PlayedPeer, publishPacket } from "./support/PlayedPeer.ts"
 
@@ -7,6 +8,25 @@ const into = [{ direction: "in", qos: 2 }] as const
 const notText = { ...publishPacket("a", "", 1), payload: Buffer.of(0xff), properties: { payloadFormatIndicator: true } }
 
 describe("acknowledgements", () => {
+  it("of QoS 2 with PUBACK end the exchange and lower the QoS, and the log says so once", async () => {
+    const peer = await PlayedPeer.start({ topics: [{ qos: 2 }], version: 4 })
+    const client = await peer.broker.connect(4)
+    for (const sessionPresent of [false, true]) {
+      const link = await peer.accept({ sessionPresent })
+      for (const qos of [2, 1]) {
+        for (const topic of ["a", "b"]) await client.publish(topic, "", { qos: 2 })
+        for (const topic of ["a", "b"]) {
+          const { messageId } = await link.receive("publish", { topic, qos, dup: false })
+          link.send({ cmd: "puback", messageId })
+        }
+        await eventually("nothing waits", () => peer.broker.session(bridgeClientId("b", 0)).owed === 0)
+      }
+      link.drop()
+    }
+    await peer.next()
+    expect(peer.broker.lines.filter((line) => /lower QoS.*PUBACK/.test(line))).toHaveLength(1)
+  })
+
   it("[MQTT5-3.4.2-1] [MQTT5-3.5.2-1] do not say that a message had no subscribers", async () => {
     const link = await (await PlayedPeer.start({ topics: into })).subscribed()
     link.send(publishPacket("a", "", 1, 1), publishPacket("a", "", 2, 2))

@@ -140,7 +140,7 @@ export class Exchanges {
     if (entry === undefined) this.services.counters.acknowledgementMissed(type)
     if (type === Puback) {
       // [MQTT-4.3.2-1] [MQTT5-4.3.2-3] The identifier is free again, [MQTT5-4.4.0-2] whatever the reason code.
-      if (entry === undefined || entry.state !== ExchangeState.AwaitingPuback) return
+      if (entry === undefined || (entry.state !== ExchangeState.AwaitingPuback && !this.lowersQoS(entry))) return
       if (reasonCode < 0x80) this.tellAcknowledged(entry)
       this.finish(entry)
     } else if (type === Pubrec) {
@@ -148,6 +148,14 @@ export class Exchanges {
     } else if (type === Pubcomp) {
       if (entry !== undefined && entry.state === ExchangeState.AwaitingPubcomp) this.finish(entry)
     }
+  }
+
+  /** The peer of a bridge may take QoS 2 as QoS 1, as RabbitMQ does. Its PUBACK then ends the exchange. */
+  private lowersQoS({ state }: InflightEntry): boolean {
+    const translation = this.connection?.translation
+    if (state !== ExchangeState.AwaitingPubrec || translation?.lowerQoS === undefined) return false
+    translation.lowerQoS()
+    return true
   }
 
   private onPubrec(entry: InflightEntry | undefined, packetIdentifier: number, reasonCode: number): void {
