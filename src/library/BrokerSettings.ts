@@ -1112,9 +1112,9 @@ export interface BrokerSettings {
   } | undefined
   /** A birth of Sparkplug B gives the metrics of a node or device their names and types. The broker remembers the last birth of each, for the dashboard and for message rules (docs/sparkplug.md). */
   readonly sparkplug?: {
-    /** Memory for births, "64KiB" to "4GiB". Above it the broker forgets those that were not used for the longest time (sparkplug_births_forgotten_total). Their metrics then have only aliases. */
+    /** Memory for births, "64KiB" to "4GiB". Above it the largest publisher of the largest owner loses the birth that was not used for the longest time (sparkplug_births_forgotten_total). Its metrics then have only aliases. */
     readonly births_memory?: string | number | undefined
-    /** true: the broker retains a copy of each birth under "$sparkplug/certificates/" and its topic. So clients that have missed a birth get it, such as "emqttd sub --sparkplug". Access rules judge the copy by its own topic. */
+    /** true: the broker retains a copy of each birth under "$sparkplug/certificates/" and its topic. So clients that have missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a restart. Access rules judge the copy by its own topic. */
     readonly retain_births?: boolean | undefined
   } | undefined
   readonly store?: {
