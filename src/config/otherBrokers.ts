@@ -10,6 +10,16 @@ export const otherBrokerNames: { readonly [Kind in OtherBroker]: string } = {
   emqx: "EMQX 5 and later"
 }
 
+/** A block, or a key that earlier releases do not have. EMQX 5 has dotted lines too, so these prove nothing. */
+const ofEmqx5 =
+  /^[ \t]*(?:[a-z][\w."-]*[ \t]*\{|(?:node|cluster|mqtt|dashboard|log|listeners|authentication|authorization)[ \t]*[=:][ \t]*[{[]|listeners\.(?:tcp|ssl|wss?|quic)\.[\w"-]+(?:\.|[ \t]*[=:][ \t]*[{m])|(?:authentication|authorization|zones|flapping_detect|sys_topics|cluster\.discovery_strategy)\b[\w.]*[ \t]*=)/m
+const ofEmqx4 =
+  /^[ \t]*(?:(?:listener|zone|module|auth|mqtt\.(?:listener|session))\.[\w.-]+|(?:mqtt\.)?(?:allow_anonymous|acl_\w+)|cluster\.discovery|loaded_plugins)[ \t]*=/m
+
+/** Returns undefined if the keys fit both releases. */
+export const emqxReleaseOf = (text: string): 4 | 5 | undefined =>
+  ofEmqx5.test(text) ? 5 : ofEmqx4.test(text) ? 4 : undefined
+
 const signs: ReadonlyArray<readonly [kind: OtherBroker, sign: RegExp]> = [
   ["emqttd", /^\s*\[\s*\{\s*(?:kernel|sasl|emqttd|lager|esockd|mnesia|ssl)\s*,/],
   ["emqx", /^[ \t]*(?:rule_engine|connectors|actions|sources|bridges)(?:\.[\w"-]+)*[ \t]*(?:=[ \t]*)?\{/m],
@@ -37,5 +47,6 @@ const signs: ReadonlyArray<readonly [kind: OtherBroker, sign: RegExp]> = [
 export const otherBroker = (text: string): OtherBroker | undefined => {
   if (/^[ \t]*\[{1,2}[\w.-]+\]/m.test(text)) return undefined // a table of TOML
   const withoutErlangComments = text.replace(/^[ \t]*%.*$/gm, "")
-  return signs.find(([kind, sign]) => sign.test(kind === "emqttd" ? withoutErlangComments : text))?.[0]
+  const found = signs.find(([kind, sign]) => sign.test(kind === "emqttd" ? withoutErlangComments : text))?.[0]
+  return found === "emq" && emqxReleaseOf(text) === 5 ? "emqx" : found
 }

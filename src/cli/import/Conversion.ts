@@ -1,11 +1,13 @@
 // Collects the result of `emqttd import`: the converted settings, and notes on what was not converted or has another
 // effect now. Plain code without I/O.
-// Invariant: the settings are valid. A value that emqttd would refuse becomes a note.
+// Invariants: the settings are valid, because a value that emqttd would refuse becomes a note. A closed gate stays
+// closed, whatever a converter sets before or afterwards.
 import { Result } from "effect"
-import { decodeSettings } from "../../config/decodeSettings.ts"
+import { decodeSettings, formatFault } from "../../config/decodeSettings.ts"
 import { treeToToml } from "../../config/renderSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { isTree, mergeTrees, type Path, type Tree, valueAt, withoutPaths } from "../../config/SettingsSource.ts"
+import { nearestValue } from "./nearestValue.ts"
 
 /** A line of the other broker's settings. */
 export interface ForeignLine {
@@ -13,6 +15,27 @@ export interface ForeignLine {
   readonly location: string
   readonly text: string
 }
+
+/** What stands between a client and a message: one listener or all of them, the login, and the access rules. */
+export type Gate = "listeners" | `listeners.${string}` | "authentication" | "authorization"
+
+const effects = new Map<Gate, string>([
+  ["listeners", "all listeners are disabled"],
+  ["authentication", "no client can connect"],
+  ["authorization", "every topic is denied"]
+])
+
+const effectOf = (gate: Gate): string => effects.get(gate) ?? `${gate} is disabled`
+
+/** Returns the gate that would be wider with the default of this setting. */
+const gateOf = ([table = "", name]: Path): Gate | undefined =>
+  table === "listeners"
+    ? `listeners.${name}`
+    : table === "authorization"
+    ? table
+    : /^(?:auth|access)/.test(table)
+    ? "authentication"
+    : undefined
 
 interface Alternative {
   readonly path: string
@@ -26,6 +49,8 @@ export class Conversion {
   readonly #title: string
   /** The text of each note, and its location. */
   readonly #notes = new Map<string, string>()
+  /** The reasons for each closed gate, each with its lines. */
+  readonly #closed = new Map<Gate, Map<string, ReadonlyArray<ForeignLine>>>()
   readonly #alternatives: Array<Alternative> = []
   readonly #sources = new Map<string, ForeignLine>()
   readonly #listeners = new Set<string>()
@@ -48,6 +73,21 @@ export class Conversion {
     const keys = path.split(".")
     this.#tree = mergeTrees(this.#tree, keys.reduceRight<unknown>((below, key) => ({ [key]: below }), value) as Tree)
     if (source !== undefined) this.source(path, source)
+  }
+
+  /** Like `set`, but an amount beyond the range of the setting becomes the nearest one. Infinity means "no limit". */
+  setNearest(path: string, value: unknown, source: ForeignLine): void {
+    const nearest = nearestValue(path, value)
+    if (!Object.is(nearest, value) && value !== Infinity) {
+      this.note(source, `the import takes ${nearest}, the nearest value that ${path} accepts`)
+    }
+    this.set(path, nearest, source)
+  }
+
+  /** Call it for every line whose protection is not converted. `why` says what to do. */
+  close(gate: Gate, line: ForeignLine, why: string): void {
+    const reasons = this.#closed.get(gate) ?? new Map<string, ReadonlyArray<ForeignLine>>()
+    this.#closed.set(gate, reasons.set(why, [...reasons.get(why) ?? [], line]))
   }
 
   /** Remembers the source line of a setting or of a list entry, such as "bridges.cloud.topics.0". */
@@ -95,7 +135,7 @@ export class Conversion {
 
   /** Makes a note at the line from which this setting was converted. */
   noteAbout(path: string, why: string): void {
-    this.note(this.#sourceOf(path) ?? { location: this.#title, text: path }, why)
+    this.note(this.lineOf(path), why)
   }
 
   leaveOut(path: string, why: string): void {
@@ -108,13 +148,27 @@ export class Conversion {
     this.#alternatives.push({ path, value, line, why })
   }
 
+  /** One line for each closed gate. */
+  get closed(): ReadonlyArray<string> {
+    return [...this.#closed.keys()].map(effectOf)
+  }
+
   /** Returns the text of a TOML file. */
   toToml(): string {
     this.validSettings()
     const notes = [...this.#notes].toSorted(([, a], [, b]) => a.localeCompare(b, "en", { numeric: true }))
+    const closed = [...this.#closed].flatMap(([gate, reasons]) =>
+      [...reasons].map(([why, causes]) => {
+        const [first, ...more] = new Set(causes.map(({ location, text }) => `${location}: ${text}`))
+        return `#   ${first}${more.length === 0 ? "" : `, and ${more.length} more`}  (${effectOf(gate)}: ${why})`
+      })
+    )
     const lines = [
       `# Made by "emqttd import" from ${this.#title}.`,
       "# Try it with: emqttd check --config FILE",
+      ...(closed.length === 0
+        ? []
+        : ["#", "# CLOSED. Resolve these lines and import again, or complete the settings below:", ...closed]),
       ...(notes.length === 0 ? [] : ["#", "# These lines were not converted, or have another effect now:"]),
       ...notes.map(([note]) => `#   ${note}`)
     ]
@@ -122,42 +176,60 @@ export class Conversion {
     return `${lines.map((line) => line.replace(/\p{Cc}/gu, " ")).join("\n")}\n\n${treeToToml(this.#tree)}`
   }
 
-  /** Turns every value that emqttd refuses into a note. Undefined: a fault remains that no line has caused. */
-  validSettings(): Settings | undefined {
+  /** Turns every value that emqttd refuses into a note. */
+  validSettings(): Settings {
     this.#tryAlternatives()
-    for (;;) {
+    for (let before = "";;) {
       const decoded = this.#decode()
       if (Result.isSuccess(decoded)) return decoded.success
-      const paths = decoded.failure.flatMap(({ message, origin }) => {
-        if (origin === undefined) return []
-        this.noteAbout(origin, message)
-        return [origin.split(".")]
+      const closedBefore = new Set(this.#closed.keys())
+      const state = JSON.stringify([this.#tree, closedBefore.size])
+      if (state === before) throw new Error(`The import has made invalid settings: ${decoded.failure.map(formatFault)}`)
+      before = state
+      const paths = decoded.failure.flatMap(({ message, path, origin = path }) => {
+        const gate = gateOf(origin.split("."))
+        if (gate === undefined) this.noteAbout(origin, message)
+        else this.close(gate, this.lineOf(origin), `${path}: ${message}`)
+        // A disabled listener may lack settings, so it keeps those that it has.
+        return gate === undefined || closedBefore.has(gate) ? [origin.split(".")] : []
       })
-      if (paths.length === 0) return undefined
       // A message rule or a sink without one of its settings would write something else, or to another place.
       const wholes = paths.map((path) => path[0] === "message_rules" || path[0] === "sinks" ? path.slice(0, 2) : path)
       this.#tree = withoutPaths(this.#tree, wholes.filter(([table]) => table !== "bridges"))
       this.#removeFromBridges(paths.filter(([table]) => table === "bridges"))
-      // A removed listener or access setting would fall back to its default, which may admit more clients than before.
-      for (const path of paths) {
-        const [table, name] = path
-        if (table === "authorization") this.set("authorization.no_match", "deny")
-        if (table !== "listeners") continue
-        this.set(`listeners.${name}.enabled`, false)
-        this.noteAbout(
-          path.join("."),
-          `listeners.${name} is disabled, because one of its settings is refused`
-        )
-      }
+      if (paths.some(([table]) => table === "http")) this.set("http.enabled", false)
     }
   }
 
+  #closeGates(): void {
+    const listeners = [...new Set(["tcp", ...this.#listeners])]
+    for (const name of listeners) {
+      if (this.#closed.has("listeners") || this.#closed.has(`listeners.${name}`)) {
+        this.set(`listeners.${name}.enabled`, false)
+      }
+    }
+    if (this.#closed.has("authentication")) {
+      // Only the default authenticator is left, which is "anonymous".
+      this.#tree = withoutPaths(this.#tree, [
+        ["authentication", "links"],
+        ...listeners.map((name) => ["listeners", name, "authentication"])
+      ])
+      this.set("access.anonymous", "nowhere")
+    }
+    // Users may publish over HTTP as clients of the listener `tcp`, even if that is disabled.
+    const haveUsers = String(this.get("authentication.links") ?? "anonymous") !== "anonymous"
+    if (haveUsers && this.get("listeners.tcp.enabled") === false) this.set("http.users_of", "")
+    if (this.#closed.has("authorization")) this.set("authorization", { no_match: "deny", sources: [] })
+  }
+
   #decode() {
+    this.#closeGates()
     const originOf = (path: Path) => valueAt(this.#tree, path) === undefined ? undefined : path.join(".")
     return decodeSettings([{ tree: this.#tree, originOf }])
   }
 
   #tryAlternatives(): void {
+    if (this.#alternatives.length === 0) return
     const countFaults = () => Result.match(this.#decode(), { onSuccess: () => 0, onFailure: ({ length }) => length })
     let faults = countFaults()
     for (const { line, path, value, why } of this.#alternatives.splice(0)) {
@@ -200,11 +272,11 @@ export class Conversion {
   }
 
   /** Returns the source line of a setting, or else the line of its table. */
-  #sourceOf(path: string): ForeignLine | undefined {
+  lineOf(path: string): ForeignLine {
     for (let at = path; at !== ""; at = at.slice(0, Math.max(0, at.lastIndexOf(".")))) {
       const source = this.#sources.get(at)
       if (source !== undefined) return source
     }
-    return undefined
+    return { location: this.#title, text: path }
   }
 }

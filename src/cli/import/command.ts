@@ -7,7 +7,7 @@ import { textFlag } from "../flags.ts"
 export const importCommand = Command.make("import", {
   file: Argument.String("file").pipe(
     Argument.withDescription(
-      "The other broker's settings: mosquitto.conf, emq.conf, emqttd.config, rewrite.config, emqx.conf or cluster.hocon"
+      "The other broker's settings: mosquitto.conf, emq.conf, emqttd.config, rewrite.config, emqx.conf, cluster.hocon, or an env file or Compose file of EMQX"
     )
   ),
   output: textFlag("output", "FILE", "Write the result to this new file (default: standard output)").pipe(

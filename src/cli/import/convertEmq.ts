@@ -1,201 +1,117 @@
-// Converts settings of the original emqttd, EMQ and EMQX for `emqttd import`. Plain code without I/O.
-// These brokers renamed their settings over the years. One pattern covers all names of a setting.
-import type { Conversion } from "./Conversion.ts"
+// Converts settings of the original emqttd, EMQ and EMQX for `emqttd import`, by the table in emqx/keys.ts. Plain code
+// without I/O.
+// Invariant: an unknown line that may concern listeners, authentication or access rules closes them.
+import { zoneTables } from "../../config/sections/zone.ts"
+import { nearest } from "../../config/suggest.ts"
+import type { Conversion, Gate } from "./Conversion.ts"
 import { convertTopics } from "./convertTopics.ts"
+import { convertAccess } from "./emqx/convertAccess.ts"
+import { type ConvertedListener, convertListeners, listenerKey } from "./emqx/convertListeners.ts"
+import type { Installation } from "./emqx/Installation.ts"
+import { brokerKeys, splitKey } from "./emqx/keys.ts"
+import { type Line, type Lines, reportUnsupported } from "./emqx/Lines.ts"
 import type { FlatSetting } from "./flatSettings.ts"
+import { type KeyRow, off, protecting, unsupported } from "./KeyTable.ts"
 
-type Convert = (value: string) => unknown
-
-const isEndless = (value: string): boolean => /^(?:infinity|0[a-z]*)$/.test(value)
-const toBoolean: Convert = (value) => ["true", "on", "yes", "1"].includes(value)
-const count = (endless: number): Convert => (value) => isEndless(value) ? endless : Number(value)
-/** In these brokers, KB means 1,024 bytes. */
-const size: Convert = (value) => /^\d+$/.test(value) ? Number(value) : value.replace(/^(\d+)([KMG])B$/i, "$1$2iB")
-/** In these brokers, a number without a unit means seconds. */
-const duration = (endless: string): Convert => (value) =>
-  value === "infinity" ? endless : /^\d+$/.test(value) ? `${value}s` : value
-
-const settings: ReadonlyArray<readonly [names: RegExp, path: string, convert: Convert]> = [
-  [/^node\.name$/, "node.name", String],
-  [/\bmax_clientid_len$/, "connection.max_client_id_length", Number],
-  [/\bmax_packet_size$/, "connection.max_packet_size", size],
-  [/(?:\b|client_)idle_timeout$/, "connection.connect_timeout", duration("10m")],
-  [/\bmax_topic_levels$/, "connection.max_topic_levels", count(1024)],
-  [/\bmax_topic_alias$/, "connection.topic_alias_maximum", Number],
-  [/\bmax_qos_allowed$/, "connection.maximum_qos", Number],
-  [/\bretain_available$/, "connection.retain_available", toBoolean],
-  [/\bwildcard_subscription$/, "connection.wildcard_available", toBoolean],
-  [/\bshared_subscription$/, "connection.shared_available", toBoolean],
-  [/\bkeepalive_backoff$/, "connection.keep_alive_multiplier", (value) => 2 * Number(value)],
-  [/\bkeepalive_multiplier$/, "connection.keep_alive_multiplier", Number],
-  [/\bmax_publish_rate$/, "limits.message_rate", Number],
-  [/\bmax_subscriptions$/, "session.max_subscriptions", count(1_000_000)],
-  [/\bmax_inflight$/, "session.max_inflight", count(65_535)],
-  [/\b(?:unack_)?retry_interval$/, "session.retry_interval", duration("0s")],
-  [/\bmax_awaiting_rel$/, "session.max_awaiting_pubrel", count(65_535)],
-  [/\bawait_rel_timeout$/, "session.await_pubrel_timeout", duration("24h")],
-  [
-    /\bretainer\.(?:msg_)?expiry_interval$/,
-    "retain.expiry",
-    (value) => isEndless(value) ? "never" : duration("never")(value)
-  ],
-  [/\b(?:session\.|session_|mqtt\.)(?:expiry_interval|expired_after)$/, "session.persistent_expiry", duration("never")],
-  [/\b(?:m?queue\.max_length|max_mqueue_len)$/, "queue.capacity", count(10_000_000)],
-  [/\b(?:(?:mqueue_)?(?:store|queue)_qos0|queue\.qos0)$/, "queue.store_qos0", toBoolean],
-  [/\b(?:max_message_num|max_retained_messages)$/, "retain.max_messages", count(100_000_000)],
-  [/\bretainer\.max_payload_size$/, "retain.max_payload", size],
-  [/\bsys_(?:msg_)?interval$/, "sys.interval", duration("0s")],
-  [/\b(?:acl_nomatch|nomatch|authorization\.no_match)$/, "authorization.no_match", (value) => value.toLowerCase()]
+/** The defaults of EMQX, where those of emqttd differ. */
+const defaults: ReadonlyArray<readonly [path: string, value: unknown]> = [
+  ["connection.max_packet_size", "1MiB"],
+  ["connection.max_client_id_length", 65_535],
+  ["connection.connect_timeout", "15s"],
+  ["session.persistent_expiry", "2h"],
+  ["retain.max_payload", "1MiB"]
 ]
 
-/** Options of a listener, including those below `ssl`, `ssl_options` and `websocket`. */
-const ofListener: ReadonlyMap<string, readonly [key: string, convert: Convert]> = new Map([
-  ["max_clients", ["max_connections", count(10_000_000)]],
-  ["max_connections", ["max_connections", count(10_000_000)]],
-  ["mountpoint", ["mountpoint", (value) => value.replaceAll("${username}", "%u").replaceAll("${clientid}", "%c")]],
-  ["backlog", ["backlog", Number]],
-  ["enable", ["enabled", toBoolean]],
-  ["enabled", ["enabled", toBoolean]],
-  ["proxy_protocol", ["proxy_protocol", toBoolean]],
-  ["proxy_protocol_timeout", ["proxy_protocol_timeout", duration("10m")]],
-  ["handshake_timeout", ["handshake_timeout", duration("10m")]],
-  ["certfile", ["certificate", String]],
-  ["keyfile", ["key", String]],
-  ["cacertfile", ["ca", String]],
-  ["ciphers", ["ciphers", (value) => value.replaceAll(",", ":")]],
-  ["mqtt_path", ["path", String]]
-])
-
-const types: ReadonlyMap<string, string> = new Map([
-  ["tcp", "tcp"],
-  ["ssl", "tls"],
-  ["ws", "ws"],
-  ["wss", "wss"],
-  ["mqtt", "tcp"],
-  ["mqtts", "tls"],
-  ["http", "ws"],
-  ["https", "wss"]
-])
-
-/**
- * Settings that emqttd does not need, because the runtime, the operating system or the service manager does this job.
- */
-const needless =
-  /\b(?:acceptors|acceptor_pool|recbuf|sndbuf|buffer|tune_buffer|nodelay|reuseaddr|cookie|send_timeout\w*|enable_stats|force_gc\w*|smp|kernel_poll|async_threads|process_limit|max_ports|dist_\w+|max_ets_tables|fullsweep_after|crash_dump|pool_size|by_clientid|async)$/
-
-/** These parts have settings with the same names as the broker's settings. The values apply only to the part itself. */
-const ofOtherPart = /^(?:mqtt\.)?(?:bridges?|gateway|cluster|dashboard|rpc|listeners?)\./
-/** Ordinary clients are in the zone "external" or "default". EMQX 4 comes with a zone "internal" that admits everybody. */
-const ofOtherZone = /^zones?\.(?!(?:external|default)\.)/
-
-const listenerKey = /^(?:emqttd\.)?listeners?\.(tcp|ssl|wss?|mqtts?|https?)(?:\.(.+))?$/
-/** EMQ 2.0 has one listener of each type, without a name. */
-const namelessKey = /^mqtt\.listener\.(tcp|ssl|https?)(?:\.(.+))?$/
-
-export const convertEmq = (lines: ReadonlyArray<FlatSetting>, to: Conversion): Conversion => {
-  const links: Array<string> = []
-  const listeners = new Map<string, Listener>()
-  let admitsAnonymous = true
-  for (const line of convertTopics(lines, to)) {
-    const { key, value } = line
-    const nameless = namelessKey.exec(key)
-    const [, foreignType = "", rest = ""] = nameless ?? listenerKey.exec(key) ?? []
-    const type = types.get(foreignType)
-    if (needless.test(key)) continue
-    if (type !== undefined) {
-      const [label = "", ...option] = nameless === null ? rest.split(".") : ["", ...rest.split(".")]
-      const given = `${type} ${label}`
-      const listener = listeners.get(given) ??
-        { name: to.listenerName(type), allow: [], deny: [], isClosed: false, isVerified: false, isRequired: false }
-      listeners.set(given, listener)
-      listenerOption(to, listener, option, line)
-      continue
-    }
-    const known = settings.find(([pattern]) => pattern.test(key))
-    if (ofOtherPart.test(key)) to.note(line, "no equivalent")
-    else if (ofOtherZone.test(key)) to.note(line, "applies to one zone only; see zones and listeners.*.authentication")
-    else if (known !== undefined) to.set(known[1], known[2](value), line)
-    else if (/\ballow_anonymous$/.test(key)) {
-      admitsAnonymous &&= toBoolean(value) === true
-      to.set("access.anonymous", admitsAnonymous ? "anywhere" : "nowhere", line)
-    } else if (/\bauth\.anonymous$/.test(key)) {
-      if (links.length > 0) to.note(line, "emqttd refuses clients with a user name that no other authenticator knows")
-      links.push("anonymous")
-      to.set("access.anonymous", "anywhere", line)
-    } else if (/\bauth\.clientid\.file$/.test(key)) {
-      links.push("client_id_file")
-      to.set("auth_client_id_file.path", value, line)
-    } else if (/\b(?:acl_file|acl\.internal\.file|authorization\.sources\.\d+\.path)$/.test(key)) {
-      to.set("authorization.sources", [{ type: "acl_config", path: value }], line)
-    } else to.note(line, /\bauth/.test(key) ? "see authentication.links" : "no equivalent")
+export const convertEmq = (given: ReadonlyArray<FlatSetting>, home: Installation, to: Conversion): Conversion => {
+  const lines = convertTopics(withoutDisabled(given), to).filter((line) => isOfRelease(to, line, home))
+  const general = lines.filter(({ key }) => !listenerKey.test(key)).map((line) => ({ ...line, ...splitKey(line.key) }))
+  for (const line of general) reportUnsupported(to, line, brokerKeys.find(line.name) ?? unknownRow(line))
+  // A file with only modules is a part of other settings.
+  if (given.length > 0 && given.every(({ key }) => key.startsWith("module."))) {
+    convertValues(to, general, [], home)
+    return to
   }
-  if (links.length > 0) to.set("authentication.links", links)
-  // By default, these brokers admit anonymous clients. A file with only modules says nothing about that.
-  const isOfModules = lines.length > 0 && lines.every(({ key }) => key.startsWith("module."))
-  if (!isOfModules && !lines.some(({ key }) => /\b(?:allow_anonymous|auth|authentication)\b/.test(key))) {
-    to.set("access.anonymous", "anywhere")
-  }
-  const [authenticator] = lines.filter(({ key }) => /^(?:listeners\..*\.)?authentication\./.test(key))
-  if (authenticator !== undefined) {
-    to.set("access.anonymous", "nowhere")
-    to.note(authenticator, "no client can connect until you write authentication.links")
-  }
-  for (const { allow, deny, isClosed, isRequired, isVerified, name } of listeners.values()) {
-    if (allow.length > 0) to.set(`listeners.${name}.allow`, allow)
-    else if (isClosed) to.set(`listeners.${name}.enabled`, false)
-    if (deny.length > 0) to.set(`listeners.${name}.deny`, deny)
-    if (isVerified) to.set(`listeners.${name}.client_certificate`, isRequired ? "required" : "optional")
-  }
-  denyWithoutRules(to, lines)
-  if (listeners.size > 0) to.closeDefaultListener()
+  if (home.release > 2) { for (const [path, value] of defaults) to.set(path, value) }
+  const listeners = convertListeners(to, lines.filter(({ key }) => listenerKey.test(key)), general, home)
+  convertValues(to, general, listeners, home)
+  convertAccess(to, general, listeners, home)
   return to
 }
 
-/**
- * The import converts only files of access rules. Without the rules of a database or service, clients would get more
- * rights.
- */
-const denyWithoutRules = (to: Conversion, lines: ReadonlyArray<FlatSetting>): void => {
-  const lost = lines.find(({ key, value }) => /^authorization\.sources\.\d+\.type$/.test(key) && value !== "file")
-  if (lost === undefined) return
-  to.set("authorization.sources", [])
-  to.set("authorization.no_match", "deny")
-  to.note(lost, "emqttd denies every topic until you write authorization.sources")
+/** Leaves out the authenticators, hooks and plugins with `enable = false`. */
+const withoutDisabled = (lines: ReadonlyArray<FlatSetting>): ReadonlyArray<FlatSetting> => {
+  const itemOf = (key: string) =>
+    /^(?:(?:listeners\.\w+\.[^.]+\.)?authentication|exhook\.servers|plugins\.states)\.(?:\d+\.)?/.exec(key)?.[0]
+  const disabled = new Set(
+    lines.filter(({ key, value }) => key === `${itemOf(key)}enable` && off.test(value)).map(({ key }) => itemOf(key))
+  )
+  return lines.filter(({ key }) => !disabled.has(itemOf(key)))
 }
 
-/** The options of a listener that several lines define together. */
-interface Listener {
-  readonly name: string
-  readonly allow: Array<string>
-  readonly deny: Array<string>
-  isClosed: boolean
-  isVerified: boolean
-  isRequired: boolean
+/** EMQX ignores the keys of other releases, so they must open nothing. */
+const isOfRelease = (to: Conversion, line: FlatSetting, { isReleaseKnown, release }: Installation): boolean => {
+  const foreign = release >= 5
+    ? /^(?:(?:mqtt\.)?listener\.|zone\.|acl_file$)/
+    : /^(?:listeners\.|zones\.|authorization\.sources)/
+  if (!foreign.test(line.key)) return true
+  const why = `EMQX ${release} has no such key`
+  if (isReleaseKnown) to.note(line, `${why}, and ignores it`)
+  else {to.close(
+      line.key.includes("listener") ? "listeners" : "authorization",
+      line,
+      `${why}; keep the keys of one release`
+    )}
+  return false
 }
 
-const listenerOption = (to: Conversion, listener: Listener, parts: ReadonlyArray<string>, line: FlatSetting): void => {
-  const set = (key: string, value: unknown) => to.set(`listeners.${listener.name}.${key}`, value, line)
-  const { value } = line
-  const option = parts.filter((part) => !/^(?:ssl|ssl_options|sslopts|websocket)$/.test(part)).join(".")
-  const known = ofListener.get(option)
-  if (known !== undefined) return set(known[0], known[1](value))
-  if (option === "" || option === "bind") {
-    const [, address = "", port = ""] = /^(?:(.*):)?(\d+)$/.exec(value) ?? []
-    if (address !== "") set("address", address.replace(/^\[|\]$/g, ""))
-    return set("port", Number(port))
+/** The words of keys that concern a gate, and the keys whose misspellings do so. A line without a key may be anything. */
+const subjects: ReadonlyArray<readonly [gate: Gate, words: RegExp, keys: ReadonlyArray<string>]> = [
+  ["listeners", /^$|listen|mount|cert|secur/i, ["listeners", "listener", "mountpoint"]],
+  ["authentication", /auth(?!z|ori)|anonym|allow/i, ["authentication", "allow_anonymous"]],
+  ["authorization", /auth(?!n|ent)|(?<![a-z])acl|deny|no_?match/i, ["authorization", "acl_file", "acl_nomatch"]]
+]
+
+const unknownRow = ({ name }: Line): KeyRow => {
+  const [root = ""] = name.split(".")
+  const gates = subjects.filter(([, words, keys]) => words.test(name) || nearest(root, keys) !== undefined).map((
+    [gate]
+  ) => gate)
+  return gates.length === 0
+    ? unsupported(name, "no equivalent")
+    : protecting(gates, name, "the import does not understand this line; correct it or remove it")
+}
+
+/** The zone of ordinary clients gives the settings of the node. A listener of another zone gets a zone of its own. */
+const convertValues = (
+  to: Conversion,
+  lines: Lines,
+  listeners: ReadonlyArray<ConvertedListener>,
+  { release }: Installation
+): void => {
+  const settings = lines.flatMap((line) => {
+    const row = brokerKeys.find(line.name)
+    return row?.read === undefined ? [] : [{ line, path: row.text, value: row.read(line.value) }]
+  })
+  const ofZone = (zone: string | undefined) => settings.filter(({ line }) => line.zone === zone)
+  const unused = new Set(settings)
+  const write = (prefix: string, setting: typeof settings[number]) => {
+    const { line, path, value } = setting
+    unused.delete(setting)
+    to.setNearest(prefix + path, value, line)
+    if (path === "session.max_awaiting_pubrel") {
+      to.ifRefused(`${prefix}connection.receive_maximum`, value, line, "connection.receive_maximum has this value too")
+    }
   }
-  if (option === "verify") {
-    listener.isVerified = value === "verify_peer"
-    return
+  const usual = release >= 5 ? "default" : "external"
+  for (const setting of [...ofZone(undefined), ...ofZone(usual)]) write("", setting)
+  const replaced = ofZone(undefined).filter(({ path }) => ofZone(usual).some((other) => other.path === path))
+  for (const { name, zone } of listeners.filter((listener) => listener.zone !== usual)) {
+    for (const setting of [...replaced, ...ofZone(zone)].filter(({ path }) => path.replace(/\..*/, "") in zoneTables)) {
+      to.set(`listeners.${name}.zone`, name)
+      write(`zones.${name}.`, setting)
+    }
   }
-  if (option === "fail_if_no_peer_cert") {
-    listener.isRequired = toBoolean(value) === true
-    return
+  for (const { line, path, value } of unused) {
+    if (to.get(path) !== value) to.note(line, `no listener has this zone, or a zone cannot set ${path}`)
   }
-  if (option === "peer_cert_as_username") return set("certificate_as", `user_name_${value}`)
-  const [, effect, network = ""] = /^(allow|deny) (.+)$/.exec(value) ?? []
-  if (!/^access(?:_rules)?\./.test(option) || effect === undefined) return to.note(line, "no equivalent")
-  // "allow all" is the default. "deny all" follows from the list of allowed networks.
-  if (network === "all") listener.isClosed ||= effect === "deny"
-  else listener[effect === "allow" ? "allow" : "deny"].push(network)
 }

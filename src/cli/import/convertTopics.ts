@@ -32,6 +32,8 @@ const keys = {
   delayed: /^delayed\.(?:enable|max_delayed_messages)$/
 }
 
+const ofSubject = /^(?:rewrite|auto_subscribe|delayed|module\.(?:rewrite|subscription))/
+
 const isOn = (value: string | undefined): boolean => /^(?:true|on|yes|1)$/.test(value ?? "")
 
 /** Returns the lines that have other subjects. */
@@ -45,7 +47,9 @@ export const convertTopics = (lines: ReadonlyArray<FlatSetting>, to: Conversion)
   writeRewrite(sections, to)
   writeSubscriptions(entriesOf(having(keys.subscription)), to)
   for (const line of having(keys.delayed)) writeDelayed(line, to)
-  return lines.filter(({ key }) => !Object.values(keys).some((known) => known.test(key)))
+  const isOwn = ({ key }: FlatSetting) => Object.values(keys).some((known) => known.test(key))
+  for (const line of lines) if (ofSubject.test(line.key) && !isOwn(line)) to.note(line, "no equivalent")
+  return lines.filter((line) => !isOwn(line))
 }
 
 /** Converts the original's rewrite.config: `{topic, "x/#", [{rewrite, "^x/(.+)$", "y/$1"}]}.` */
@@ -94,7 +98,9 @@ const entriesOf = (lines: ReadonlyArray<FlatSetting>): ReadonlyArray<Entry> =>
   })
 
 const moduleSection = (line: FlatSetting): Section => {
-  const [filter = "", pattern = "", to = ""] = line.value.split(/ +/)
+  const [filter = "", pattern = "", target = ""] = line.value.split(/ +/)
+  // EMQX replaces %c and %u within a level too.
+  const to = target.replaceAll("%c", "${clientid}").replaceAll("%u", "${username}")
   const side = keys.moduleRule.exec(line.key)?.[1]
   const action = side === undefined ? "all" : side === "pub" ? "publish" : "subscribe"
   return { line, action, filter, rules: [{ line, pattern, to }] }
@@ -174,5 +180,7 @@ const writeSubscriptions = (entries: ReadonlyArray<Entry>, to: Conversion): void
 const writeDelayed = (line: FlatSetting, to: Conversion): void => {
   if (line.key === "delayed.enable") return to.set("delayed.enabled", isOn(line.value), line)
   if (line.value === "0") return to.note(line, "emqttd always has limits; see delayed.max_messages")
-  for (const key of ["max_messages", "max_messages_per_publisher"]) to.set(`delayed.${key}`, Number(line.value), line)
+  for (const key of ["max_messages", "max_messages_per_publisher"]) {
+    to.setNearest(`delayed.${key}`, Number(line.value), line)
+  }
 }

@@ -16,22 +16,23 @@ export interface FlatSetting extends ForeignLine {
 const mayBeSecret =
   /pass|pwd|secret|token|cookie|credential|header|license|key(?!file)|user|client(?!_?id_len|s)|pin\b|psk/i
 const isMeasure = /^(?:true|false|on|off|infinity|\d+(?:\.\d+)?(?:[a-z]{1,2}|%)?)$/i
-const isOpen = /(?:type|backend|mechanism|level|file|dir|bind|mountpoint|zone|strategy|action|match|verify)$/
+const isOpen =
+  /(?:type|backend|mechanism|level|file|dir|bind|mountpoint|zone|strategy|action|match|verify|loaded_plugins)$/
 
-const flatSetting = (location: string, key: string, value: string): FlatSetting => {
+export const flatSetting = (location: string, key: string, value: string): FlatSetting => {
   const isShown = !mayBeSecret.test(key) && (isMeasure.test(value) || isOpen.test(key))
   const shown = /\b(?:url|server)$/.test(key) ? shownAddress(value) : isShown ? value : undefined
+  if (key === "") return { location, text: "a line without a key", key, value }
   return { location, text: shown === undefined ? key : `${key} = ${shown}`, key, value }
 }
 
-/** Reads emq.conf: lines of the form `key = value`, with an optional comment after the value. */
+/** Reads emq.conf: lines of the form `key = value`, with an optional comment. Any other line gets the key "". */
 export const flattenLines = (file: string, text: string): ReadonlyArray<FlatSetting> =>
   text.split("\n").flatMap((raw, index) => {
     const line = raw.trim()
-    const at = line.indexOf("=")
-    if (line.startsWith("#") || at === -1) return []
-    const value = line.slice(at + 1).replace(/\s#.*$/, "").trim().replace(/^"(.*)"$/, "$1")
-    return [flatSetting(`${file}:${index + 1}`, line.slice(0, at).trim(), value)]
+    if (/^(?:[#%]|$)/.test(line)) return []
+    const [, key = "", value = ""] = /^([\w.$-]+)\s*=(.*)$/.exec(line) ?? /^(include)\s(.*)$/.exec(line) ?? []
+    return [flatSetting(`${file}:${index + 1}`, key, value.replace(/\s#.*$/, "").trim().replace(/^"(.*)"$/, "$1"))]
   })
 
 /** Reads emqttd.config, which has `{name, Value}` for a setting and `{mqtt, 1883, [Option, ...]}` for a listener. */
@@ -62,7 +63,10 @@ export const flattenTerms = (file: string, text: string): ReadonlyArray<FlatSett
     } else if (value._tag === "List" && value.items.some(({ _tag }) => _tag === "Tuple")) visit(value, key)
     else push(key, value)
   }
-  for (const term of readTerms(text)) if (term._tag !== "Fault") visit(term, "")
+  for (const term of readTerms(text)) {
+    if (term._tag === "Fault") found.push(flatSetting(`${file}:${term.line}`, "", ""))
+    else visit(term, "")
+  }
   return found
 }
 

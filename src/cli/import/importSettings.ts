@@ -2,15 +2,16 @@
 // new file.
 import { Console, Effect, FileSystem, Result } from "effect"
 import { basename, resolve } from "node:path"
-import { type OtherBroker, otherBroker } from "../../config/otherBrokers.ts"
+import { emqxReleaseOf, otherBroker } from "../../config/otherBrokers.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
 import { Conversion } from "./Conversion.ts"
-import { convertEmq } from "./convertEmq.ts"
 import { convertRewriteFile } from "./convertTopics.ts"
+import { installationAround } from "./emqx/Installation.ts"
+import { readCompose, readEnvFile } from "./emqx/readContainer.ts"
 import { readEmqx } from "./emqx/readEmqx.ts"
-import { flattenLines } from "./flatSettings.ts"
+import { ensureStart } from "./ensureStart.ts"
 import { mosquittoLines } from "./mosquitto/Options.ts"
 import { linesForDynamicSecurity, readMosquitto } from "./mosquitto/readMosquitto.ts"
 import { readOriginal } from "./readOriginal.ts"
@@ -18,11 +19,15 @@ import { readOriginal } from "./readOriginal.ts"
 const failed = (message: string) => exitWith(ExitCode.Configuration, [`emqttd: ${message}`])
 
 /** A short file may have no line that only one broker uses. Then the name of the file decides. */
-const kindOf = (name: string, text: string): OtherBroker | "dynamic_security" | "rewrite" | undefined => {
+const kindOf = (name: string, text: string) => {
   if (/^\s*\{/.test(text) && /"(?:defaultACLAccess|clients|roles)"\s*:/.test(text)) return "dynamic_security"
   if (name.endsWith(".hocon")) return "emqx"
-  const byName = /^mosquitto.*\.conf$/i.test(name) ? "mosquitto" : /^emqx.*\.conf$/i.test(name) ? "emqx" : undefined
-  return otherBroker(text) ?? byName ?? (/^[ \t%]*\{\s*topic\s*,\s*"/m.test(text) ? "rewrite" : undefined)
+  if (/^["']?services["']?[ \t]*:/m.test(text)) return "compose"
+  if (/^[ \t]*(?:export[ \t]+)?EMQX_[\w-]+[ \t]*=/m.test(text)) return "variables"
+  const byText = otherBroker(text)
+  if (/^emqx.*\.conf$/i.test(name) && (byText ?? "emq") === "emq") return emqxReleaseOf(text) === 4 ? "emq" : "emqx"
+  const byName = /^mosquitto.*\.conf$/i.test(name) ? "mosquitto" : undefined
+  return byText ?? byName ?? (/^[ \t%]*\{\s*topic\s*,\s*"/m.test(text) ? "rewrite" : undefined)
 }
 
 /** Returns undefined for a file of no known broker. */
@@ -37,9 +42,12 @@ const convert = Effect.fnUntraced(function* (file: string) {
     case "dynamic_security":
       return yield* readMosquitto(linesForDynamicSecurity(name, resolve(file)), to)
     case "emqx":
-      return yield* readEmqx(file, to)
     case "emq":
-      return convertEmq(flattenLines(name, text), to)
+      return yield* readEmqx({ file, variables: [], home: installationAround(file, kind === "emq" ? 4 : 5) }, to)
+    case "compose":
+      return yield* readCompose(file, text, to)
+    case "variables":
+      return yield* readEnvFile(file, text, to)
     case "emqttd":
       return yield* readOriginal(file, text, to)
     case "rewrite":
@@ -55,12 +63,14 @@ export const importSettings = Effect.fnUntraced(function* (file: string, output:
     return yield* failed(`${file}: these are not settings of Mosquitto, the original emqttd, EMQ or EMQX`)
   }
   conversion.note(conversion.absent("further options"), "docs/moving.md compares the other defaults and limits")
-  const toml = conversion.toToml()
+  const toml = (yield* ensureStart(conversion)).toToml()
   if (output === undefined) return yield* Console.log(toml.trimEnd())
   const fs = yield* FileSystem.FileSystem
   // The file may contain passwords, so other users must not read it.
   const written = yield* Effect.result(fs.writeFileString(output, toml, { flag: "wx", mode: 0o640 }))
   if (Result.isSuccess(written)) {
+    const { closed } = conversion
+    if (closed.length > 0) yield* Console.log(`closed: ${closed.join("; ")}. The first lines of ${output} say why.`)
     return yield* Console.log(`wrote ${output}. Check it with: emqttd check --config ${output}`)
   }
   const isTaken = written.failure.reason._tag === "AlreadyExists"

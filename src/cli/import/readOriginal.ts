@@ -5,12 +5,13 @@ import { readTextFile } from "../../config/readTextFile.ts"
 import type { Conversion } from "./Conversion.ts"
 import { convertEmq } from "./convertEmq.ts"
 import { convertRewriteFile } from "./convertTopics.ts"
+import { installationAround } from "./emqx/Installation.ts"
 import { flattenTerms } from "./flatSettings.ts"
 
 export const readOriginal = Effect.fnUntraced(function* (file: string, text: string, to: Conversion) {
   const lines = flattenTerms(basename(file), text)
   const rewrite = lines.find(({ key }) => key === "emqttd.modules.rewrite.file")
-  convertEmq(lines.filter((line) => line !== rewrite), to)
+  convertEmq(lines.filter((line) => line !== rewrite), installationAround(file, 1), to)
   if (rewrite === undefined) return to
   // The path begins at the directory of the installation. The two files may also have been copied elsewhere.
   const [etc, name] = [dirname(file), basename(rewrite.value)]

@@ -52,7 +52,7 @@ describe("Mosquitto's bridges", () => {
       "max_queued_bytes 0"
     )
     assert.deepStrictEqual(notes, [
-      "#   m.conf:8: listener 1883  (listeners.tcp is disabled, because no client may connect to it)",
+      "#   m.conf:8: listener 1883  (listeners.tcp is disabled: no client may connect to it)",
       "#   m.conf:9: local_username gateway  (as in Mosquitto, no access rule limits the bridge; its setting user would apply them)"
     ])
     assert.deepStrictEqual(bridge, {

@@ -4,8 +4,9 @@ import { convertEmq } from "../../../src/cli/import/convertEmq.ts"
 import { type FlatSetting, flattenHocon, flattenLines, flattenTerms } from "../../../src/cli/import/flatSettings.ts"
 import { hocon, read } from "./converted.ts"
 
-const converted = (file: string, lines: ReadonlyArray<FlatSetting>) =>
-  read(convertEmq(lines, new Conversion(file)).toToml())
+const releases = new Map([["emqttd.config", 1], ["emq.conf", 2], ["emqx.conf", 5]])
+const converted = (file: string, lines: ReadonlyArray<FlatSetting>, release = releases.get(file) ?? 0) =>
+  read(convertEmq(lines, { release, etc: "etc", find: (path) => path }, new Conversion(file)).toToml())
 
 describe("settings of the original and its successors", () => {
   it("emq.conf", () => {
@@ -48,11 +49,24 @@ describe("settings of the original and its successors", () => {
   it("the values of an inner zone or a bridge do not become those of all clients", () => {
     const text = [
       ...["allow_anonymous = false", "zone.external.max_inflight = 32", "zone.internal.allow_anonymous = true"],
-      ...["zone.internal.max_inflight = 128", "bridge.mqtt.aws.retry_interval = 20s"]
+      ...["zone.internal.max_inflight = 128", "bridge.mqtt.aws.retry_interval = 20s"],
+      ...[
+        "listener.tcp.a = 1883",
+        "listener.tcp.a.zone = external",
+        "listener.tcp.b = 1884",
+        "listener.tcp.b.zone = internal"
+      ]
     ].join("\n")
-    const { notes, tree } = converted("emqx.conf", flattenLines("emqx.conf", text))
-    assert.deepStrictEqual(tree, { access: { anonymous: "nowhere" }, session: { max_inflight: 32 } })
-    assert.lengthOf(notes, 3)
+    const { notes, tree } = converted("emqx.conf", flattenLines("emqx.conf", text), 4)
+    assert.deepStrictEqual([tree.access, tree.session], [{ anonymous: "nowhere" }, {
+      max_inflight: 32,
+      persistent_expiry: "2h"
+    }])
+    assert.deepStrictEqual([tree.zones, tree.listeners["tcp-2"].zone], [
+      { "tcp-2": { session: { max_inflight: 128 } } },
+      "tcp-2"
+    ])
+    assert.lengthOf(notes, 2)
   })
 
   it("users of EMQX 5 keep their own mount points, and gain no rights when their rules stay behind", () => {
@@ -68,7 +82,12 @@ describe("settings of the original and its successors", () => {
   it("emq.conf of EMQ 2.0, whose listeners have no names", () => {
     const text = ["mqtt.client_idle_timeout = 10", "mqtt.queue.qos0 = false", "mqtt.queue.max_length = infinity"]
       .concat(
-        ["mqtt.listener.tcp = 1884", "mqtt.listener.tcp.max_clients = 100", "mqtt.listener.http = 8083"]
+        [
+          "mqtt.listener.tcp = 1884",
+          "mqtt.listener.tcp.max_clients = 100",
+          "mqtt.listener.http = 8083",
+          "mqtt.allow_anonymous = true"
+        ]
       ).join("\n")
     const { notes, tree } = converted("emq.conf", flattenLines("emq.conf", text))
     assert.deepStrictEqual([tree.connection, tree.queue], [
@@ -80,9 +99,13 @@ describe("settings of the original and its successors", () => {
   })
 
   it("a comment behind a value is none of it, and a damaged rule does not open anything", () => {
-    const text = "mqtt.acl_nomatch = deny. # x\nnode.name = emq@10.0.0.1 # y"
+    const text =
+      "mqtt.acl_nomatch = deny. # x\nnode.name = emq@10.0.0.1 # y\nmqtt.allow_anonymous = true\nlistener.tcp.a = 1"
     const { notes, tree } = converted("emq.conf", flattenLines("emq.conf", text))
-    assert.deepStrictEqual([tree.node, tree.authorization], [{ name: "emq@10.0.0.1" }, { no_match: "deny" }])
+    assert.deepStrictEqual([tree.node, tree.authorization], [{ name: "emq@10.0.0.1" }, {
+      no_match: "deny",
+      sources: []
+    }])
     assert.lengthOf(notes, 1)
   })
 
@@ -113,15 +136,21 @@ describe("settings of the original and its successors", () => {
       listeners.tcp.default { bind = "0.0.0.0:1883", max_connections = 100 }
       listeners.ssl.default {\n bind = 8883\n ssl_options { certfile = "c.pem", keyfile = "k.pem", cacertfile = "a.pem"
         verify = verify_peer, fail_if_no_peer_cert = true } }
-      mqtt.max_packet_size = 1MB // large
+      mqtt.max_packet_size = 2MB // large
       mqtt { session_expiry_interval: 2h, max_mqueue_len: infinity }
       authorization { no_match = deny, sources = [{ type = file, enable = true, path = "etc/acl.conf" }] }`
     const { tree } = converted("emqx.conf", flattenHocon(hocon(text)))
     assert.deepStrictEqual(tree.listeners, {
       tcp: { address: "0.0.0.0", port: 1883, max_connections: 100 },
-      tls: { port: 8883, certificate: "c.pem", key: "k.pem", ca: "a.pem", client_certificate: "required" }
+      tls: { port: 8883, certificate: "c.pem", key: "k.pem", ca: "a.pem", client_certificate: "required" },
+      ws: { port: 8083 },
+      wss: { port: 8084, certificate: "etc/certs/cert.pem", key: "etc/certs/key.pem" }
     })
-    assert.deepStrictEqual(tree.connection, { max_packet_size: "1MiB" })
+    assert.deepStrictEqual(tree.connection, {
+      max_packet_size: "2MiB",
+      max_client_id_length: 65_535,
+      connect_timeout: "15s"
+    })
     assert.deepStrictEqual(tree.session, { persistent_expiry: "2h" })
     assert.deepStrictEqual(tree.queue, { capacity: 10_000_000 })
     assert.deepStrictEqual(tree.authorization.no_match, "deny")
@@ -138,8 +167,10 @@ describe("settings of the original and its successors", () => {
       ...["auth.mysql.password = hush1", "auth.user.1.password = 73519", "auth.jwt.secret = hush2"],
       ...["web.hook.url = http://ann:hush3@hook.invalid/?token=hush4", "auth.http.auth_req.params = k=hush5"]
     ].join("\n")
-    const { notes } = converted("emq.conf", flattenLines("emq.conf", text))
-    assert.lengthOf(notes, 5)
-    assert.notMatch(notes.join(), /hush|73519/)
+    for (const line of flattenLines("emq.conf", text)) {
+      const notes = converted("emq.conf", [line]).notes.join()
+      assert.include(notes, line.key)
+      assert.notMatch(notes, /hush|73519/)
+    }
   })
 })

@@ -102,16 +102,21 @@ describe("Mosquitto's settings", () => {
       "allow_anonymous true"
     )
     assert.deepStrictEqual(notes, [
-      "#   m.conf:1: listener 1883  (listeners.tcp is disabled, because it would lack the protection of m.conf:4)",
+      "#   m.conf:6: what_is_this ********  (all listeners are disabled: Mosquitto 2 has no such option; correct it or remove it)",
+      "#   m.conf:1: listener 1883  (listeners.tcp is disabled: it would lack the protection of plugin in m.conf:4)",
       "#   m.conf:2: topic a  (there is no connection before this line)",
       "#   m.conf:4: plugin /x.so  (emqttd cannot load plugins of Mosquitto. See authentication.links.)",
-      "#   m.conf:5: pid_file /p  (emqttd needs no file: the service manager knows the process)",
-      "#   m.conf:6: what_is_this ********  (no equivalent)"
+      "#   m.conf:5: pid_file /p  (emqttd needs no file: the service manager knows the process)"
     ])
   })
 
   it("retain_expiry_interval says when Mosquitto tidies up, and gives retained messages no expiry", () => {
     assert.isUndefined(mosquitto("retain_expiry_interval 90").tree.retain)
+  })
+
+  it("users do not get around their only listener over HTTP, even if it has the port of HTTP", () => {
+    const httpOf = (port: number) => mosquitto(`listener ${port}`, "protocol websockets", "password_file /p").tree.http
+    assert.deepStrictEqual([httpOf(9001), httpOf(18_083)], [{ users_of: "" }, { users_of: "", enabled: false }])
   })
 
   it("1 means true", () => {
@@ -128,6 +133,8 @@ describe("Mosquitto's settings", () => {
     [["plugin /mosquitto_dynamic_security.so"], ["tcp", "tcp-2"]],
     [["per_listener_settings true", "auth_plugin /go-auth.so"], ["tcp-2"]],
     [["clientid_prefixes secret-"], ["tcp", "tcp-2"]],
+    [["clientid_prefixes a", "allow_anonymous false", "password_file /p"], ["tcp", "tcp-2"]],
+    [["use_identity_as_username true"], ["tcp-2"]],
     [["bind_interface lo"], ["tcp-2"]],
     [["mount_point m/", "acl_file /a"], ["tcp-2"]],
     [["enable_proxy_protocol 2", "require_certificate true"], ["tcp-2"]],
@@ -146,7 +153,7 @@ describe("Mosquitto's settings", () => {
     assert.deepStrictEqual(tree.listeners, { tcp: { enabled: false } })
     assert.match(
       notes[0] ?? "",
-      /m\.conf:1: listener 0 mqtt\.sock {2}\(expected an IP address .* got "unix:mqtt\.sock"\)/
+      /m\.conf:1: listener 0 mqtt\.sock {2}\(listeners.tcp is disabled: .*expected an IP address .* got "unix:mqtt\.sock"\)/
     )
   })
 
@@ -172,9 +179,8 @@ describe("Mosquitto's settings", () => {
       "max_keepalive 99999"
     )
     assert.deepStrictEqual(tree.listeners.tcp, { address: "::", port: 1883, enabled: false })
-    assert.match(notes[0] ?? "", /m\.conf:2: mount_point a\/#\/ {2}\(expected a topic/)
-    assert.match(notes[1] ?? "", /m\.conf:2: .*listeners\.tcp is disabled/)
-    assert.match(notes[2] ?? "", /m\.conf:4: max_keepalive 99999 {2}\(expected a whole number/)
+    assert.match(notes[0] ?? "", /m\.conf:2: mount_point a\/#\/ {2}\(listeners.tcp is disabled: .*expected a topic/)
+    assert.match(notes[1] ?? "", /m\.conf:4: max_keepalive 99999 {2}\(the import takes 65535/)
   })
 
   it("each listener keeps its own way of authentication", () => {
@@ -206,7 +212,11 @@ describe("options of Mosquitto keep their effect or are named", () => {
     const { defaults, notes, tree } = mosquitto("listener 1883", open)
     assert.deepStrictEqual(tree.session, { max_inflight: 20, persistent_expiry: "never" })
     assert.deepStrictEqual(tree.queue, { store_qos0: false, when_full: "drop_newest" })
-    assert.deepInclude(tree.connection, { topic_alias_maximum: 10, max_client_id_length: 65_535 })
+    assert.deepInclude(tree.connection, {
+      topic_alias_maximum: 10,
+      max_client_id_length: 65_535,
+      refuse_control_characters: true
+    })
     assert.strictEqual(tree.sys.interval, "10s")
     assert.deepStrictEqual(notes, [])
     assert.match(defaults.join("\n"), /without max_packet_size .*\n.*without persistence /)

@@ -1,11 +1,16 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { Conversion } from "../../../src/cli/import/Conversion.ts"
-import { convertEmqx } from "../../../src/cli/import/emqx/readEmqx.ts"
+import { convertRules } from "../../../src/cli/import/emqx/convertRules.ts"
+import { Section } from "../../../src/cli/import/emqx/Section.ts"
+import { ensureStart } from "../../../src/cli/import/ensureStart.ts"
 import { hocon, read } from "./converted.ts"
 
-const emqx = async (...lines: ReadonlyArray<string>) =>
-  read((await Effect.runPromise(convertEmqx(hocon(lines.join("\n")), new Conversion("emqx.conf")))).toToml())
+const emqx = async (...lines: ReadonlyArray<string>) => {
+  const to = new Conversion("emqx.conf")
+  convertRules(to, new Section(hocon(lines.join("\n")), ""))
+  return read((await Effect.runPromise(ensureStart(to))).toToml())
+}
 
 const rule = (sql: string, ...actions: ReadonlyArray<string>) =>
   `rule_engine.rules.r { sql = ${JSON.stringify(sql)}, actions = [${actions.join(", ")}], metadata.created_at = 1 }`
@@ -24,6 +29,20 @@ describe("rules of EMQX", () => {
       template: "${payload}",
       bytes: "raw"
     })
+  })
+
+  it("a disabled source subscribes to nothing, while the actions of its connector go on", async () => {
+    const { tree } = await emqx(
+      `connectors.mqtt.c.server = "127.0.0.1:1"`,
+      `sources.mqtt.s { connector = c, enable = false, parameters.topic = "down/#" }`,
+      `actions.mqtt.a { connector = c, parameters.topic = up }`,
+      rule(`SELECT * FROM "$bridges/mqtt:s"`, copy)
+    )
+    const bridges = Object.values<{ start?: string; topics: Array<{ filter: string }> }>(tree.bridges)
+    assert.deepStrictEqual(bridges.map(({ start, topics }) => [start, ...topics.map(({ filter }) => filter)]), [[
+      "manual",
+      "down/#"
+    ], [undefined, "up"]])
   })
 
   it("each action becomes a rule, and a disabled rule stays disabled", async () => {
@@ -120,6 +139,15 @@ describe("actions of EMQX", () => {
     assert.deepStrictEqual(notes, [])
     assert.deepInclude(tree.sinks.a, sink)
     assert.deepStrictEqual(tree.message_rules.r, { sql: all, sink: "a", template, bytes: "raw" })
+  })
+
+  it("a word of a Redis command keeps its quotes", async () => {
+    const { tree } = await emqx(
+      `connectors.redis.c.server = "127.0.0.1:1"`,
+      `actions.redis.a { connector = c, parameters.command_template = [RPUSH, jobs, """{"n":\${qos}}"""] }`,
+      rule(all, `"redis:a"`)
+    )
+    assert.strictEqual(tree.message_rules.r.template, `RPUSH jobs "{""n"":\${qos}}"`)
   })
 
   it("a placeholder of a statement loses its quotes, and other texts keep theirs", async () => {

@@ -70,10 +70,15 @@ describe("its successors", () => {
         "module.subscription.1.rh = 2",
         `module.rewrite = ${state}`,
         "module.rewrite.pub.rule.1 = a/# ^a/(.+)$ b/$1",
-        "module.rewrite.rule.2 = a/# ^a/(.+)$ c/$1"
+        "module.rewrite.rule.2 = a/# ^a/(.+)$ c/x%c-%u/$1"
       ].join("\n")
     assert.deepStrictEqual((await imported("emq_modules.conf", lines("on"))).tree, {
-      rewrite: { rules: [rule("publish", "a/#", "^a/(.+)$", "b/$1"), rule("subscribe", "a/#", "^a/(.+)$", "c/$1")] },
+      rewrite: {
+        rules: [
+          rule("publish", "a/#", "^a/(.+)$", "b/$1"),
+          rule("subscribe", "a/#", "^a/(.+)$", "c/x${clientid}-${username}/$1")
+        ]
+      },
       auto_subscribe: { topics: [{ filter: "$client/%c", qos: 1, retain_handling: 2 }] }
     })
     assert.deepStrictEqual((await imported("off.conf", lines("off"))).tree, {})

@@ -1,6 +1,7 @@
 // What the tests of `emqttd import` share: conversions of texts, and a broker that runs with the result of the command.
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { assert } from "@effect/vitest"
-import { Result } from "effect"
+import { Console, Effect, Result } from "effect"
 import * as Toml from "effect/encoding/Toml"
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -8,6 +9,7 @@ import { dirname, join } from "node:path"
 import { Conversion } from "../../../src/cli/import/Conversion.ts"
 import { convertMosquitto } from "../../../src/cli/import/convertMosquitto.ts"
 import { HoconFault, type HoconTable, parseHocon } from "../../../src/cli/import/emqx/parseHocon.ts"
+import { importSettings } from "../../../src/cli/import/importSettings.ts"
 import type { Machine } from "../../../src/cli/import/mosquitto/Machine.ts"
 import { mosquittoLines } from "../../../src/cli/import/mosquitto/Options.ts"
 import { decodeSettings } from "../../../src/config/decodeSettings.ts"
@@ -16,9 +18,9 @@ import { EmqttdProcess, run } from "../EmqttdProcess.ts"
 
 /** The tables of the result, which has to be valid, and its notes. */
 export const read = (toml: string) => {
-  Result.getOrThrow(decodeSettings([Result.getOrThrow(parseSettings("a.toml", toml))]))
+  const settings = Result.getOrThrow(decodeSettings([Result.getOrThrow(parseSettings("a.toml", toml))]))
   const tree = JSON.parse(JSON.stringify(Result.getOrThrow(Toml.parse(toml))))
-  return { tree, notes: toml.split("\n").filter((line) => line.startsWith("#   ")) }
+  return { settings, tree, notes: toml.split("\n").filter((line) => line.startsWith("#   ")) }
 }
 
 export const hocon = (text: string): HoconTable => {
@@ -37,6 +39,25 @@ export const mosquittoOn = (machine: Partial<Machine>, lines: ReadonlyArray<stri
 
 /** `defaults` has the notes about absent options, and `notes` the others. */
 export const mosquitto = (...lines: ReadonlyArray<string>) => mosquittoOn({}, lines)
+
+/** Imports the first of these files in this process. `closed` is the first part of the summary. */
+export const importFiles = async (files: Record<string, string>, given?: ImportFolder) => {
+  const folder = given ?? new ImportFolder()
+  try {
+    const [file = ""] = Object.entries(files).map(([name, text]) => folder.write(name, text))
+    let toml = ""
+    await Effect.runPromise(
+      importSettings(file, undefined).pipe(
+        Effect.provideService(Console.Console, { ...console, log: (text) => void (toml = text) }),
+        Effect.provide(NodeFileSystem.layer)
+      )
+    )
+    const closed = /^(?:#.*\n){3}# CLOSED.*\n((?:# {3}.*\n)+)/.exec(toml)?.[1] ?? ""
+    return { ...read(given === undefined ? toml.replaceAll(folder.path, "") : toml), closed }
+  } finally {
+    if (given === undefined) await folder.remove()
+  }
+}
 
 /** A folder in which the command runs, and then the broker. */
 export class ImportFolder {

@@ -11,6 +11,7 @@ import { loadSettings } from "../../../src/config/loadSettings.ts"
 import { freePort } from "../../support/freePort.ts"
 import { TestClient } from "../../support/TestClient.ts"
 import { EmqttdProcess, run } from "../EmqttdProcess.ts"
+import { importFiles } from "./converted.ts"
 
 let directory = ""
 beforeAll(() => {
@@ -31,10 +32,10 @@ describe("emqttd import", () => {
     write("acl", "user bob", "topic readwrite home/#")
     write("mosquitto.conf", "# Broker", "pid_file /run/mosquitto.pid", "persistence true", "include_dir conf.d")
     write("conf.d/1.conf", `listener ${port} 127.0.0.1`, "allow_anonymous false", "password_file passwords")
-    write("conf.d/2.conf", "acl_file acl", "max_queued_messages 50", "clientid_prefixes a")
+    write("conf.d/2.conf", "acl_file acl", "max_queued_messages 50", "auto_id_prefix a")
     const imported = await run(["import", "mosquitto.conf", "--output", "emqttd.toml"], { cwd: directory })
     assert.deepInclude(imported, { code: 0, stderr: "" })
-    assert.include(fs.readFileSync(path.join(directory, "emqttd.toml"), "utf8"), "#   2.conf:3: clientid_prefixes a")
+    assert.include(fs.readFileSync(path.join(directory, "emqttd.toml"), "utf8"), "#   2.conf:3: auto_id_prefix a")
     const again = await run(["import", "mosquitto.conf", "-o", "emqttd.toml"], { cwd: directory })
     assert.deepInclude(again, { code: 74, stdout: "" })
     assert.deepInclude(await run(["check"], { cwd: directory }), { code: 0, stdout: "ok: emqttd.toml\n", stderr: "" })
@@ -87,6 +88,17 @@ describe("emqttd import", () => {
     assert.strictEqual(code, 74)
     assert.match(stderr, /^emqttd: cannot write small\.toml: the file would be larger .*\n$/)
     assert.isFalse(fs.existsSync(path.join(directory, "small.toml")))
+  })
+
+  it("takes the address of an interface for its name", async () => {
+    const name = Object.entries(os.networkInterfaces()).find(([, all]) => all?.some(({ internal }) => internal))?.[0]
+    const { tree } = await importFiles({ "mosquitto.conf": `allow_anonymous true\nlistener 9001 ${name}` })
+    assert.deepStrictEqual(tree.listeners.tcp, { address: "127.0.0.1", port: 9001 })
+  })
+
+  it("opens nothing without the files of include_dir", async () => {
+    const { tree } = await importFiles({ "mosquitto.conf": `include_dir ${directory}/lost` })
+    assert.isFalse(tree.listeners.tcp.enabled)
   })
 
   it("says when a file is none of those", async () => {

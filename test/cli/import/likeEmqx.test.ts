@@ -21,7 +21,10 @@ afterEach(async () => {
 const start = async (saved: string) => {
   const port = await freePort()
   folder.write("etc/emqx.conf", `node {\n  data_dir = "data"\n}\ninclude "listeners.conf"\n`)
-  folder.write("etc/listeners.conf", `listeners.tcp.default.bind = "127.0.0.1:${port}"\n`)
+  folder.write(
+    "etc/listeners.conf",
+    `listeners.tcp.default.bind = "127.0.0.1:${port}"\nlisteners.ws.default.enable = false`
+  )
   folder.write("data/configs/cluster.hocon", Buffer.from(`\ufeff${saved.replaceAll("\n", "\r\n")}`, "utf16le"))
   await folder.convert("etc/emqx.conf")
   return { port, broker: await folder.start() }

@@ -29,6 +29,7 @@ export class MqttBridges {
   readonly #bridges = new Map<string, Array<Bridge>>()
   readonly #prefixes = new Map<Action, string>()
   readonly #names = new Map<Action, string>()
+  readonly #stopped = new Set<Bridge>()
 
   constructor(to: Conversion) {
     this.#to = to
@@ -43,7 +44,8 @@ export class MqttBridges {
     if (known !== undefined) return known
     const prefix = `$outgoing/${this.#to.tableName("outgoing", action.name)}/`
     this.#prefixes.set(action, prefix)
-    const bridge = this.#bridges.get(action.connector.text)?.[0] ?? this.#open(action.connector, action.connector.name)
+    const bridge = this.#bridges.get(action.connector.text)?.find((one) => !this.#stopped.has(one)) ??
+      this.#open(action.connector, action.connector.name)
     this.#add(bridge, action, { filter: filterOfTemplate(topic), qos: qosOf(action.parameters), local_prefix: prefix })
     this.#to.note(action.own, `a bridge sends what is published below ${prefix}; deny this topic to clients`)
     return prefix
@@ -55,9 +57,15 @@ export class MqttBridges {
     if (known !== undefined) return known
     const { connector, name, own, parameters } = source
     const others = this.#bridges.get(connector.text) ?? []
-    const bridge = others.find(({ topics }) => topics.every(({ direction }) => direction !== "in")) ??
+    // A disabled source must not subscribe, so it gets a bridge of its own that does not start.
+    const isOn = own.isOn("enable", true)
+    const bridge = others.find(({ topics }) => isOn && topics.every(({ direction }) => direction !== "in")) ??
       this.#open(connector, others.length === 0 ? connector.name : `${connector.name}-${name}`)
     this.#names.set(source, bridge.name)
+    if (!isOn) {
+      this.#stopped.add(bridge)
+      this.#to.set(`bridges.${bridge.name}.start`, "manual")
+    }
     const written = parameters.get("topic") ?? ""
     const filter = parseSharedFilter(written)?.filter ?? written
     if (filter !== written) this.#to.note(parameters.at("topic"), `the bridge subscribes to ${filter}, without a group`)
@@ -110,11 +118,11 @@ export class MqttBridges {
   }
 }
 
-type Set = (key: string, value: unknown, from?: Section) => void
+type SetKey = (key: string, value: unknown, from?: Section) => void
 
 const durationOf = (text: string): string => /^\d+$/.test(text) ? `${text}s` : text.toLowerCase()
 
-const convertTls = (to: Conversion, connector: Section, set: Set): void => {
+const convertTls = (to: Conversion, connector: Section, set: SetKey): void => {
   for (const [key, path] of Object.entries(tlsFilesOf(connector))) set(key, path, connector.at("ssl"))
   const serverName = connector.get("ssl.server_name_indication")
   if (serverName !== "disable") set("server_name", serverName)
@@ -123,7 +131,7 @@ const convertTls = (to: Conversion, connector: Section, set: Set): void => {
 }
 
 /** `index` counts the bridges of the connector from 0. */
-const convertLogin = (to: Conversion, connector: Section, index: number, set: Set): void => {
+const convertLogin = (to: Conversion, connector: Section, index: number, set: SetKey): void => {
   const ids = connector.at("static_clientids").parts.flatMap((entry) => entry.at("ids").parts)
   const id = ids[index]
   connector.at("static_clientids").skip()

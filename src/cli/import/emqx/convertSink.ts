@@ -87,13 +87,16 @@ const sql = (type: "postgres" | "mysql"): Convert => ({ connector, parameters })
 const detailsOf = (connector: Section): Section =>
   connector.at("parameters").exists ? connector.at("parameters") : connector
 
+/** Within double quotes, two of them stand for one. Those of a placeholder stay as they are. */
+const quotedWord = (word: string): string =>
+  /[\s"']|^$|^[[{]/.test(word) ? `"${word.replace(/\$\{[^{}]*\}|"/g, (found) => found === `"` ? `""` : found)}"` : word
+
 const redis: Convert = ({ connector, parameters }) => {
   const details = detailsOf(connector)
   parameters.get("redis_type")
   if ((details.get("redis_type") ?? "single") !== "single") return "a sink writes to a single server of Redis only"
   const words = parameters.at("command_template").parts.map(({ value = "" }) => value)
-  if (words.some((word) => word.includes(`"`))) return "a word in the command of a sink cannot contain double quotes"
-  const template = words.map((word) => /\s|^$/.test(word) ? `"${word}"` : word).join(" ")
+  const template = words.map(quotedWord).join(" ")
   return { settings: databaseOf("redis", connector, details), template, changes: [] }
 }
 

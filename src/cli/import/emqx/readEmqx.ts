@@ -1,57 +1,79 @@
-// Reads the files of EMQX 5 and later, and converts them. The dashboard of EMQX saves message rules and connectors in
-// cluster.hocon, so that file is read together with emqx.conf.
-import { Effect, FileSystem } from "effect"
-import { basename, dirname, resolve } from "node:path"
+// Reads the files of EMQ and EMQX in their order of precedence, adds the variables of a container, and converts the
+// whole. The dashboard of EMQX 5 saves its changes in cluster.hocon, so that file is read together with emqx.conf.
+import { Effect, type FileSystem } from "effect"
+import { basename, dirname, isAbsolute, resolve } from "node:path"
 import { readTextFile, TextFileUnreadable } from "../../../config/readTextFile.ts"
-import { checkMistakes, checkRules } from "../../../messageRules/checkRules.ts"
-import { type Conversion } from "../Conversion.ts"
+import type { Conversion } from "../Conversion.ts"
 import { convertEmq } from "../convertEmq.ts"
-import { flattenHocon } from "../flatSettings.ts"
+import { type FlatSetting, flatSetting, flattenHocon, flattenLines } from "../flatSettings.ts"
 import { convertRules, tablesOfRules } from "./convertRules.ts"
+import type { Installation } from "./Installation.ts"
 import { hoconAt, HoconFault, type HoconTable, mergeTables, parseHocon } from "./parseHocon.ts"
 import { Section } from "./Section.ts"
+import { type Variable, variablesAsLines, variablesAsTables } from "./variables.ts"
 
-export const convertEmqx = Effect.fnUntraced(function* (settings: HoconTable, to: Conversion) {
-  const others = new Map([...settings.entries].filter(([key]) => !tablesOfRules.includes(key)))
-  convertEmq(flattenHocon({ ...settings, entries: others }), to)
+interface Source {
+  /** Undefined for a container with the emqx.conf of its image. */
+  readonly file: string | undefined
+  readonly variables: ReadonlyArray<Variable>
+  readonly home: Installation
+}
+
+export const readEmqx = (source: Source, to: Conversion) =>
+  source.home.release >= 5 ? readEmqx5(source, to) : readEmqx4(source, to)
+
+const readEmqx5 = Effect.fnUntraced(function* ({ file, home, variables }: Source, to: Conversion) {
+  const read = (...files: ReadonlyArray<string | undefined>) =>
+    Effect.forEach(files.filter((one) => one !== undefined), (one) => readHocon(one, [], home))
+  const merged = (tables: ReadonlyArray<HoconTable>) =>
+    tables.reduce(mergeTables, { _tag: "Table", location: "", entries: new Map() })
+  const tables = [...yield* read(file), ...variablesAsTables(variables, home.etc)]
+  if (file?.endsWith(".hocon")) {
+    to.note(to.absent("emqx.conf"), "it may set listeners and logins; import it to get both")
+  } else {
+    const dataDir = hoconAt(merged(tables), ["node", "data_dir"])
+    const configs = `${dataDir?._tag === "Text" ? dataDir.text : "data"}/configs`
+    const saved = (name: string) => home.find(`etc/${name}`) ?? home.find(`${configs}/${name}`)
+    if ((saved("cluster.hocon") ?? saved("cluster-override.conf")) === undefined) {
+      to.note(
+        to.absent(`${configs}/cluster.hocon`),
+        "logins and all else that the dashboard of EMQX has saved are missing. Copy it beside emqx.conf"
+      )
+    }
+    tables.unshift(...yield* read(home.find("etc/base.hocon"), saved("cluster.hocon")))
+    // The dashboard of EMQX 5.0 has written these.
+    tables.push(...yield* read(saved("cluster-override.conf"), saved("local-override.conf")))
+  }
+  const settings = merged(tables)
+  const lines = flattenHocon({
+    ...settings,
+    entries: new Map([...settings.entries].filter(([key]) => !tablesOfRules.includes(key)))
+  })
+  // An empty list has no lines, but this one replaces the default source.
+  const sources = hoconAt(settings, ["authorization", "sources"])
+  convertEmq(
+    sources?._tag === "List" ? [...lines, flatSetting(sources.location, "authorization.sources", "[]")] : lines,
+    home,
+    to
+  )
   convertRules(to, new Section(settings, ""))
-  yield* checkConvertedRules(to)
   return to
 })
 
-export const readEmqx = Effect.fnUntraced(function* (file: string, to: Conversion) {
-  const main = yield* readHocon(file, [])
-  if (file.endsWith(".hocon")) to.note(to.absent("emqx.conf"), "it may set listeners and logins; import it to get both")
-  if (basename(file) !== "emqx.conf") return yield* convertEmqx(main, to)
-  const fs = yield* FileSystem.FileSystem
-  const exists = (path: string) => Effect.orElseSucceed(fs.exists(path), () => false)
-  const [etc, dataDir] = [dirname(file), hoconAt(main, ["node", "data_dir"])]
-  const saved = resolve(etc, "..", dataDir?._tag === "Text" ? dataDir.text : "data", "configs", "cluster.hocon")
-  const [cluster] = yield* Effect.filter([resolve(etc, "cluster.hocon"), saved], exists)
-  if (cluster === undefined) {
-    const why =
-      "this file cannot be found, so what the dashboard of EMQX has saved is missing. Copy it beside emqx.conf"
-    to.note({ location: basename(file), text: saved }, why)
-  }
-  const below = [
-    ...yield* Effect.filter([resolve(etc, "base.hocon")], exists),
-    ...(cluster === undefined ? [] : [cluster])
-  ]
-  const tables = yield* Effect.forEach(below, (one) => readHocon(one, [], etc))
-  return yield* convertEmqx([...tables, main].reduce(mergeTables), to)
-})
+const includedPath = (file: string, path: string, { find }: Installation): string =>
+  isAbsolute(path) ? find(path) ?? path : resolve(dirname(file), path)
 
-/** `within` has the files that include this one. `etc` is the directory that EMQX_ETC_DIR stands for. */
+/** `within` has the files that include this one. */
 const readHocon = Effect.fnUntraced(function* (
   file: string,
   within: ReadonlyArray<string>,
-  etc = basename(file) === "emqx.conf" ? dirname(file) : "/etc/emqx"
+  home: Installation
 ): Effect.fn.Return<HoconTable, TextFileUnreadable, FileSystem.FileSystem> {
-  const text = (yield* readTextFile(file)).replaceAll("${EMQX_ETC_DIR}", () => resolve(etc))
+  const text = (yield* readTextFile(file)).replaceAll("${EMQX_ETC_DIR}", () => home.etc)
   const included = new Map<string, HoconTable>()
   for (const [, path = ""] of text.matchAll(/^[ \t]*include[ \t]+(?:required\()?"([^"\n]+)"/gm)) {
-    const other = resolve(dirname(file), path)
-    if (!within.includes(other)) included.set(path, yield* readHocon(other, [...within, resolve(file)], etc))
+    const other = includedPath(file, path, home)
+    if (!within.includes(other)) included.set(path, yield* readHocon(other, [...within, resolve(file)], home))
   }
   const parsed = parseHocon(basename(file), text, (path) => included.get(path))
   return parsed instanceof HoconFault
@@ -59,18 +81,56 @@ const readHocon = Effect.fnUntraced(function* (
     : parsed
 })
 
-/**
- * Checks converted message rules as `emqttd check` does, without a connection. One that emqttd would refuse is left out
- * and named. One with a likely mistake stays and is named.
- */
-const checkConvertedRules = Effect.fnUntraced(function* (to: Conversion) {
-  const settings = to.validSettings()
-  if (settings === undefined) return
-  for (const rule of settings.message_rules) {
-    const path = `message_rules.${rule.name}`
-    const alone = { ...settings, message_rules: [rule] }
-    const [fault] = yield* checkRules(alone, { dataDir: settings.node.dataDir })
-    if (fault !== undefined) to.leaveOut(path, `the rule is left out: ${fault}`)
-    else for (const mistake of yield* checkMistakes(alone)) to.noteAbout(path, mistake)
+/** What the emqx.conf in the image of EMQX 4 says about access. Its internal listener is of no use outside of it. */
+const ofImage: ReadonlyArray<FlatSetting> = [
+  ["allow_anonymous", "true"],
+  ["acl_nomatch", "allow"],
+  ["acl_file", "etc/acl.conf"],
+  ["broker.shared_subscription_strategy", "random"],
+  ...Object.entries({ tcp: "1883", ssl: "8883", ws: "8083", wss: "8084" })
+    .flatMap(([type, port]) => [[`listener.${type}.external`, port], [`listener.${type}.external.zone`, "external"]]),
+  ...["ssl", "wss"].flatMap((type) =>
+    ["cert", "key"].map((name) => [`listener.${type}.external.${name}file`, `etc/certs/${name}.pem`])
+  )
+].map(([key = "", value = ""]) => flatSetting("the image", key, value))
+
+const readEmqx4 = Effect.fnUntraced(function* ({ file, home, variables }: Source, to: Conversion) {
+  const all = [...file === undefined ? ofImage : yield* readLines(file, [], home), ...variablesAsLines(variables)]
+  const lines = new Map(all.map((line) => [line.key, line]))
+  // The data directory says which plugins and modules are on.
+  const loaded = Effect.fnUntraced(function* (kind: string) {
+    const line = lines.get(`${kind}.loaded_file`) ?? lines.get(`mqtt.${kind}.loaded_file`)
+    const path = home.find(`etc/loaded_${kind}`) ?? home.find(line?.value ?? `data/loaded_${kind}`)
+    if (path === undefined && line !== undefined) {
+      to.note(line, `the file is not found, so the import assumes the usual ${kind}. Copy it beside emqx.conf`)
+    }
+    return path === undefined ? "" : (yield* readTextFile(path)).replace(/%.*/g, "")
+  })
+  const plugins = (yield* loaded("plugins")).replace(/\{\s*\w+\s*,\s*false\s*\}|\btrue\b/g, "").match(/\w+/g) ?? []
+  if (/emqx_mod_acl_internal\s*,\s*false/.test(yield* loaded("modules"))) {
+    const line = lines.get("acl_file")
+    if (line !== undefined) {
+      to.close("authorization", line, "loaded_modules switches this file off; write authorization.sources")
+    }
   }
+  const isEmq2 = all.some(({ key }) => /^mqtt\.(?:allow_anonymous|acl_|listener\.|session\.)/.test(key))
+  return convertEmq(
+    [...lines.values(), ...plugins.map((name) => flatSetting("loaded_plugins", "loaded_plugins", name))],
+    isEmq2 ? { ...home, release: 2 } : home,
+    to
+  )
+})
+
+const readLines = Effect.fnUntraced(function* (
+  file: string,
+  within: ReadonlyArray<string>,
+  home: Installation
+): Effect.fn.Return<ReadonlyArray<FlatSetting>, TextFileUnreadable, FileSystem.FileSystem> {
+  const lines: Array<FlatSetting> = []
+  for (const line of flattenLines(basename(file), yield* readTextFile(file))) {
+    const other = line.key === "include" ? home.find(line.value) ?? includedPath(file, line.value, home) : undefined
+    if (other === undefined) lines.push(line)
+    else if (!within.includes(other)) lines.push(...yield* readLines(other, [...within, resolve(file)], home))
+  }
+  return lines
 })

@@ -1,7 +1,7 @@
 // The lines of one section of mosquitto.conf, and their values as Mosquitto reads them. Plain code without I/O.
 // Invariant: `noteRest` names every line that nobody has asked for, unless emqttd behaves as that line says.
 import type { Conversion, ForeignLine } from "../Conversion.ts"
-import { isKept, noteFor } from "./unconverted.ts"
+import { isKept, noteFor, rowOf } from "./keys.ts"
 
 /** A line of the form `option value`. */
 export interface MosquittoLine extends ForeignLine {
@@ -101,6 +101,13 @@ export class Options {
     if (value < least) this.#to.note(line, `the import takes ${least}, the lowest value that emqttd accepts`)
     if (value > most) this.#to.note(line, `the import takes ${most}, the highest value that emqttd accepts`)
     return Math.min(most, Math.max(least, value))
+  }
+
+  /** The first line whose protection emqttd cannot give. */
+  get lostProtection(): MosquittoLine | undefined {
+    return this.lines.find((line) =>
+      rowOf(line.option)?.closes !== undefined && !isKept(line.option, wordOf(line) ?? "")
+    )
   }
 
   noteRest(): void {

@@ -5,7 +5,7 @@ import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { convertBridgeTopics } from "./bridgeTopics.ts"
 import { type Options, wordOf, wordsOf } from "./Options.ts"
 import type { Bridge } from "./sectionsOf.ts"
-import { masked } from "./unconverted.ts"
+import { masked } from "./keys.ts"
 
 export interface BridgeContext {
   readonly hostName: string

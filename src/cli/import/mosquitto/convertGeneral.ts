@@ -8,6 +8,7 @@ import type { Sections } from "./sectionsOf.ts"
 const defaults: ReadonlyArray<readonly [path: string, value: unknown]> = [
   ["connection.max_client_id_length", 65_535],
   ["connection.max_topic_levels", 201],
+  ["connection.refuse_control_characters", true],
   ["session.max_inflight", 20],
   ["session.persistent_expiry", "never"],
   ["queue.store_qos0", false],
@@ -17,26 +18,26 @@ const defaults: ReadonlyArray<readonly [path: string, value: unknown]> = [
 ]
 
 /** Mosquitto writes 0 or less for "no limit". emqttd always has a limit, so this becomes the highest one. */
-const limits: ReadonlyArray<readonly [option: string, path: string, range: Range]> = [
-  ["max_inflight_messages", "session.max_inflight", { least: 1, most: 65_535 }],
-  ["max_queued_messages", "queue.capacity", { least: 1, most: 10_000_000 }],
-  ["max_queued_bytes", "queue.max_bytes", { least: 65_536, most: 2 ** 40 }],
-  ["global_max_connections", "overload.max_connections", { least: 1, most: 10_000_000 }],
-  ["global_max_clients", "session.max_sessions", { least: 1, most: 100_000_000 }]
+const limits: ReadonlyArray<readonly [option: string, path: string]> = [
+  ["max_inflight_messages", "session.max_inflight"],
+  ["max_queued_messages", "queue.capacity"],
+  ["max_queued_bytes", "queue.max_bytes"],
+  ["global_max_connections", "overload.max_connections"],
+  ["global_max_clients", "session.max_sessions"]
 ]
 
 export const convertGeneral = (to: Conversion, { general: { options }, plugins }: Sections): void => {
   for (const [path, value] of defaults) to.set(path, value)
-  for (const [option, path, range] of limits) {
+  for (const [option, path] of limits) {
     const limit = options.whole(option)
-    if (limit !== undefined) to.set(path, limit.value > 0 ? options.within(limit, range) : range.most, limit.line)
+    if (limit !== undefined) to.setNearest(path, limit.value > 0 ? limit.value : Infinity, limit.line)
   }
   if (options.flag("queue_qos0_messages", false) === true) to.set("queue.store_qos0", true)
   if (options.flag("retain_available", true) === false) to.set("connection.retain_available", false)
   const interval = options.whole("sys_interval")
-  if (interval !== undefined) to.set("sys.interval", `${interval.value}s`, interval.line)
+  if (interval !== undefined) to.setNearest("sys.interval", `${interval.value}s`, interval.line)
   const keepAlive = options.whole("max_keepalive")
-  if (keepAlive !== undefined) to.set("connection.max_keep_alive", keepAlive.value, keepAlive.line)
+  if (keepAlive !== undefined) to.setNearest("connection.max_keep_alive", keepAlive.value, keepAlive.line)
   if (keepAlive !== undefined && keepAlive.value > 0 && keepAlive.value < 65_535) {
     to.note(keepAlive.line, "a client of MQTT 3 that asks for more may connect, but times out by this limit")
   }

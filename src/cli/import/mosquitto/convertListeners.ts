@@ -4,7 +4,6 @@ import type { Conversion, ForeignLine } from "../Conversion.ts"
 import type { Machine } from "./Machine.ts"
 import { type MosquittoLine, type Options, wordOf, wordsOf } from "./Options.ts"
 import type { Listener } from "./sectionsOf.ts"
-import { isKept } from "./unconverted.ts"
 
 export interface ConvertedListener extends Listener {
   readonly name: string
@@ -29,8 +28,7 @@ export const convertListeners = (
   for (const { head, name, port } of converted) {
     const isOfPort = (other: ConvertedListener) => other.name !== name && other.port === port
     if (head === undefined || to.get(`listeners.${name}.address`) !== "::" || !converted.some(isOfPort)) continue
-    to.set(`listeners.${name}.enabled`, false)
-    to.note(head, `listeners.${name} is disabled, because "::" would take the port of another listener`)
+    to.close(`listeners.${name}`, head, `"::" would take the port of another listener`)
   }
   return converted
 }
@@ -69,11 +67,11 @@ const convertListener = (to: Conversion, listener: Listener, machine: Machine): 
       if (!isOff(line)) to.note(line, "it has no effect, because this listener has no certfile")
     }
   }
-  const protections = ["psk_hint", "bind_interface", "tls_keyform", "proxy_protocol_v2_require_tls"]
-    .flatMap((option) => options.peek(option) ?? []).filter((line) => !isKept(line.option, wordOf(line) ?? ""))
-  // Mosquitto can take the certificate of a client from the PROXY header.
-  const required = isProxied && !isSecure ? options.peek("require_certificate") : undefined
-  const lost = protections[0] ?? (required === undefined || isOff(required) ? undefined : required)
+  // Without TLS, Mosquitto takes the certificate of a client from the PROXY header, or may refuse every client.
+  const required = isSecure
+    ? undefined
+    : options.all(...tlsSwitches).find((line) => !isOff(line) && (isProxied || line.option !== "require_certificate"))
+  const lost = options.lostProtection ?? required
   const versions = options.peek("accept_protocol_versions")?.value ?? ""
   if (["3", "4", "5"].every((version) => versions.includes(version))) options.all("accept_protocol_versions")
   return { ...listener, name, port, isCertified, lost }

@@ -7,7 +7,7 @@ import type { ConvertedListener } from "./convertListeners.ts"
 import type { Machine } from "./Machine.ts"
 import { type MosquittoLine, wordOf } from "./Options.ts"
 import type { Plugin, Scope, Sections } from "./sectionsOf.ts"
-import { isKept, masked } from "./unconverted.ts"
+import { isKept, masked, noteFor } from "./keys.ts"
 
 /** A file or plugin that checks clients. emqttd cannot do the check of the kind "unknown". */
 interface Check {
@@ -96,16 +96,13 @@ export const convertSecurity = (
     const { head, name } = door.listener
     const refusal = refusalOf(door, open)
     if (refusal === undefined) open.push(door)
-    else {
-      to.set(`listeners.${name}.enabled`, false)
-      to.note(head ?? to.absent("listener"), `listeners.${name} is disabled, because ${refusal}`)
-    }
+    else to.close(`listeners.${name}`, head ?? to.absent("listener"), refusal)
   }
   writeAuthentication(to, open)
   writeRules(to, open, doors)
   const retainSource = general.options.peek("check_retain_source") ?? to.absent("check_retain_source")
   if (general.options.flag("check_retain_source", true) !== false && open.some(({ rules }) => rules.length > 0)) {
-    to.note(retainSource, "a retained message is delivered even if its publisher has lost the right to its topic")
+    to.note(...noteFor({ ...retainSource, option: "check_retain_source" }))
   }
 }
 
@@ -127,7 +124,7 @@ const doorOf = (
     to.note(mountPoint, "the access rules of Mosquitto see topics with this prefix, and those of emqttd without it")
   }
   const lost = checks.find(({ kind }) => kind === "unknown")?.line ?? listener.lost ??
-    (isOpen ? general.options.peek("clientid_prefixes") : undefined) ??
+    general.options.lostProtection ??
     // Access rules with %c rely on this option, because without it a client chooses its id.
     (rules.length === 0 || isKept("use_username_as_clientid", wordOf(asClientId) ?? "0") ? undefined : asClientId) ??
     (mountPoint === undefined ? undefined : rules[0]?.line)
@@ -138,7 +135,7 @@ const pathsOf = (checks: ReadonlyArray<Check>): string => checks.map(({ path }) 
 
 /** Returns why the listener cannot be open beside those that are. */
 const refusalOf = ({ links, lost, rules, users }: Door, open: ReadonlyArray<Door>): string | undefined => {
-  if (lost !== undefined) return `it would lack the protection of ${lost.location}`
+  if (lost !== undefined) return `it would lack the protection of ${lost.option} in ${lost.location}`
   if (links.length === 0) return "no client may connect to it"
   const inUse = [...open.flatMap((door) => door.users), ...users]
   for (const check of users) {
@@ -154,7 +151,7 @@ const refusalOf = ({ links, lost, rules, users }: Door, open: ReadonlyArray<Door
 const writeAuthentication = (to: Conversion, open: ReadonlyArray<Door>): void => {
   for (const { kind, line, path } of open.flatMap(({ users }) => users)) to.set(`auth_${kind}.path`, path, line)
   const common = [...new Set(open[0]?.links ?? ["anonymous"])]
-  to.set("authentication.links", common)
+  to.set("authentication.links", common, open[0]?.users[0]?.line)
   for (const { links, listener } of open) {
     const own = [...new Set(links)]
     if (own.join() !== common.join()) to.set(`listeners.${listener.name}.authentication`, own)

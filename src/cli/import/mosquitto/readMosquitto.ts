@@ -40,9 +40,10 @@ const included = Effect.fnUntraced(function* (line: MosquittoLine, to: Conversio
   const fs = yield* FileSystem.FileSystem
   const found = yield* Effect.result(fs.readDirectory(line.value))
   if (Result.isFailure(found)) {
-    to.note(
+    to.close(
+      "listeners",
       line,
-      `cannot read this directory: ${fileErrorReason(found.failure.reason.cause)}. Its settings are missing`
+      `cannot read this directory: ${fileErrorReason(found.failure.reason.cause)}. Put it there, or remove this line`
     )
     return []
   }

@@ -2,8 +2,8 @@
 // The order of lines matters: options after `listener` belong to that listener, options after `connection` to that
 // bridge, and options after `plugin` to that plugin, each up to the end of its file.
 import type { Conversion } from "../Conversion.ts"
-import { type MosquittoLine, Options, wordsOf } from "./Options.ts"
-import { masked } from "./unconverted.ts"
+import { type MosquittoLine, Options } from "./Options.ts"
+import { bridgeOptions, listenerOptions, masked, rowOf } from "./keys.ts"
 
 export interface Plugin {
   readonly line: MosquittoLine
@@ -35,22 +35,8 @@ export interface Sections {
   readonly plugins: ReadonlyArray<Plugin>
 }
 
-const setOf = (words: string): ReadonlySet<string> => new Set(wordsOf(words))
-
-const ofListener = setOf(`
-  accept_protocol_versions bind_interface cafile capath certfile ciphers ciphers_tls1.3 crlfile dhparamfile
-  disable_client_cert_date_checks enable_proxy_protocol http_dir keyfile listener_allow_anonymous listener_auto_id_prefix
-  max_connections max_qos max_topic_alias max_topic_alias_broker maximum_qos mount_point protocol
-  proxy_protocol_v2_require_tls psk_hint require_certificate socket_domain tls_engine tls_engine_kpass_sha1 tls_keyform
-  tls_version use_identity_as_username use_subject_as_username use_username_as_clientid websockets_origin`)
-
 /** These belong to a listener only with `per_listener_settings true`. */
-const ofSecurity = setOf("acl_file allow_anonymous password_file")
-
-const ofBridge = setOf(`
-  address addresses cleansession clientid idle_timeout keepalive_interval local_cleansession local_clientid
-  local_password local_username notification_topic notifications notifications_local_only password remote_clientid
-  remote_password remote_username restart_timeout round_robin start_type threshold topic try_private username`)
+const ofSecurity = new Set(["acl_file", "allow_anonymous", "password_file"])
 
 export const pluginOptionOf = ({ option }: MosquittoLine): string | undefined =>
   /^(?:plugin|auth)_opt_(.*)$/.exec(option)?.[1]?.toLowerCase()
@@ -86,15 +72,18 @@ export const sectionsOf = (lines: ReadonlyArray<MosquittoLine>, to: Conversion):
     } else if (pluginOption !== undefined) {
       if (current.plugin === undefined) to.note(masked(line), "there is no plugin before this line")
       current.plugin?.options.set(pluginOption, line)
-    } else if (ofBridge.has(option) || option.startsWith("bridge_")) {
+    } else if (bridgeOptions.find(option) !== undefined || option.startsWith("bridge_")) {
       const shown = /password|psk/.test(option) ? masked(line) : line
       if (current.bridge === undefined) to.note(shown, "there is no connection before this line")
       current.bridge?.options.lines.push(line)
     } else if (option === "port" || option === "bind_address") implied.options.lines.push(line)
-    else {
-      ;(ofListener.has(option) ? current.listener : ofSecurity.has(option) ? security : general).options.lines.push(
-        line
-      )
+    else if (rowOf(option) === undefined) {
+      to.close("listeners", masked(line), "Mosquitto 2 has no such option; correct it or remove it")
+    } else {
+      ;(listenerOptions.find(option) ? current.listener : ofSecurity.has(option) ? security : general).options.lines
+        .push(
+          line
+        )
     }
   }
 

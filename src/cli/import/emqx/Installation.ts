@@ -1,0 +1,48 @@
+// What the meaning of EMQX's settings depends on, besides their lines: the release, and the places of its files.
+import { statSync } from "node:fs"
+import { basename, dirname, isAbsolute, resolve } from "node:path"
+
+export interface Binding {
+  /** "" means all addresses. */
+  readonly address: string
+  readonly port: number
+}
+
+export interface Installation {
+  /** The major version. 1 is the original emqttd. */
+  readonly release: number
+  /** True if the tag of an image names the release. Otherwise the import concludes it from the keys. */
+  readonly isReleaseKnown?: boolean
+  /** True for a container. A file that is not found is then that of the image. */
+  readonly isImage?: boolean
+  /** The directory that EMQX_ETC_DIR stands for. */
+  readonly etc: string
+  /** Returns the path on this machine of a file that the settings name, if it exists. */
+  readonly find: (path: string) => string | undefined
+  /** The ports that a container publishes, by its own ports. Undefined without a network of its own. */
+  readonly published?: ReadonlyMap<number, Binding> | undefined
+}
+
+/** A file behind a closed directory counts as present, so reading it reports the error. */
+export const mayExist = (path: string): boolean => {
+  try {
+    return statSync(path, { throwIfNoEntry: false }) !== undefined
+  } catch {
+    return true
+  }
+}
+
+const ofEtc = /^(?:(?:\.\/|\/opt\/emqx\/)?etc|\/etc\/emqx)\//
+
+/** Relative paths begin above `etc`. The files may also have been copied elsewhere. */
+export const installationAround = (file: string, release: number): Installation => {
+  const isSaved = basename(dirname(resolve(file))) === "configs" && file.endsWith(".hocon")
+  const root = resolve(dirname(file), isSaved ? "../.." : "..")
+  const near = isSaved ? resolve(root, "etc") : resolve(dirname(file))
+  const etc = file.endsWith(".hocon") && !mayExist(resolve(near, "acl.conf")) ? "/etc/emqx" : near
+  const find = (path: string) => {
+    const places = [resolve(root, path), ...ofEtc.test(path) ? [resolve(etc, path.replace(ofEtc, ""))] : []]
+    return (isAbsolute(path) ? places : places.toReversed()).find(mayExist)
+  }
+  return { release, etc, find }
+}

@@ -1,0 +1,129 @@
+// Converts who may connect to the original emqttd, EMQ or EMQX, and which access rules apply. Plain code without I/O.
+// Invariant: where the zones of the listeners differ, the strictest one counts for all.
+import type { Conversion } from "../Conversion.ts"
+import { off, on } from "../KeyTable.ts"
+import type { ConvertedListener } from "./convertListeners.ts"
+import type { Installation } from "./Installation.ts"
+import { inZone, type Line, type Lines, named } from "./Lines.ts"
+import { duration, items, number } from "./values.ts"
+
+/** Returns the line that counts for each listener. */
+type InForce = (name: string) => ReadonlyArray<Line | undefined>
+
+export const convertAccess = (
+  to: Conversion,
+  lines: Lines,
+  listeners: ReadonlyArray<ConvertedListener>,
+  home: Installation
+): void => {
+  const zones = listeners.length === 0 ? ["external"] : listeners.map(({ zone }) => zone)
+  const inForce: InForce = (name) => zones.map((zone) => inZone(lines, zone, name))
+  if (home.release === 1) convertAuthenticators(to, lines, home)
+  else convertAnonymous(to, inForce, home)
+  for (const line of listeners.flatMap((listener) => named(listener.lines, "enable_authn"))) {
+    if (!on.test(line.value) && !off.test(line.value)) to.close("authentication", line, "write authentication.links")
+  }
+  convertAccessRules(to, lines, inForce, home)
+  convertFlapping(to, lines, inForce)
+}
+
+const convertAuthenticators = (to: Conversion, lines: Lines, { find }: Installation): void => {
+  const links: Array<string> = []
+  for (const line of named(lines, "auth.anonymous", "auth.clientid.file")) {
+    const isFile = line.name === "auth.clientid.file"
+    if (isFile) to.set("auth_client_id_file.path", find(line.value) ?? line.value, line)
+    else if (links.length > 0) {
+      to.note(line, "emqttd refuses clients with a user name that no other authenticator knows")
+    }
+    links.push(isFile ? "client_id_file" : "anonymous")
+  }
+  if (links.length === 0) return to.close("authentication", to.absent("auth.anonymous"), "write authentication.links")
+  to.set("authentication.links", links)
+  to.set("access.anonymous", links.includes("anonymous") ? "anywhere" : "nowhere")
+}
+
+/** EMQX 5 admits everybody until it has an authenticator. Earlier releases need `allow_anonymous`. */
+const convertAnonymous = (to: Conversion, inForce: InForce, { release }: Installation): void => {
+  to.set("access.anonymous", "anywhere")
+  for (const line of inForce("allow_anonymous")) {
+    if (line === undefined ? release >= 5 : on.test(line.value)) continue
+    to.close(
+      "authentication",
+      line ?? to.absent("allow_anonymous"),
+      "users are not converted; write authentication.links"
+    )
+  }
+}
+
+const convertAccessRules = (to: Conversion, lines: Lines, inForce: InForce, home: Installation): void => {
+  const { find, isImage, isReleaseKnown, release } = home
+  const given = lines.filter(({ name }) => /^authorization\.sources\b/.test(name))
+  const usual = { ...to.absent("authorization.sources"), value: "etc/acl.conf" }
+  const files = release < 5
+    ? named(lines, "acl_file", "acl.internal.file")
+    : given.length > 0
+    ? filesOf(to, given)
+    : [usual]
+  const shipped = files.find((file) =>
+    (file === usual || isImage) && /(?:^|\/)etc\/acl\.conf$/.test(file.value) && !find(file.value)
+  )
+
+  const decisions = ["authorization.no_match", "acl_nomatch", "acl.internal.nomatch"].flatMap(inForce).filter((line) =>
+    line !== undefined
+  )
+  const denial = decisions.find(({ value }) => value.toLowerCase() !== "allow")
+  const hasOwnFile = files.some((file) => file !== shipped)
+  const deniesByDefault = release >= 5
+    ? inForce("authorization.no_match").includes(undefined) &&
+      (release > 5 ? shipped === undefined : hasOwnFile && !isReleaseKnown)
+    : release > 2 && inForce("acl_nomatch").includes(undefined) &&
+      (hasOwnFile || inForce("enable_acl").some((line) => line && !off.test(line.value)))
+  const denies = denial !== undefined || deniesByDefault
+  to.set("authorization.no_match", denial?.value.toLowerCase() ?? (denies ? "deny" : "allow"), denial)
+  if (denial === undefined && denies) {
+    to.note(to.absent("no_match"), `authorization.no_match is "deny", as in EMQX 4 and 6; EMQX 5 has "allow"`)
+  }
+
+  const sources = files.map((file) =>
+    file === shipped ? { type: "default" } : { type: "acl_config", path: find(file.value) ?? file.value }
+  )
+  to.set("authorization.sources", sources, files[0])
+  if (shipped === undefined) return
+  // The default rules end with {allow, all}, which would undo the denial.
+  if (denies) {
+    return to.close("authorization", denial ?? shipped, "acl.conf is not found; name it in authorization.sources")
+  }
+  to.note(
+    shipped,
+    `acl.conf is not found, so the default access rules apply. Unlike those of EMQX, they allow the filter "#"`
+  )
+}
+
+/** Without the access rules of a database or service, the other sources would decide differently. */
+const filesOf = (to: Conversion, lines: Lines): Lines =>
+  [...Map.groupBy(lines.filter(({ value }) => value !== "[]"), ({ name }) => name.split(".")[2]).values()].flatMap(
+    (source) => {
+      const field = (key: string) => source.find(({ name }) => name.split(".").slice(3).join(".") === key)
+      const [type, path, enable] = [field("type"), field("path"), field("enable")]
+      if (off.test(enable?.value ?? "")) return []
+      const other = type?.value !== "file" || path === undefined
+        ? type ?? source[0]
+        : source.find((line) => line !== type && line !== path && !(line === enable && on.test(line.value)))
+      if (other !== undefined) {
+        to.close("authorization", other, "only a file with a path is converted; write authorization.sources")
+      }
+      return path ?? []
+    }
+  )
+
+const convertFlapping = (to: Conversion, lines: Lines, inForce: InForce): void => {
+  const enabled = ["flapping_detect.enable", "enable_flapping_detect"].flatMap(inForce).find((line) =>
+    line && !off.test(line.value)
+  )
+  if (enabled === undefined) return
+  const line = inZone(lines, enabled.zone, "flapping_detect.max_count", "flapping_detect_policy")
+  const [count = "", window, ban] = items(line?.value ?? (enabled.name === "flapping_detect.enable" ? "15" : "30"))
+  to.setNearest("bans.flapping_disconnects", number(count), line ?? enabled)
+  if (window !== undefined) to.setNearest("bans.flapping_window", duration(window), line ?? enabled)
+  if (ban !== undefined) to.setNearest("bans.flapping_ban", duration(ban), line ?? enabled)
+}
