@@ -176,7 +176,14 @@ const makeServices = (
   const { counters, ledger, log, scheduler, settings, topics } = foundation
   const { node, sys } = settings
   const direct = makePublish({ ...made, journal: store.journal, counters, log })
-  const delayed = new DelayedMessages({ journal: store.journal, topics, counters, ledger, log }, settings.delayed)
+  const delayed = new DelayedMessages({
+    retainer: made.retainer,
+    journal: store.journal,
+    topics,
+    counters,
+    ledger,
+    log
+  }, settings.delayed)
   const detours = new Detours({ direct, delayed, topics, clock: scheduler.clock, counters, log }, settings)
   const { publish } = detours
   const nodeLimits = nodeLimitsOf(settings)

@@ -1052,7 +1052,7 @@ export interface BrokerSettings {
     readonly max_messages?: number | undefined
     /** Bytes of one payload, "0B" to "256MiB". Larger messages are treated as with max_messages. */
     readonly max_payload?: string | number | undefined
-    /** Bytes of all retained messages together, with topics and properties, "0B" to "1TiB", but at most half of the memory that node.memory_high_watermark allows. Above it messages are treated as with max_messages. */
+    /** Bytes of all retained messages together, with topics and properties, "0B" to "1TiB". Above it messages are treated as with max_messages. The same happens when they take half of the memory that node.memory_high_watermark allows. There each counts with 768 bytes more, and 96 for each level of its topic. */
     readonly max_total?: string | number | undefined
     /** How long a message without a Message Expiry Interval is retained, "1s" to "3650d" or "never" (for ever). A change applies to the messages that come after it, and to all after a restart. */
     readonly expiry?: string | number | undefined

@@ -34,6 +34,8 @@ export interface Source {
   readonly isDurable: boolean
   /** True if the messages go only to clients of this node, because each node publishes its own. */
   readonly isLocal: boolean
+  /** True for a delayed message that has passed the limits of retained messages at its arrival. */
+  readonly isRetainPromised?: boolean
 }
 
 /** The broker itself, under `$SYS`. */

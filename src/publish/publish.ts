@@ -6,6 +6,7 @@ import { brokersOwn } from "../access/rules/Authorization.ts"
 import type { Decision } from "../access/rules/Rule.ts"
 import { unmountedTopic } from "../access/rules/Rule.ts"
 import { messageOwner } from "../ledger/messageOwner.ts"
+import { noOwner, type Owner } from "../ledger/Owner.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
@@ -38,7 +39,7 @@ export interface PublishResult {
   readonly isRepeated: boolean
   /** The store's record of the delivered message. A plugin may have replaced the published message with this one. */
   readonly recorded: Recorded | undefined
-  /** The quota that refused the message. Messages of other owners may still pass. */
+  /** The quota or limit that refused the message. Messages of other owners may still pass. */
   readonly quota?: string
 }
 
@@ -93,13 +94,20 @@ export const unstorable: PublishResult = refusedWith(ReasonCode.QuotaExceeded)
 const overQuota = refusedWith(ReasonCode.QuotaExceeded)
 const payloadInvalid = refusedWith(ReasonCode.PayloadFormatInvalid)
 
-/** Undefined if this setting is a limit of the node. */
-export const refusedByQuota = (limit: string): PublishResult | undefined =>
-  limit.startsWith("quotas.") ? { ...overQuota, quota: limit } : undefined
+/** These limits refuse the messages of all owners alike, and pass by themselves. */
+const commonLimits: ReadonlySet<string> = new Set([
+  "retain.mailbox_capacity",
+  "delayed.max_messages_per_publisher",
+  "delayed.max_bytes_per_publisher"
+])
+
+/** Undefined if the refusal does not depend on the owner. */
+export const refusedForOwner = (owner: Owner, limit: string): PublishResult | undefined =>
+  owner === noOwner || commonLimits.has(limit) ? undefined : { ...overQuota, quota: limit }
 
 export interface PublishParts {
   readonly router: Pick<Router, "marks" | "match" | "publish" | "publishHere" | "remote">
-  readonly retainer: Pick<Retainer, "limitFor" | "store">
+  readonly retainer: Pick<Retainer, "limitFor" | "store" | "storeAccepted">
   readonly journal: Pick<Journal, "changes" | "failing" | "batch" | "isOverQuota" | "withoutQuota">
   readonly counters: Counters
   readonly log: Pick<EventLog, "about">
@@ -169,9 +177,10 @@ export const makePublish = (parts: PublishParts): Publish => {
     // 5. Retain: [MQTT-3.3.1-12] [MQTT5-3.3.1-8] Without RETAIN nothing is stored, removed or replaced. `Sys` itself
     // keeps the messages under `$SYS`.
     if (message.retain && !message.topicName.isSystem) {
-      // A will was accepted with its CONNECT.
-      const isAccepted = journal.isOverQuota && source.answer === Answer.None
-      if (!(isAccepted ? retainAccepted(parts, message) : retainer.store(message))) counters.retained_rejected_total++
+      const isRetained = source.answer === Answer.None
+        ? retainAccepted(parts, message, source)
+        : retainer.store(message)
+      if (!isRetained) counters.retained_rejected_total++
     }
 
     // 6. Router
@@ -212,8 +221,11 @@ const decisionOf = (
   { qos, retain, topic, topicName }: Message
 ): Decision => topicName.isSystem ? brokersOwn : permissions.publish(unmountedTopic(mountpoint, topic), qos, retain)
 
-const retainAccepted = ({ journal, retainer }: PublishParts, message: Message): boolean =>
-  journal.withoutQuota(() => retainer.store(message))
+/** A will was accepted with its CONNECT, and a delayed message at its arrival. So a full store takes them too. */
+const retainAccepted = ({ journal, retainer }: PublishParts, message: Message, source: Source): boolean => {
+  if (source.isRetainPromised === true) return retainer.storeAccepted(message)
+  return journal.isOverQuota ? journal.withoutQuota(() => retainer.store(message)) : retainer.store(message)
+}
 
 const refuse = (counters: Counters, result: PublishResult): PublishResult => {
   counters.messages_refused_total++
@@ -240,7 +252,7 @@ const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message):
     limit,
     owner: messageOwner(message) || undefined
   })
-  return refuse(counters, refusedByQuota(limit) ?? overQuota)
+  return refuse(counters, refusedForOwner(messageOwner(message), limit) ?? overQuota)
 }
 
 /**

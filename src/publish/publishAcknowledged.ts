@@ -17,7 +17,7 @@ export interface Acknowledgement {
   readonly receivers: number
   /** The access rule that refused the message. */
   readonly denied: Decision | undefined
-  /** The quota that refused the message. */
+  /** The quota or limit that refused the owner of the message. */
   readonly quota?: string
 }
 

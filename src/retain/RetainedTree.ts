@@ -2,26 +2,19 @@
 // can match. Pure. The Retainer owns it; other code only reads.
 // Invariant: each node has a message, or one of the nodes below it has one. `size`, `payloadBytes`, `expiring` and
 // the tallies are the sums over all messages in the tree.
-import type { Ledger } from "../ledger/Ledger.ts"
 import { messageOwner } from "../ledger/messageOwner.ts"
 import { noOwner, type Owner } from "../ledger/Owner.ts"
-import { Tally } from "../ledger/Tally.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { RetainedCursor } from "./RetainedCursor.ts"
 import { RetainedNode } from "./RetainedNode.ts"
+import { overheadOf, retainedSize, RetainedTallies } from "./RetainedTallies.ts"
 import { RetainedWalk } from "./RetainedWalk.ts"
-
-type Tallies = Pick<Ledger["held"], "retained_bytes" | "retained_messages">
-
-/** The whole packet, with topic and properties. A topic alias does not make the topic free. */
-export const retainedSize = ({ end, payloadLength, start, topic }: Message): number =>
-  Math.max(end - start, topic.length + payloadLength)
 
 export class RetainedTree {
   /** Number of messages, including expired ones that `sweep` has not removed yet. */
   size = 0
   payloadBytes = 0
-  readonly tallies: Tallies
+  readonly tallies: RetainedTallies
   /** Number of messages with an expiry. */
   expiring = 0
   /** Number of nodes below the root. */
@@ -33,8 +26,8 @@ export class RetainedTree {
   private sweepWalk: RetainedWalk | undefined = undefined
 
   /** `clock` returns milliseconds since the epoch. A coarse clock is enough. */
-  constructor(clock: () => number, tallies?: Tallies, sequence = 0) {
-    this.tallies = tallies ?? { retained_bytes: new Tally(), retained_messages: new Tally() }
+  constructor(clock: () => number, tallies = new RetainedTallies(), sequence = 0) {
+    this.tallies = tallies
     this.clock = clock
     this.sequence = sequence
   }
@@ -130,8 +123,7 @@ export class RetainedTree {
    * changed.
    */
   salvage(): RetainedTree {
-    this.tallies.retained_messages.clear()
-    this.tallies.retained_bytes.clear()
+    this.tallies.clear()
     const tree = new RetainedTree(this.clock, this.tallies, this.sequence)
     const walk = new RetainedWalk(this.root, undefined)
     for (let faults = 0; !walk.done && faults < 100;) {
@@ -154,16 +146,14 @@ export class RetainedTree {
     node.expiresAt = expiresAt
     this.size++
     this.payloadBytes += message.payloadLength
-    this.tallies.retained_messages.add(owner, 1)
-    this.tallies.retained_bytes.add(owner, retainedSize(message))
+    this.tallies.add(owner, 1, retainedSize(message), overheadOf(message.topicName))
     if (expiresAt !== 0) this.expiring++
   }
 
   private subtract(node: RetainedNode, message: Message): void {
     this.size--
     this.payloadBytes -= message.payloadLength
-    this.tallies.retained_messages.add(node.owner, -1)
-    this.tallies.retained_bytes.add(node.owner, -retainedSize(message))
+    this.tallies.add(node.owner, -1, retainedSize(message), overheadOf(message.topicName))
     if (node.expiresAt !== 0) this.expiring--
   }
 

@@ -15,7 +15,15 @@ import type { Journal } from "../store/Journal.ts"
 import { nothingRetained, type RetainedReading } from "./RetainedCursor.ts"
 import type { RetainedReplicas } from "./RetainedReplicas.ts"
 import type { RetainedNode } from "./RetainedNode.ts"
-import { retainedSize, RetainedTree } from "./RetainedTree.ts"
+import { retainedMemory, retainedSize, RetainedTallies } from "./RetainedTallies.ts"
+import { RetainedTree } from "./RetainedTree.ts"
+
+export interface RetainLimits extends RetainSettings {
+  /** The part of the memory below the watermark that retained messages may take. */
+  readonly maxMemoryBytes?: number
+}
+
+const memoryLimit = "node.memory_high_watermark"
 
 /** The broker's timer wheel, which calls `onTimer` at the deadline. */
 export interface RetainWheel {
@@ -24,7 +32,7 @@ export interface RetainWheel {
 
 export interface RetainerOptions {
   readonly scheduler: Scheduler
-  readonly settings: RetainSettings
+  readonly settings: RetainLimits
   readonly ledger?: Ledger
   /** Without a wheel, expired messages are not returned, but they stay in memory. */
   readonly wheel?: RetainWheel
@@ -59,9 +67,11 @@ export class Retainer extends MailboxActor<Message> {
   /** Null if there are no other nodes. Set before the broker listens. */
   replicas: RetainedReplicas | null = null
   /** New limits apply to the next message. The size of the mailbox stays. */
-  settings: RetainSettings
+  settings: RetainLimits
+  /** Delayed messages that will be retained when they are due. DelayedMessages counts them here. */
+  readonly promised = new RetainedTallies()
   private readonly ledger: Ledger
-  /** At least the size of the messages in the mailbox. */
+  /** At least the memory of the messages in the mailbox. */
   private waitingBytes = 0
   private tree: RetainedTree
   /** The topics under `$SYS`: a few messages about this node and the others. They are not stored. */
@@ -82,7 +92,7 @@ export class Retainer extends MailboxActor<Message> {
     this.options = options
     this.settings = options.settings
     this.ledger = options.ledger ?? new Ledger()
-    this.tree = options.tree ?? new RetainedTree(() => this.scheduler.now, this.ledger.held)
+    this.tree = options.tree ?? new RetainedTree(() => this.scheduler.now, new RetainedTallies(this.ledger))
     this.system = new RetainedTree(() => this.scheduler.now)
   }
 
@@ -140,7 +150,7 @@ export class Retainer extends MailboxActor<Message> {
     return limit === undefined ? this.accept(message) : this.reject(limit, message)
   }
 
-  /** Like `store`, for a message that another node has acknowledged. That node has applied the limits and quotas. */
+  /** Like `store`, for a message that has passed the limits before: on another node, or before its delay. */
   storeAccepted(message: Message): boolean {
     return this.options.journal?.withoutQuota(() => this.accept(message)) ?? this.accept(message)
   }
@@ -151,12 +161,30 @@ export class Retainer extends MailboxActor<Message> {
     if (mailbox.isFull) return "retain.mailbox_capacity"
     if (message.payloadLength === 0) return undefined
     if (message.payloadLength > settings.maxPayloadBytes) return "retain.max_payload"
+    const mostAdded = this.waitingBytes + retainedMemory(message)
     const hasRoom = tree.size + mailbox.size < settings.maxMessages &&
-      tree.tallies.retained_bytes.total + this.waitingBytes + retainedSize(message) <= settings.maxTotalBytes
+      tree.tallies.bytes.total + mostAdded <= settings.maxTotalBytes &&
+      tree.tallies.memory.total + mostAdded <= (settings.maxMemoryBytes ?? Infinity)
     if (hasRoom && !hasQuota.retained_messages && !hasQuota.retained_bytes) return undefined
     // The decision depends on what the waiting messages add and replace, so the retainer takes its turn now.
     this.run()
     return this.limitOfOwner(message)
+  }
+
+  /**
+   * For a delayed message, at its arrival. It is retained later even above the limits, so the messages that wait must
+   * fit into the limits by themselves too.
+   */
+  limitForDelayed(message: Message): string | undefined {
+    if (message.payloadLength === 0) return undefined
+    const { ledger, promised: { bytes, memory, messages }, settings } = this
+    const [owner, size] = [messageOwner(message), retainedSize(message)]
+    if (messages.of(owner) >= ledger.quotaOf("retained_messages", owner)) return "quotas.retained_messages"
+    if (bytes.of(owner) + size > ledger.quotaOf("retained_bytes", owner)) return "quotas.retained_bytes"
+    if (!messages.admits(owner, 1, settings.maxMessages)) return "retain.max_messages"
+    if (!bytes.admits(owner, size, settings.maxTotalBytes)) return "retain.max_total"
+    if (!memory.admits(owner, retainedMemory(message), (settings.maxMemoryBytes ?? Infinity) / 4)) return memoryLimit
+    return this.limitFor(message)
   }
 
   /** Called by the timer wheel. */
@@ -209,7 +237,7 @@ export class Retainer extends MailboxActor<Message> {
     if (journal?.failing !== null && journal?.isFull === true) return this.reject("store.max_pending", message)
     if (journal?.isOverQuota === true && kept !== null) return this.reject("store.max_size or the disk", message)
     if (!this.cast(message)) return this.reject("retain.mailbox_capacity", message)
-    this.waitingBytes += retainedSize(message)
+    this.waitingBytes += retainedMemory(message)
     // Recorded in the publisher's turn, so that the acknowledgement can wait for the right batch.
     if (message.qos === 0) journal?.retainLazily(message.topic, kept)
     else journal?.retain(message.topic, kept)
@@ -232,11 +260,14 @@ export class Retainer extends MailboxActor<Message> {
     const quota = ledger.exceededQuota("retained_messages", owner, isOfAnother ? 1 : addedMessages) ??
       ledger.exceededQuota("retained_bytes", owner, isOfAnother ? size : addedBytes)
     if (quota !== undefined) return quota
-    const { retained_bytes: bytes, retained_messages: messages } = tree.tallies
+    const { bytes, memory, messages } = tree.tallies
     const admits = (tally: Tally, added: number, whole: number, limit: number): boolean =>
       tally.admits(owner, added, limit) && !(isOfAnother && tally.of(owner) + whole > limit)
     if (!admits(messages, addedMessages, 1, settings.maxMessages)) return "retain.max_messages"
-    return admits(bytes, addedBytes, size, settings.maxTotalBytes) ? undefined : "retain.max_total"
+    if (!admits(bytes, addedBytes, size, settings.maxTotalBytes)) return "retain.max_total"
+    const cost = retainedMemory(message)
+    const addedMemory = held?.message === undefined ? cost : addedBytes
+    return admits(memory, addedMemory, cost, settings.maxMemoryBytes ?? Infinity) ? undefined : memoryLimit
   }
 
   /** When a retained message expires, in ms. 0: never. */

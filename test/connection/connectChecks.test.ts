@@ -11,6 +11,7 @@ import { defaultListener, defaultSettings, type ListenerSettings, type Settings 
 import { checkConnect, connectChecks } from "../../src/connection/connect/checks.ts"
 import { ConnectAttempt, type Connecting } from "../../src/connection/connect/ConnectAttempt.ts"
 import { Ledger } from "../../src/ledger/Ledger.ts"
+import { Retainer } from "../../src/retain/Retainer.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import type { Connect, Will } from "../../src/mqtt/Packet.ts"
@@ -107,7 +108,11 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
   const marks = { ...noMarks, isOwnName: (name: string) => name === "7f3a9c01" }
   const router = new Router({ scheduler, marks, subscriptionsOfSessions: () => [] })
   const parts = { journal, counters, log, topics: new TopicTable({ slots: 2 }) }
-  const delayed = new DelayedMessages({ ...parts, ledger: new Ledger() }, settings.delayed)
+  const delayed = new DelayedMessages({
+    ...parts,
+    retainer: new Retainer({ scheduler, settings: settings.retain }),
+    ledger: new Ledger()
+  }, settings.delayed)
   const detours = new Detours(
     { ...parts, clock: { toSystemTime: (at) => at }, delayed, direct: fakePublish().publish },
     settings

@@ -64,15 +64,35 @@ describe("retained messages", () => {
       assert.deepStrictEqual([held(at, "retained_messages"), held(at, "retained_bytes")], [{}, {}])
     }))
 
-  it("of a message rule count for the publisher, whose quota does not hold up the rule", () => {
+  it("count with the levels of their topics towards the memory", () =>
+    usingBroker({ change: limited({}) }, async (at) => {
+      const { retainer } = at.broker.services
+      retainer.settings = { ...retainer.settings, maxMemoryBytes: 100_000 }
+      assert.deepStrictEqual([takeAll(at, "hog", "a/".repeat(100)), accepts(at, "ann", "a")], [9, true])
+      await eventually("the log", () => logged(at, "retained message refused").includes("memory_high_watermark"))
+    }))
+
+  it("that were acknowledged with a delay are retained when due, up to the quota once more", () =>
+    usingBroker({ change: limited({ quotas: { retained_messages: 2 } }) }, async (at) => {
+      const { retainer } = at.broker.services
+      assert.deepStrictEqual([takeAll(at, "ann", "$delayed/600"), takeAll(at, "ann")], [2, 2])
+      passTime(at.broker, 600)
+      await eventually("all are retained", () => retainer.count === 4)
+      assert.deepStrictEqual([retainer.promised.memory.total, takeAll(at, "ann", "$delayed/600/more")], [0, 0])
+    }))
+
+  it.each([
+    ["quotas.retained_messages", { quotas: { retained_messages: 30 } }],
+    ["retain.max_messages", { retain: { maxMessages: 30 } }]
+  ])("of a message rule count for the publisher, and %s does not hold up the rule", (limit, limits) => {
     const sql = `SELECT * FROM "in/#"`
     const rule = { ...messageRuleDefaults, name: "copy", sql, publishTopic: "out/${topic}", publishRetain: true }
-    const change = (all: Settings) => ({ ...limited({ quotas: { retained_messages: 2 } })(all), message_rules: [rule] })
+    const change = (all: Settings) => ({ ...limited(limits)(all), message_rules: [rule] })
     return usingBroker({ change }, async (at) => {
-      assert.deepStrictEqual([takeAll(at, "hog", "in"), accepts(at, "ann", "in/ann")], [2, true])
+      assert.deepStrictEqual([takeAll(at, "hog", "in"), accepts(at, "ann", "in/ann")], [30, true])
       await eventually("the result is retained", () => at.broker.services.retainer.get("out/in/ann") !== undefined)
-      assert.deepStrictEqual(held(at, "retained_messages"), { "user hog": 2, "user ann": 2 })
-      await eventually("a dead letter", () => at.lines.join().includes("user hog has reached quotas.retained_messages"))
+      assert.deepStrictEqual(held(at, "retained_messages"), { "user hog": 30, "user ann": 2 })
+      await eventually("a dead letter", () => at.lines.join().includes(`user hog has reached ${limit}`))
     })
   })
 })

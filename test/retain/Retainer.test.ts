@@ -280,7 +280,7 @@ describe("a retainer that crashes", () => {
       assert.deepStrictEqual(topicsOf(retainer), ["after", "half/done", "kept"])
       assert.strictEqual(retainer.get("kept"), kept)
       assert.strictEqual(retainer.count, 3, "the damaged sum is counted anew")
-      assert.strictEqual(retainer["tree"].tallies.retained_messages.total, 3)
+      assert.strictEqual(retainer["tree"].tallies.messages.total, 3)
       assert.strictEqual(cursor.next(), kept, "an open cursor goes on")
     }))
 

@@ -13,8 +13,9 @@ export const retain = section({
     maxPayloadBytes: setting("max_payload", size("0B", "256MiB"), "16MiB", "uniform")`
       Bytes of one payload, {range}. Larger messages are treated as with max_messages.`,
     maxTotalBytes: setting("max_total", size("0B", "1TiB"), "1GiB", "uniform")`
-      Bytes of all retained messages together, with topics and properties, {range}, but at most half of the memory that
-      node.memory_high_watermark allows. Above it messages are treated as with max_messages.`,
+      Bytes of all retained messages together, with topics and properties, {range}. Above it messages are treated
+      as with max_messages. The same happens when they take half of the memory that node.memory_high_watermark allows.
+      There each counts with 768 bytes more, and 96 for each level of its topic.`,
     expiryMillis: setting("expiry", duration("1s", "3650d", "never"), "never", "uniform")`
       How long a message without a Message Expiry Interval is retained, {range} or "never" (for ever). A change
       applies to the messages that come after it, and to all after a restart.`,

@@ -14,13 +14,16 @@ import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Message, Recorded } from "../../mqtt/Message.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { levelsOf } from "../../mqtt/Topic.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { errorMessage } from "../../platform/errors.ts"
 import { type Places, Ranking } from "../../platform/Ranking.ts"
+import { overheadOf } from "../../retain/RetainedTallies.ts"
+import type { Retainer } from "../../retain/Retainer.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { type PublishResult, refusedByQuota, refusedWith, unstorable } from "../publish.ts"
+import { type PublishResult, refusedForOwner, refusedWith, unstorable } from "../publish.ts"
 import { Answer, type Source } from "../Source.ts"
 import { subjectText } from "../storedSubject.ts"
 import {
@@ -37,6 +40,7 @@ export interface DelayedMessagesParts {
   readonly journal: Journal
   readonly topics: TopicTable
   readonly counters: Counters
+  readonly retainer: Pick<Retainer, "limitForDelayed" | "promised">
   readonly ledger: Ledger
   readonly log: EventLog
 }
@@ -126,13 +130,22 @@ export class DelayedMessages {
 
   /** The last step of `publish` for a delayed message. */
   keep(message: Message, { answer, mountpoint, permissions }: Source, dueAt: number): PublishResult {
-    const { counters } = this.parts
+    const { counters, journal, retainer } = this.parts
     const subject = permissions === null ? undefined : permissions.subject ?? nobodyKnown(shownId(message.publisher))
     const by = subject && subjectText(subject, mountpoint, message)
     const id = [digits(Math.floor(message.receivedAt), 9), digits(++this.serial, 5), this.idEnding].join("")
     const delayed = new DelayedMessage(id, { dueAt, message, by })
-    const limit = this.limitFor(delayed)
-    if (limit !== undefined) return this.refuse(delayed, limit, answer)
+    const limit = this.limitFor(delayed) ?? (message.retain ? retainer.limitForDelayed(message) : undefined)
+    if (limit !== undefined) {
+      // Only `unstorable` keeps PUBACK from a client of MQTT 3.
+      return this.refuse(
+        delayed,
+        limit,
+        answer === Answer.ReasonCode ? refusedForOwner(delayed.owner, limit) : unstorable
+      )
+    }
+    if (journal.isOverQuota) return this.refuse(delayed, "the store is full")
+    if (journal.failing !== null) return this.refuse(delayed, "the store takes no changes")
     counters.messages_delayed_total++
     const recorded = this.store(delayed, encodeDelayed({ dueAt, message, by }), message.qos > 0)
     return message.qos === 0 ? accepted : { ...accepted, batch: recorded.batch, recorded }
@@ -286,17 +299,20 @@ export class DelayedMessages {
   }
 
   private count(delayed: DelayedMessage, sign: 1 | -1): void {
-    const { byPublisher, parts: { ledger: { held } } } = this
+    const { byPublisher, parts: { ledger: { held }, retainer } } = this
     const publisher = publisherKey(delayed)
     held.delayed_messages.add(delayed.owner, sign)
     held.delayed_bytes.add(delayed.owner, sign * delayed.bytes)
     byPublisher.delayed_messages.add(publisher, sign)
     byPublisher.delayed_bytes.add(publisher, sign * delayed.bytes)
+    if (!delayed.retain || delayed.payloadLength === 0) return
+    const overhead = overheadOf({ levels: levelsOf(delayed.topic), text: delayed.topic })
+    retainer.promised.add(delayed.owner, sign, delayed.bytes, overhead)
   }
 
   /** Returns the limit that the message would exceed. */
   private limitFor(delayed: DelayedMessage): string | undefined {
-    const { byPublisher, parts: { journal, ledger }, settings } = this
+    const { byPublisher, parts: { ledger }, settings } = this
     const { bytes, owner } = delayed
     const publisher = publisherKey(delayed)
     // A modest publisher may have the address of a greedy one. New client ids are free, so it gets only half the reserve.
@@ -312,12 +328,14 @@ export class DelayedMessages {
       return "delayed.max_bytes_per_publisher"
     }
     if (!admits("delayed_messages", 1, settings.maxMessages)) return "delayed.max_messages"
-    if (!admits("delayed_bytes", bytes, settings.maxBytes)) return "delayed.max_bytes"
-    if (journal.isOverQuota) return "the store is full"
-    return journal.failing === null ? undefined : "the store takes no changes"
+    return admits("delayed_bytes", bytes, settings.maxBytes) ? undefined : "delayed.max_bytes"
   }
 
-  private refuse({ owner, publisher, topic, userName }: DelayedMessage, limit: string, answer: Answer): PublishResult {
+  private refuse(
+    { owner, publisher, topic, userName }: DelayedMessage,
+    limit: string,
+    result = unstorable
+  ): PublishResult {
     const { counters, log } = this.parts
     counters.delayed_refused_total++
     counters.messages_refused_total++
@@ -330,7 +348,6 @@ export class DelayedMessages {
       owner: owner || undefined
     })
     log.history.droppedFrom(publisher, topic, `it cannot be delayed: ${limit}`)
-    // Only `unstorable` keeps PUBACK from a client of MQTT 3.
-    return answer === Answer.ReasonCode ? refusedByQuota(limit) ?? unstorable : unstorable
+    return result
   }
 }

@@ -188,7 +188,11 @@ export class DelayedPublisher extends Actor implements Timed {
       now: this.scheduler.now
     })
     message.mark = mark
-    return { delayed, message, source: { ...brokerSource, permissions, mountpoint, isDurable: true } }
+    return {
+      delayed,
+      message,
+      source: { ...brokerSource, permissions, mountpoint, isDurable: true, isRetainPromised: retain }
+    }
   }
 
   private publish({ delayed, message, source }: Attempt): "done" | "awaited" | "postponed" {

@@ -113,7 +113,7 @@ const publishForm = async (body: Buffer, publish: Publish, hasRoom: HasRoom): Pr
   const level = qos === "0" ? 0 : qos === "1" ? 1 : 2
   const { refused } = await publish(topics.map((topic) => ({ topic, payload, qos: level, retain, properties: null })))
   if (refused === undefined) return textAnswer(200, "ok")
-  const status = statusOf(refused.reasonCode)
+  const status = statusOf(refused.reasonCode, refused.retryAfterSeconds)
   return textAnswer(status, status === 400 ? "Bad Topics" : refused.message, retryAfter(refused))
 }
 
@@ -206,7 +206,10 @@ const publishEmqx = async (body: unknown, publish: Publish, isList: boolean, max
   }
   const { refused, results } = await publish(read)
   if (refused !== undefined && results.length === 0) {
-    return Response.json(resultOf(refused), { status: statusOf(refused.reasonCode), headers: retryAfter(refused) })
+    return Response.json(resultOf(refused), {
+      status: statusOf(refused.reasonCode, refused.retryAfterSeconds),
+      headers: retryAfter(refused)
+    })
   }
   const hasNobody = results.some(({ receivers }) => receivers === 0)
   const status = refused === undefined ? hasNobody ? 202 : 200 : statusOf(refused.reasonCode)

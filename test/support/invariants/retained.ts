@@ -1,6 +1,6 @@
 // Checks the invariants of src/retain: the shape of the tree, its sums and the limits.
 import { ownerOf } from "../../../src/ledger/Owner.ts"
-import { retainedSize } from "../../../src/retain/RetainedTree.ts"
+import { retainedSize } from "../../../src/retain/RetainedTallies.ts"
 import { rule, same, sum } from "./rule.ts"
 
 export const checkRetainedTree = (tree): void => {
@@ -19,12 +19,12 @@ export const checkRetainedTree = (tree): void => {
   same(tree.size, full.length, "the number of retained messages")
   same(tree.payloadBytes, sum(full, ({ message }) => message.payloadLength), "the size of retained payloads")
   same(
-    tree.tallies.retained_bytes.total,
+    tree.tallies.bytes.total,
     sum(full, ({ message }) => retainedSize(message)),
     "the size of retained packets"
   )
   for (const [owner, own] of Map.groupBy(full, ({ message }) => ownerOf(message.origin))) {
-    same(tree.tallies.retained_messages.of(owner), own.length, "the retained messages of an owner")
+    same(tree.tallies.messages.of(owner), own.length, "the retained messages of an owner")
   }
   same(tree.expiring, full.filter(({ expiresAt }) => expiresAt !== 0).length, "the number of expiring messages")
 }
