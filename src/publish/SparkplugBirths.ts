@@ -3,7 +3,7 @@
 // that of the last birth.
 import type { SparkplugSettings } from "../config/sections/sparkplug.ts"
 import type { Ledger } from "../ledger/Ledger.ts"
-import { ownerOf } from "../ledger/Owner.ts"
+import { messageOwner, originWithOwner } from "../ledger/messageOwner.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { Message } from "../mqtt/Message.ts"
@@ -95,7 +95,7 @@ export class SparkplugBirths implements BirthKeeper {
     const isOriginal = known !== undefined && known.payer.publisher !== birthTopic
     if (isOriginal && at <= known.at + copyLeewayMillis) return known
     this.spentCopies.add(copy)
-    this.births.remember(birthTopic, copy.payload, at, { owner: ownerOf(copy.origin), publisher: birthTopic })
+    this.births.remember(birthTopic, copy.payload, at, { owner: messageOwner(copy), publisher: birthTopic })
     return this.births.of(birthTopic)
   }
 
@@ -112,10 +112,10 @@ export class SparkplugBirths implements BirthKeeper {
   }
 
   private remember(birth: Message): void {
-    const { origin, payload, publisher, topic } = birth
+    const { payload, publisher, topic } = birth
     const outdated = this.copyOf(topic)
     if (outdated !== undefined) this.spentCopies.add(outdated)
-    this.births.remember(topic, payload, this.timeOf(birth), { owner: ownerOf(origin), publisher })
+    this.births.remember(topic, payload, this.timeOf(birth), { owner: messageOwner(birth), publisher })
   }
 
   private timeOf({ receivedAt }: Message): number {
@@ -128,13 +128,14 @@ export class SparkplugBirths implements BirthKeeper {
     return copy?.publisher === "" ? copy : undefined
   }
 
-  private retain({ origin, payload, receivedAt: now, topic: birthTopic }: Message): void {
+  private retain(birth: Message): void {
+    const { payload, receivedAt: now, topic: birthTopic } = birth
     const { log, retainer, settings } = this.parts
     const topic = certificateOf(birthTopic)
     if (!validateTopicName(topic)) {
       return log.warning("Sparkplug birth not retained: its topic is too long", {})
     }
-    const publisher = { clientId: "", userName: undefined, address: undefined, owner: ownerOf(origin) }
+    const publisher = originWithOwner("", messageOwner(birth))
     const fields = { topic, qos: 1, retain: true, publisher, properties: null, now } as const
     const copy = settings().retainBirths ? Message.make({ ...fields, payload }) : undefined
     // The copy of the former birth would give wrong names.

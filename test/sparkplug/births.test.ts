@@ -93,6 +93,7 @@ template = "\${value}"`))
     return String((await reader.receive("publish")).payload)
   }
   expect(await offsetOn(data)).toBe("-5")
+  expect([...second.broker.services.ledger.held.birth_bytes.byOwner.keys()]).toEqual(["address 127.0.0.1"])
   for (const other of ["outdated", "forged"]) expect(await offsetOn(`${data}-${other}`)).toBe(`{"untyped":4294967291}`)
   await eventually("the log says why", () => second.lines.some((line) => /cannot be decoded.*known type/.test(line)))
   await gateway.publish(birth, encodedFields({ metrics: [{ name: "Count", alias: 1, datatype: 7 }] }))

@@ -64,6 +64,12 @@ describe("with a birth on another node", () => {
     assert.strictEqual(results.get("plant/boiler/Offset"), "-5")
   })
 
+  it("each node charges the birth to its owner", async () => {
+    await eventually("both nodes respond", async () => !(await second.api("GET", "owners")).missing?.length)
+    const { owners } = await second.api("GET", "owners?sort=birth_bytes")
+    assert.deepEqual(owners.filter((one) => one.birth_bytes > 0).map((one) => one.owner), ["address 127.0.0.1"])
+  })
+
   it("the API knows the names, also where no message rule needs them", async () => {
     await edge.publishAsync("site/spBv1.0/plant/NBIRTH/edge-1", boilerBirth(), { qos: 1 })
     const query = "topic=site/spBv1.0/plant/NDATA/edge-1"

@@ -3,6 +3,8 @@
 // and it is acknowledged and repeated as a whole. Plain data, owned by a PeerStream. Invariant: the packets of a run
 // are neighbours in its buffer, and only the last run of a stream grows, before it is sent.
 import { Buffer } from "node:buffer"
+import { messageOwner } from "../../ledger/messageOwner.ts"
+import { noOwner, type Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
 import type { Forward } from "../../router/Forward.ts"
@@ -86,6 +88,8 @@ export class Run {
   /** The shape of each packet, without the flags in its first byte. */
   readonly shape: number
   readonly publisher: string
+  /** Set only if the run has a birth of Sparkplug B, for which the peer charges this owner. */
+  birthOwner: Owner
   readonly receivedAt: number
   readonly expiresAt: number
   target: Target
@@ -93,6 +97,7 @@ export class Run {
   constructor(message: Message, target: Target) {
     const { expiresAt, mark, publisher, receivedAt, shape } = message
     this.publisher = publisher
+    this.birthOwner = message.topicName.isBirth ? messageOwner(message) : noOwner
     this.receivedAt = receivedAt
     this.expiresAt = expiresAt
     this.target = target
@@ -121,6 +126,7 @@ export class Run {
       (message.shape & (alone | Shape.Version5)) !== this.shape || message.receivedAt !== this.receivedAt ||
       message.publisher !== this.publisher || message.end - this.start > mostRunBytes || message.mark !== undefined
     ) return false
+    if (message.topicName.isBirth) this.birthOwner = messageOwner(message)
     this.end = message.end
     this.count++
     return true

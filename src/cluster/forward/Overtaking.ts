@@ -6,7 +6,7 @@
 import type { Journal } from "../../store/Journal.ts"
 import type { BodyWriter } from "../BodyWriter.ts"
 import type { Entry, Position } from "./Entry.ts"
-import { beginMessages, frameBytes, writeRun } from "./forwardFrames.ts"
+import { beginMessages, frameBytes, writeRunWithoutOwner } from "./forwardFrames.ts"
 
 /** A choice may read all unsent entries. So a long outbox gets a pause, which leaves most of the time to the clients. */
 const entriesForAPause = 1_000
@@ -57,7 +57,9 @@ export class Overtaking {
 
   write(writer: BodyWriter, now: number): Uint8Array {
     beginMessages(writer, this.ticket)
-    for (const [index, entry] of this.offered.entries()) if (!entry.isGone) writeRun(writer, entry, index, now)
+    for (const [index, entry] of this.offered.entries()) {
+      if (!entry.isGone) writeRunWithoutOwner(writer, entry, index, now)
+    }
     return writer.written()
   }
 

@@ -3,8 +3,11 @@
 // Invariant: a message arrives with the bytes of the PUBLISH that its client has sent. Between nodes, a bridge mark
 // (mqtt/bridgeMark.ts) travels in the properties.
 import { Buffer } from "node:buffer"
+import { originWithOwner } from "../../ledger/messageOwner.ts"
+import { noOwner } from "../../ledger/Owner.ts"
 import { markApart } from "../../mqtt/markApart.ts"
 import { Message } from "../../mqtt/Message.ts"
+import type { Origin } from "../../mqtt/Origin.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { BodyReader } from "../BodyReader.ts"
@@ -31,6 +34,13 @@ export const beginMessages = (writer: BodyWriter, base: Position): void => {
 
 /** `offset` counts from the sequence of the base. It is -1 for a run without a position, which may get lost. */
 export const writeRun = (writer: BodyWriter, run: Run, offset: number, now: number): void => {
+  // A run without packets names the owner of the next one, in the place of a publisher. Earlier releases skip it.
+  if (run.birthOwner !== noOwner) writer.uint8(0).text(run.birthOwner).uint32(0).uint32(0)
+  writeRunWithoutOwner(writer, run, offset, now)
+}
+
+/** For an offer, in which earlier releases take each run for a ticket. */
+export const writeRunWithoutOwner = (writer: BodyWriter, run: Run, offset: number, now: number): void => {
   const { buffer, end, expiresAt, shape, start } = run
   const { groups, hops, routes } = run.target
   writer.uint8(
@@ -62,6 +72,7 @@ export const readMessages = (body: Buffer, topics: TopicTable, now: number, take
   const epoch = reader.uint64()
   const base = reader.uint64()
   let shared: Buffer | undefined
+  let owner: string | undefined
   while (!reader.atEnd) {
     const flags = reader.uint8()
     const sequence = (flags & sequenced) === 0 ? -1 : base + reader.uint32()
@@ -73,13 +84,15 @@ export const readMessages = (body: Buffer, topics: TopicTable, now: number, take
     if (size > reader.left) throw new FrameMalformed("a run of messages")
     const start = reader.offset
     reader.offset += size
-    if (!take.run(epoch, sequence)) continue
+    const origin = originWithOwner(publisher, owner)
+    owner = size === 0 ? publisher : undefined
+    if (size === 0 || !take.run(epoch, sequence)) continue
     const run = sequence < 0 ? shared ??= copyOf(body, 0, body.length) : copyOf(body, start, size)
     const first = sequence < 0 ? start : 0
     const end = first + size
     const shape = ((flags & version5) === 0 ? 0 : Shape.Version5) | (expiresAt === 0 ? 0 : Shape.Expiry)
     for (let at = first; at < end;) {
-      const message = packetAt(run, at, end, shape, publisher, receivedAt, expiresAt, topics)
+      const message = packetAt(run, at, end, shape, origin, receivedAt, expiresAt, topics)
       at = message.end
       take.message(markApart(message), target)
     }
@@ -108,7 +121,7 @@ export const packetAt = (
   start: number,
   most: number,
   shape: number,
-  publisher: string,
+  publisher: Origin,
   receivedAt: number,
   expiresAt: number,
   topics: TopicTable
