@@ -1,7 +1,9 @@
 // Says whether the process uses more than its share of memory. If it does, the broker refuses new clients, so that
 // connected clients keep their service.
 import type { Settings } from "../config/Settings.ts"
+import { collectAll, collectGarbage } from "../platform/collectGarbage.ts"
 import { memoryLimit } from "../platform/memoryLimit.ts"
+import type { Collector } from "../session/outgoing/QueuedMemory.ts"
 import type { NodeLimits } from "../session/SessionTallies.ts"
 
 /** Reading the resident size costs a system call, and reading the limit several files. */
@@ -40,6 +42,39 @@ export const memoryGuard = (share: number, { collect, limit, rss }: ProcessMemor
     }
     return over
   }
+}
+
+/**
+ * Bun lets garbage grow to several times the size of the waiting messages. Near the watermark it is collected at once,
+ * for at most a fifth of the time. A large heap stops all clients for long, so it is collected later.
+ */
+export const messageCollector = (
+  { node }: Settings,
+  { collect, limit, rss }: ProcessMemory = {
+    collect: collectAll,
+    limit: ownMemory(node),
+    rss: process.memoryUsage.rss
+  },
+  now = () => performance.now()
+): Collector => {
+  const watermark = limit * (node.memoryHighWatermark || 1)
+  let notBefore = 0
+  let share = 0.6
+  /** The lowest resident size since the last collection. Without growth there is nothing to collect. */
+  let lowest = 0
+  const check = () => {
+    const startedAt = now()
+    if (startedAt < notBefore) return
+    const resident = rss()
+    lowest = Math.min(lowest, resident)
+    if (resident < Math.max(watermark * share, lowest + watermark / 64)) return
+    collect()
+    lowest = rss()
+    const millis = now() - startedAt
+    notBefore = startedAt + millis * 5
+    share = millis > 500 ? 0.9 : 0.6
+  }
+  return { freed: collectGarbage, check }
 }
 
 /**

@@ -9,7 +9,6 @@ import { RuleSessions } from "../messageRules/RuleSessions.ts"
 import { Output } from "../mqtt/Output.ts"
 import { Supervisor } from "../otp/Supervisor.ts"
 import { type Timed, TimerWheel } from "../otp/TimerWheel.ts"
-import { collectGarbage } from "../platform/collectGarbage.ts"
 import { BridgeMarks, type BridgeMarksParts } from "../publish/BridgeMarks.ts"
 import { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
 import { Detours } from "../publish/Detours.ts"
@@ -33,7 +32,7 @@ import { tickMillis } from "../config/crowding.ts"
 import { bridgeIdentity } from "./bridgeIdentity.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import type { Foundation } from "./makeFoundation.ts"
-import { nodeLimitsOf, queueMemory, retainWithin } from "./memoryGuard.ts"
+import { messageCollector, nodeLimitsOf, queueMemory, retainWithin } from "./memoryGuard.ts"
 import { runClock } from "./runClock.ts"
 import { startStreams, streamUpkeep } from "./startStreams.ts"
 import type { DurableStore } from "./store/openStore.ts"
@@ -211,7 +210,7 @@ const makeServices = (
     nodeLimits,
     tallies: new SessionTallies(ledger, nodeLimits),
     ownerRates: new OwnerRates(foundation),
-    memory: new QueuedMemory(queueMemory(settings), collectGarbage),
+    memory: new QueuedMemory(queueMemory(settings), messageCollector(settings)),
     log,
     zoneDrops: new ZoneDrops(),
     drops: undefined,

@@ -57,7 +57,7 @@ class Extras {
 /**
  * An application message: the bytes of its PUBLISH as received, and the values that the broker reads often. All
  * sessions share one object. Other values are decoded on first use.
- * Invariant: the content never changes. Only `detach` moves the bytes, and some fields belong to one owner each:
+ * Invariant: the content never changes. Only `compact` moves the bytes, and some fields belong to one owner each:
  * `sequence` to the retainer, `recorded` to the journal, `holders` to the sessions, `mark` to publish/BridgeMarks.
  */
 export class Message implements Frame, PublishBytes {
@@ -260,7 +260,13 @@ export class Message implements Frame, PublishBytes {
    */
   detach(): void {
     const size = this.end - this.start
-    if (this.buffer.length <= 4096 || size * 2 >= this.buffer.length) return
+    if (this.buffer.length > 4096 && size * 2 < this.buffer.length) this.compact()
+  }
+
+  /** Like `detach`, but it leaves no other bytes in the buffer. */
+  compact(): void {
+    const size = this.end - this.start
+    if (size === this.buffer.length) return
     const own = Buffer.allocUnsafeSlow(size)
     this.buffer.copy(own, 0, this.start, this.end)
     this.buffer = own

@@ -8,6 +8,9 @@ const jsc = typeof Bun === "undefined" ? undefined : process.getBuiltinModule("b
  */
 export const collectGarbage = (): void => void (jsc !== undefined && Bun.gc(false))
 
+/** Blocks the event loop until all garbage is freed. */
+export const collectAll = (): void => void (jsc !== undefined && Bun.gc(true))
+
 /**
  * Collects young garbage in 1 to 5 ms. Accepting a client creates several times more garbage than lasting data. The
  * collector would let it pile up, and the heap never returns those pages.

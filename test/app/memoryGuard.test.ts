@@ -1,11 +1,30 @@
 import { assert, describe, it } from "@effect/vitest"
-import { memoryGuard, mostSubscriptions, ownMemory, queueMemory, retainWithin } from "../../src/app/memoryGuard.ts"
+import {
+  memoryGuard,
+  messageCollector,
+  mostSubscriptions,
+  ownMemory,
+  queueMemory,
+  retainWithin
+} from "../../src/app/memoryGuard.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { memoryLimit } from "../../src/platform/memoryLimit.ts"
 
 const withMark = (memoryHighWatermark: number) => ({
   ...defaultSettings,
   node: { ...defaultSettings.node, memoryHighWatermark }
+})
+
+it("the garbage of messages is collected near the watermark, after growth, and not all the time", () => {
+  let [now, resident] = [0, 0]
+  const collected: Array<number> = []
+  const collect = () => {
+    collected.push(now)
+    now += 10
+  }
+  const { check } = messageCollector(withMark(0.5), { limit: 2_000, rss: () => resident, collect }, () => now)
+  for ([now, resident] of [[0, 500], [100, 700], [120, 800], [200, 700], [300, 800]] as const) check()
+  assert.deepStrictEqual(collected, [100, 300])
 })
 
 describe("the guard of memory", () => {

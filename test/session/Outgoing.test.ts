@@ -232,3 +232,15 @@ describe("Outgoing: messages that do not go", () => {
     assert.deepStrictEqual(described(client.turn()), ["a qos2 #1 dup"])
   })
 })
+
+it("an absent client gives up large messages in flight for memory, and gets PUBREL for QoS 2", () => {
+  const client = receivingClient()
+  for (const qos of [1, 2] as const) client.deliver("x".repeat(100_000), qos)
+  client.turn()
+  client.memory.limit = 50_000
+  client.disconnect()
+  client.outgoing.readBack()
+  assert.deepStrictEqual([client.memory.used, client.counters.deliveries_dropped_queue_full_total], [0, 2])
+  client.connect()
+  assert.deepStrictEqual(described(client.turn()), ["pubrel #2"])
+})

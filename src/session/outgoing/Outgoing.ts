@@ -199,7 +199,8 @@ export class Outgoing implements MemoryHolder, Sender {
 
   /** [MQTT-3.1.2-5] [MQTT31-8] The session keeps the message until it can go. */
   private keep(message: Message, route: Route, record: DurableDelivery | null): void {
-    message.detach()
+    if (this.memory.isMuchUsed) message.compact()
+    else message.detach()
     if (this.backlog === null || record === null) this.enqueue(message, route, record)
     else this.addToBacklog(this.backlog, message, route, record)
   }

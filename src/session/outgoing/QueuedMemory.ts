@@ -16,6 +16,14 @@ const stepShare = 1 / 16
 /** Whenever the memory has grown by this many bytes, the sessions of absent clients leave their messages on disk. */
 const restingGrowth = 64 * 1024 * 1024
 
+/** Memory that was given back stays garbage until the runtime collects it. */
+export interface Collector {
+  /** Much memory was given back. */
+  freed(): void
+  /** Called often while much memory is in use. */
+  check(): void
+}
+
 export class QueuedMemory {
   limit: number
   readonly backpressure: Backpressure = new Backpressure(this)
@@ -27,7 +35,7 @@ export class QueuedMemory {
   /** Sessions that were asked and have not had their turn. */
   private readonly asked = new Set<MemoryHolder>()
 
-  private readonly collect: () => void
+  readonly collector: Collector | undefined
   /** Bytes that clients have not read yet. */
   private unsent = 0
   /** The lowest value of `bytes` that `watch` has seen since the holders last gave memory back. */
@@ -36,10 +44,9 @@ export class QueuedMemory {
   private reviewedAt = 0
   private nextSecondAt = 0
 
-  /** `collect` is called when much memory was given back. That memory stays garbage until the runtime collects it. */
-  constructor(limit: number, collect: () => void = () => {}) {
+  constructor(limit: number, collector?: Collector) {
     this.limit = limit
-    this.collect = collect
+    this.collector = collector
   }
 
   get used(): number {
@@ -53,6 +60,11 @@ export class QueuedMemory {
   /** True while a session has to call `pauses` before it sends. */
   get isShort(): boolean {
     return this.bytes > this.limit || this.unsent * 2 > this.limit
+  }
+
+  /** From here on it is worth a copy to keep each message in a buffer of its own size. */
+  get isMuchUsed(): boolean {
+    return this.bytes > this.limit * stepShare
   }
 
   /** False once a request to give memory back is outdated. */
@@ -92,7 +104,8 @@ export class QueuedMemory {
   /** The holder has given back what it could. */
   answered(holder: MemoryHolder): void {
     if (!this.asked.delete(holder) || this.asked.size > 0) return
-    this.collect()
+    this.collector?.freed()
+    this.collector?.check()
     // Messages that have come since the request may need another pass.
     this.watch()
   }
@@ -113,6 +126,7 @@ export class QueuedMemory {
 
   /** `now` is a time of the broker's clock. */
   tick(now: number): void {
+    if (this.bytes + this.unsent + this.unfinished.total > this.limit / 4) this.collector?.check()
     if (now < this.nextSecondAt) return
     this.nextSecondAt = now + 1_000
     this.backpressure.onSecond()

@@ -15,10 +15,10 @@ export interface PacketHolder {
 const countedFrom = 16 * 1024
 
 export class UnfinishedPackets {
-  private readonly memory: { readonly limit: number }
+  private readonly memory: { readonly limit: number; readonly collector: { check(): void } | undefined }
   /** The holder that has made no progress for the longest time comes first. */
   private readonly held = new Map<PacketHolder, number>()
-  private total = 0
+  total = 0
 
   constructor(memory: UnfinishedPackets["memory"]) {
     this.memory = memory
@@ -44,6 +44,7 @@ export class UnfinishedPackets {
 
   /** An owner loses its silent connections first, so that many small packets do not displace one that is arriving. */
   private relieve(budget: number): void {
+    this.memory.collector?.check()
     const claims = this.claims()
     const shares = new FairShares(claims, budget)
     for (const own of Map.groupBy(claims, ({ owner }) => owner).values()) {
