@@ -160,6 +160,12 @@ describe("the owner of a session", () => {
     const first = { owner: "user eve", connections: 1, sessions: 4, subscriptions: 4 }
     expect(await list("limit=1")).toMatchObject({ truncated: true, owners: [first] })
     expect(await list("owner=user+ann")).toMatchObject({ truncated: false, owners: [{ sessions: 1 }] })
+    const ann = await connect(5, durably("ann", "a"))
+    await ann.subscribe("y", 1)
+    await eve.publish("y", "m".repeat(5_000), { qos: 1 })
+    await ann.receive("publish")
+    const [largest] = (await list("sort=memory_bytes")).owners
+    expect([largest.owner, largest.memory_bytes >= 5_000]).toEqual(["user ann", true])
   })
 
   it("survives a crash, changes with the user, and is released at the end", async () => {

@@ -10,6 +10,8 @@ export const amounts = {
   connections: Schema.Int,
   /** A long filter counts as several. */
   subscriptions: Schema.Int,
+  /** Messages in memory, and the buffers of sockets. */
+  memory_bytes: Schema.Finite,
   queued_bytes: Schema.Finite,
   stream_readers: Schema.Int,
   retained_messages: Schema.Int,

@@ -3,6 +3,7 @@
 import { Record } from "effect"
 import type { Owner } from "../../ledger/Owner.ts"
 import type { Work } from "../../otp/inSlices.ts"
+import { memoryByOwner } from "../../session/outgoing/memoryByOwner.ts"
 import { sessionResources } from "../../session/SessionTallies.ts"
 import { withinLimit } from "../pages.ts"
 import type { Handlers } from "../server/Handlers.ts"
@@ -22,8 +23,9 @@ const nothing = Record.map(amounts, () => 0)
 
 /** The first pass keeps one number for each owner. The second one fills the rows of the largest. */
 function* largestOwners(node: ManagedNode, sort: Amount, limit: number, only: string | undefined): Work<Owners> {
+  const memory = memoryByOwner(node.services)
   const sizes = new Map<Owner, number>()
-  yield* eachAmount(node, (owner, name, amount) => {
+  yield* eachAmount(node, memory, (owner, name, amount) => {
     if (only === undefined || owner === only) sizes.set(owner, (sizes.get(owner) ?? 0) + (name === sort ? amount : 0))
   })
   const { rows, total } = yield* makePage({ limit }, {
@@ -33,7 +35,7 @@ function* largestOwners(node: ManagedNode, sort: Amount, limit: number, only: st
     rowOf: ([owner]) => ({ owner, ...nothing })
   })
   const byOwner = new Map(rows.map((row) => [row.owner, row]))
-  yield* eachAmount(node, (owner, name, amount) => {
+  yield* eachAmount(node, memory, (owner, name, amount) => {
     const row = byOwner.get(owner)
     if (row !== undefined) row[name] += amount
   })
@@ -42,6 +44,7 @@ function* largestOwners(node: ManagedNode, sort: Amount, limit: number, only: st
 
 function* eachAmount(
   { services: { ledger, tallies }, sessions }: ManagedNode,
+  memory: ReadonlyMap<Owner, number>,
   visit: (owner: Owner, name: Amount, amount: number) => void
 ): Work<void> {
   for (const holding of atMost(tallies.reservedCount + sessions.size, tallies.holdings())) {
@@ -50,7 +53,7 @@ function* eachAmount(
   }
   for (const name of amountNames) {
     if (sessionResources.some((one) => one === name)) continue
-    const { byOwner } = ledger.held[name]
+    const byOwner = name === "memory_bytes" ? memory : ledger.held[name].byOwner
     for (const [owner, amount] of atMost(byOwner.size, byOwner)) {
       visit(owner, name, amount)
       yield costOfEntry

@@ -1,6 +1,6 @@
 // Weighs a subscription for `router.max_subscriptions` and `quotas.subscriptions`. The unit is about 1 KiB of memory.
 
-/** A character takes up to two bytes, and the session and the router may each have a copy of it. */
+/** A character takes up to two bytes, and a short filter about 700. */
 const charactersPerUnit = 256
 /** The router notes the position of each "+". Other levels cost only their characters. */
 const charactersPerPlus = 4
