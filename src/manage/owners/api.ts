@@ -4,29 +4,12 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { type All, merged, missing, sum } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { pageQuery } from "../pages.ts"
-
-export const amounts = {
-  sessions: Schema.Int,
-  connections: Schema.Int,
-  /** A long filter counts as several. */
-  subscriptions: Schema.Int,
-  /** Messages in memory, and the buffers of sockets. */
-  memory_bytes: Schema.Finite,
-  queued_bytes: Schema.Finite,
-  stream_readers: Schema.Int,
-  retained_messages: Schema.Int,
-  retained_bytes: Schema.Finite,
-  delayed_messages: Schema.Int,
-  delayed_bytes: Schema.Finite,
-  birth_bytes: Schema.Finite
-}
-export type Amount = keyof typeof amounts
-export const amountNames = Record.keys(amounts)
+import { amountNames, noAmounts } from "./amounts.ts"
 
 const ListedOwner = Schema.Struct({
   /** "user NAME", "key NAME" or "address ADDRESS". "" is the broker itself, and data of earlier releases. */
   owner: Schema.String,
-  ...amounts
+  ...Record.map(noAmounts, () => Schema.Finite)
 })
 export type ListedOwner = typeof ListedOwner.Type
 
@@ -43,7 +26,7 @@ export type Owners = typeof Owners.Type
 /** Each node has all retained messages. */
 const mergeRows = (owner: string, rows: ReadonlyArray<ListedOwner>): ListedOwner => ({
   owner,
-  ...Record.map(amounts, (_, name) => {
+  ...Record.map(noAmounts, (_, name) => {
     const values = rows.map((row) => row[name])
     return name === "retained_messages" || name === "retained_bytes" ? Math.max(...values) : sum(values)
   })

@@ -5,7 +5,8 @@ import { aligned, bytesText, plain } from "../../cli/ctl/render.ts"
 import { ask, print } from "../../cli/ctl/verb.ts"
 import { numberFlag, optionalArgument, sortFlag } from "../../cli/flags.ts"
 import { defaultLimit, withinLimit } from "../pages.ts"
-import { amountNames, type Owners } from "./api.ts"
+import { amountNames } from "./amounts.ts"
+import type { Owners } from "./api.ts"
 
 const shownByDefault = 20
 

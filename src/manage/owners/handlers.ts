@@ -1,6 +1,5 @@
 // Finds the largest owners of this node, in slices. It reads the sessions themselves, because the ledger has their owners
 // only under a quota or at a limit.
-import { Record } from "effect"
 import type { Owner } from "../../ledger/Owner.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { memoryByOwner } from "../../session/outgoing/memoryByOwner.ts"
@@ -9,7 +8,8 @@ import { withinLimit } from "../pages.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import { atMost, makePage } from "../server/makePage.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
-import { type Amount, amountNames, amounts, type Owners, type OwnersApi } from "./api.ts"
+import { type Amount, amountNames, noAmounts } from "./amounts.ts"
+import type { Owners, OwnersApi } from "./api.ts"
 
 export const handlers: Handlers<typeof OwnersApi> = (node) => ({
   list: ({ query: { limit, owner, sort = "sessions" } }) =>
@@ -18,8 +18,6 @@ export const handlers: Handlers<typeof OwnersApi> = (node) => ({
 
 /** The cost of one step (otp/inSlices.ts). */
 const costOfEntry = 2
-
-const nothing = Record.map(amounts, () => 0)
 
 /** The first pass keeps one number for each owner. The second one fills the rows of the largest. */
 function* largestOwners(node: ManagedNode, sort: Amount, limit: number, only: string | undefined): Work<Owners> {
@@ -32,7 +30,7 @@ function* largestOwners(node: ManagedNode, sort: Amount, limit: number, only: st
     entries: sizes,
     nameOf: ([owner]) => owner,
     keyOf: ([, size]) => -size,
-    rowOf: ([owner]) => ({ owner, ...nothing })
+    rowOf: ([owner]) => ({ owner, ...noAmounts })
   })
   const byOwner = new Map(rows.map((row) => [row.owner, row]))
   yield* eachAmount(node, memory, (owner, name, amount) => {
