@@ -21,6 +21,8 @@ const failed = (message: string) => exitWith(ExitCode.Configuration, [`emqttd: $
 /** A short file may have no line that only one broker uses. Then the name of the file decides. */
 const kindOf = (name: string, text: string) => {
   if (/^\s*\{/.test(text) && /"(?:defaultACLAccess|clients|roles)"\s*:/.test(text)) return "dynamic_security"
+  // A failed copy leaves an empty file, and the defaults of EMQX admit everybody.
+  if (text.trim() === "" && !/^mosquitto/i.test(name)) return undefined
   if (name.endsWith(".hocon")) return "emqx"
   if (/^["']?services["']?[ \t]*:/m.test(text)) return "compose"
   if (/^[ \t]*(?:export[ \t]+)?EMQX_[\w-]+[ \t]*=/m.test(text)) return "variables"

@@ -1,5 +1,5 @@
 // The files and variables of EMQX, imported as a whole.
-import { assert, describe, it } from "@effect/vitest"
+import { assert, describe, expect, it } from "@effect/vitest"
 import { importFiles } from "./converted.ts"
 
 const open4 = "listener.tcp.a = 1883\nlistener.tcp.a.zone = external\nallow_anonymous = true\n"
@@ -28,10 +28,12 @@ describe("files of EMQX", () => {
     assert.deepStrictEqual(tree.listeners.tcp, { port: 1883 })
   })
 
+  it("an empty file is refused", () => expect(importFiles({ "emqx.conf": "" })).rejects.toBeDefined())
+
   it("the acl.conf beside emqx.conf counts by default, but not after an empty list", async () => {
     const sourcesOf = async (text: string) =>
       (await importFiles({ "emqx.conf": text, "acl.conf": "{allow, all}." })).tree.authorization.sources
-    assert.deepStrictEqual(await sourcesOf(""), [{ type: "acl_config", path: "/acl.conf" }])
+    assert.deepStrictEqual(await sourcesOf("node.cookie = x"), [{ type: "acl_config", path: "/acl.conf" }])
     assert.deepStrictEqual(await sourcesOf("authorization.sources = []"), [])
   })
 
