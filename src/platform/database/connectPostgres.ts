@@ -11,6 +11,7 @@ import { TLSSocket } from "node:tls"
 import type { Database } from "../../config/database/databaseOf.ts"
 import type { Server } from "../../config/database/splitUrl.ts"
 import { prepared } from "../saslprep.ts"
+import { ConnectFailed } from "./ConnectFailed.ts"
 import { HandshakeFailed, postgresSocket } from "./postgresSocket.ts"
 
 export interface PostgresOptions extends Pick<PgConnection.Config, "maxMessageSize" | "prepare"> {
@@ -18,10 +19,11 @@ export interface PostgresOptions extends Pick<PgConnection.Config, "maxMessageSi
   readonly timeoutMillis: number
 }
 
+type Failure = ConnectFailed | SqlError
 type Connecting<E> = Effect.Effect<PgConnection.PgConnection, E, Scope.Scope>
 
 /** Only SCRAM takes the password after SASLprep, and the driver needs it before the server names its method. */
-class NeedsRawPassword extends Error {}
+const needsRawPassword = new ConnectFailed("the server asks for the password without SASLprep")
 
 export const connectPostgres = (database: Database, server: Server, options: PostgresOptions): Connecting<SqlError> =>
   Effect.suspend(() => {
@@ -30,18 +32,16 @@ export const connectPostgres = (database: Database, server: Server, options: Pos
     const attempt = (
       use: "disable" | "prefer" | "require",
       password = prepared(database.password)
-    ): Connecting<Error> =>
+    ): Connecting<Failure> =>
       postgresSocket(database, server, use).pipe(
         Effect.flatMap((socket) => {
           wasEncrypted = socket instanceof TLSSocket
           const another = postgresSocket(database, server, wasEncrypted ? "require" : "disable")
           return logIn(database, { socket, another, password }, options)
         }),
-        Effect.catch((error) =>
-          error instanceof NeedsRawPassword ? attempt(use, database.password) : Effect.fail(error)
-        )
+        Effect.catch((error) => error === needsRawPassword ? attempt(use, database.password) : Effect.fail(error))
       )
-    const otherWay = (error: Error): Connecting<Error> => {
+    const otherWay = (error: Failure): Connecting<Failure> => {
       if (tls.use === "allow" && isTurnedAway(error)) return attempt("prefer")
       const mayGoPlain = error instanceof HandshakeFailed
         ? tls.verify === "nothing"
@@ -54,7 +54,7 @@ export const connectPostgres = (database: Database, server: Server, options: Pos
       Effect.catch(otherWay),
       Effect.timeoutOrElse({
         duration: seconds === undefined ? options.timeoutMillis : Number(seconds) * 1000 || Infinity,
-        orElse: () => Effect.fail(new Error("Connection timed out"))
+        orElse: () => Effect.fail(new ConnectFailed("Connection timed out"))
       }),
       Effect.mapError((cause) =>
         cause instanceof SqlError
@@ -65,14 +65,14 @@ export const connectPostgres = (database: Database, server: Server, options: Pos
   })
 
 /** True if pg_hba.conf has no entry for this kind of connection. PgBouncer reports that as a protocol violation. */
-const isTurnedAway = (error: Error): boolean =>
+const isTurnedAway = (error: Failure): boolean =>
   error instanceof SqlError && Predicate.hasProperty(error.reason.cause, "code") &&
   (error.reason.cause.code === "28000" || error.reason.cause.code === "08P01")
 
 interface Attempt {
   readonly socket: Socket
   /** Opens a socket of the same kind. */
-  readonly another: Effect.Effect<Socket, Error>
+  readonly another: Effect.Effect<Socket, ConnectFailed>
   readonly password: string
 }
 
@@ -82,15 +82,15 @@ const logIn = Effect.fnUntraced(function* (
   { maxMessageSize, prepare }: PostgresOptions
 ) {
   const { methods, parameters, table } = database
-  let refusal: Error | undefined
+  let refusal: ConnectFailed | undefined
   const onMethod = (method: string): void => {
     if (methods?.includes(method) === false) {
-      refusal = new Error(
+      refusal = new ConnectFailed(
         `the server's authentication method is "${method}", which require_auth in ${table}.url does not allow. ` +
           "Change pg_hba.conf or require_auth"
       )
     } else if (password !== database.password && (method === "password" || method === "md5")) {
-      refusal ??= new NeedsRawPassword()
+      refusal ??= needsRawPassword
     }
     if (refusal !== undefined) socket.destroy()
   }
@@ -136,7 +136,7 @@ const watchMethods = (socket: Socket, onMethod: (method: string) => void, maxMes
 }
 
 /** To cancel a statement, the driver writes one request to a new stream at once, and waits until that closes. */
-const cancelStream = (open: Effect.Effect<Socket, Error>): Duplex => {
+const cancelStream = (open: Effect.Effect<Socket, ConnectFailed>): Duplex => {
   const stream = new Duplex({
     read() {},
     write(request: Uint8Array) {

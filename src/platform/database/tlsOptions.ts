@@ -9,6 +9,7 @@ import { tlsFiles } from "../../config/database/readParameters.ts"
 import type { Server } from "../../config/database/splitUrl.ts"
 import { decodePem } from "../../config/decodeText.ts"
 import { systemAuthorities } from "../systemAuthorities.ts"
+import { ConnectFailed } from "./ConnectFailed.ts"
 
 export interface TlsOptions {
   readonly rejectUnauthorized: boolean
@@ -23,7 +24,7 @@ export interface TlsOptions {
 export const tlsOptions = Effect.fnUntraced(function* (
   { table, tls }: Database,
   server: Server
-): Effect.fn.Return<TlsOptions, Error> {
+): Effect.fn.Return<TlsOptions, ConnectFailed> {
   const [ca, cert, key] = yield* Effect.forEach(
     tlsFiles,
     (file) => contents(`${table}.${tls.fromUrl.includes(file) ? "url" : file}`, tls[file])
@@ -39,12 +40,15 @@ export const tlsOptions = Effect.fnUntraced(function* (
   }
 })
 
-const contents = (key: string, file: string): Effect.Effect<string | undefined, Error> =>
+const contents = (key: string, file: string): Effect.Effect<string | undefined, ConnectFailed> =>
   file === "" ? Effect.succeed(undefined) : Effect.flatMap(
-    Effect.tryPromise({ try: () => readFile(file), catch: () => new Error(`${key}: ${file} cannot be read`) }),
+    Effect.tryPromise({ try: () => readFile(file), catch: () => new ConnectFailed(`${key}: ${file} cannot be read`) }),
     (bytes) =>
       Effect.fromResult(
-        Result.mapError(decodePem(bytes), ({ line, message }) => new Error(`${key}: ${file}:${line}: ${message}`))
+        Result.mapError(
+          decodePem(bytes),
+          ({ line, message }) => new ConnectFailed(`${key}: ${file}:${line}: ${message}`)
+        )
       )
   )
 
