@@ -44,7 +44,7 @@ export interface OtherMembers {
   mayHaveAbsent(key: string): boolean
   /** True if the link to a node with a member is full. */
   isCongested(key: string): boolean
-  busyChanged(key: string, isBusy: boolean): void
+  announceBusy(key: string, isBusy: boolean): void
   /** `Queue.isBacklog` has changed, or the queue has ended. */
   queueChanged(key: string): void
 }
@@ -59,6 +59,6 @@ export const noOtherMembers: OtherMembers = {
   passOn: () => false,
   mayHaveAbsent: () => false,
   isCongested: () => false,
-  busyChanged: () => {},
+  announceBusy: () => {},
   queueChanged: () => {}
 }

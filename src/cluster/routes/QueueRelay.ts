@@ -98,7 +98,7 @@ export class QueueRelay implements BusPart, OtherMembers {
     return this.nodesOf(key).reduce((sum, { all, node }) => sum + all * loads.of(nodes.nameOf(node), key).share, 0)
   }
 
-  busyChanged(key: string, isBusy: boolean): void {
+  announceBusy(key: string, isBusy: boolean): void {
     this.options.loads.set(key, { isBusy })
   }
 

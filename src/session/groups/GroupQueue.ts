@@ -49,6 +49,8 @@ interface Heir {
 
 /** The queue looks at its state this often, unless it only waits for a member. */
 const lookMillis = 1_000
+/** While the members here take messages, a message waits this long for them. Moving it to another node costs more. */
+const patienceMillis = 100
 const messagesPerTurn = 256
 /** The cost of one message for `Scheduler.spend`. */
 const stepsPerMessage = 64
@@ -72,6 +74,11 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private readonly offers = new Map<string, Offer>()
   /** True if the next message is for a member on another node. */
   private awaitsNode = false
+  /** True if the next message waits for `patienceMillis`. */
+  private isPatient = false
+  /** When a member here has last taken a message. */
+  private givenAt = -Infinity
+  private patienceTimer: Timer<Timed> | undefined = undefined
   private heir: Heir | null = null
   private timer: Timer<Timed> | undefined = undefined
   private isDue = false
@@ -110,7 +117,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   /** A group of sessions that end with their connections needs no store. */
   get isStored(): boolean {
-    return this.members.hadDurable || this.lines.main.isSaved || this.members.isEmpty
+    return this.members.hadDurable || this.lines.main.hasStored || this.members.isEmpty
   }
 
   /** Busy members here keep half of the messages, so that these do not go back and forth. */
@@ -273,9 +280,9 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   }
 
   private noteLoad({ connected, group, others }: Present, hadMessages: boolean): void {
-    const isBusy = others.reachable > 0 && connected > 0 && group?.tiesMessages === false &&
+    this.isBusy = others.reachable > 0 && connected > 0 && group?.tiesMessages === false &&
       (this.refusals.areRecent || ((hadMessages || this.isBusy) && !group.routes.some(isIdle)))
-    if (this.isBusy !== isBusy) this.others.busyChanged(this.key, this.isBusy = isBusy)
+    this.others.announceBusy(this.key, this.isBusy && !this.isPatient)
   }
 
   // --- messages out ------------------------------------------------------------------------------------------------
@@ -284,7 +291,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const { journal, scheduler } = this.services
     // Another node may have this queue by now, and give out the same messages.
     if (this.lines.main.isSaved && journal.lacksLease) return journal.wait(this)
-    this.awaitsNode = false
+    this.awaitsNode = this.isPatient = false
     let { deferred } = this.lines
     for (let given = 0; given < messagesPerTurn && !scheduler.spend(stepsPerMessage); given++) {
       const line = deferred !== null && deferred.size > 0 ? deferred : this.lines.next()
@@ -295,14 +302,18 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
       const { group } = present
       if (group?.tiesMessages !== false) return
       if (!group.routes.some((member) => isIdle(member) && !accepts(member, first.message))) return
-      if (line !== deferred) this.lines.putAside("deferred", takeFirst(line, first), this.isStored)
+      if (line !== deferred) this.lines.putAside("deferred", takeFirst(line, first), first.record !== null)
       deferred = null
     }
     this.wake()
   }
 
   /** Returns false if the message has to wait. */
-  private give(line: Line, delivery: Delivery, { connected, group, isOrphan }: Present): boolean {
+  private give(
+    line: Line,
+    delivery: Delivery,
+    { connected, group, isOrphan, others: { reachable } }: Present
+  ): boolean {
     const { key, heir, others, services: { journal } } = this
     const { message } = delivery
     if (heir !== null) return this.giveTo(heir.route, line, delivery)
@@ -316,11 +327,21 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
         return true
       }
       // The way to another node leads through the store.
-      if (group.tiesMessages || journal.failing !== null) return false
+      if (reachable === 0 || group.tiesMessages || journal.failing !== null || this.waitsHere(message)) return false
     }
     this.awaitsNode = !others.give(key, message, isOrphan ? "any" : isForHere ? "accepting" : "connected")
     if (!this.awaitsNode) line.removeFirst(false)
     return !this.awaitsNode
+  }
+
+  private waitsHere({ receivedAt }: Message): boolean {
+    const { scheduler, wheel } = this.services
+    const until = Math.min(this.givenAt, receivedAt) + patienceMillis
+    this.isPatient = scheduler.now < until && !this.members.areHalfFilledBy(this.lines.main)
+    if (this.isPatient && this.patienceTimer?.active !== true) {
+      this.patienceTimer = wheel.schedule(until, { onTimer: () => this.wake() })
+    }
+    return this.isPatient
   }
 
   /** A session without a store uses the record of the queue, so that a crash does not lose the message. */
@@ -329,6 +350,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const isLent = isSession(subscriber) && subscriber.durable === null && record !== null &&
       qosFor(member, message) > 0
     line.removeFirst(isLent)
+    this.givenAt = this.services.scheduler.now
     if (isLent) {
       subscriber.inbox.addMessage(message, member, record)
       subscriber.wake()
@@ -400,11 +422,11 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   private end(): void {
     this.isOver = true
-    if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
+    for (const timer of [this.timer, this.patienceTimer]) if (timer?.active === true) this.services.wheel.cancel(timer)
     this.lines.end()
     this.releaseHeir()
     this.list.ended(this)
-    this.others.busyChanged(this.key, false)
+    this.others.announceBusy(this.key, false)
     this.others.queueChanged(this.key)
   }
 }

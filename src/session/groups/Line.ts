@@ -42,6 +42,7 @@ export class Line implements Subscriber, Waiter {
   readonly isLine = true
   /** True once the store has a row for the line. */
   isSaved: boolean
+  private endsStored: boolean
   private isOver = false
   private readonly services: SessionServices
   private readonly queue: LineQueue
@@ -61,7 +62,7 @@ export class Line implements Subscriber, Waiter {
     this.queue = queue
     this.allowedMessages = new Allowance("capacity", members)
     this.allowedBytes = new Allowance("maxBytes", members)
-    this.isSaved = stored !== undefined
+    this.isSaved = this.endsStored = stored !== undefined
     this.state = stored !== undefined
       ? new DurableState(journal, stored.row.session, stored.lastSequence, stored.owedBytes)
       : journal.enabled
@@ -88,6 +89,11 @@ export class Line implements Subscriber, Waiter {
 
   get bytes(): number {
     return this.outgoing.queue.bytes + (this.outgoing.backlog?.bytes ?? 0)
+  }
+
+  /** True if stored messages wait. Later ones are stored too, so that they keep their order. */
+  get hasStored(): boolean {
+    return this.endsStored && this.size > 0
   }
 
   get hasQos0(): boolean {
@@ -148,8 +154,9 @@ export class Line implements Subscriber, Waiter {
   add(message: Message, isStored: boolean, isNew = false): boolean {
     if (this.isOver) return false
     const { outgoing, route, state } = this
-    if (isStored && message.qos > 0) this.save()
-    const record = this.isSaved ? state?.deliver(message, route, message.retain) ?? null : null
+    this.endsStored = state !== null && (this.hasStored || (isStored && message.qos > 0))
+    if (this.endsStored) this.save()
+    const record = this.endsStored ? state?.deliver(message, route, message.retain) ?? null : null
     if (isNew) outgoing.deliver(message, route, record)
     else outgoing.takeOver(message, route, record)
     outgoing.settle()
