@@ -99,11 +99,13 @@ describe("while sockets hold too much", () => {
         unreadBytes: bytes,
         progress: 0,
         events: new Set<string>(),
+        measure: () => null,
+        giveBack: () => {},
         measureSent: () => bytes,
         wake: () => void one.events.add("woken"),
         disconnectStalled: () => void one.events.add("disconnected")
       }
-      memory.backpressure.senders.add(one)
+      memory.add(one)
       memory.unsentChanged(bytes)
       return one
     }

@@ -179,16 +179,31 @@ describe("a reader of a stream", () => {
     await eventually("the release", () => ledger.held.stream_readers.total === 0)
   })
 
-  it("gets the publisher's own key and ts under other names", async () => {
-    const userProperties = { a: "1", key: ["boss", "ü"], keys: "2", TS: "", ts: "0" }
+  it("gets the broker's key and ts before and after those of the publisher", async () => {
+    const userProperties = { a: "1", key: ["boss", "ü"], keys: "2", ts: "0" }
     await (await start()).publish("t/a", "x", { qos: 1, properties: { userProperties, contentType: "key" } })
     const reader = await node.connect(5)
     await reader.subscribe("$s/earliest/t/a")
     const { properties } = await reader.receive("publish", { payload: "x", properties: { contentType: "key" } })
     const { ts, ...others } = properties?.userProperties ?? {}
-    assert.match(String(ts), /^\d{16}$/)
-    const renamed = { publisher_key: ["boss", "ü"], publisher_TS: "", publisher_ts: "0" }
-    assert.deepStrictEqual(others, { a: "1", keys: "2", ...renamed, key: "sensor" })
+    assert.match(String(ts), /^(\d{16}),0,\1$/)
+    assert.deepStrictEqual(others, { a: "1", keys: "2", key: ["sensor", "boss", "ü", "sensor"] })
+  })
+
+  it("gets SUBACK before a retained message, while it acknowledges history", async () => {
+    await (await start()).publish("t/a", "x", { qos: 1, retain: true })
+    for (let round = 0; round < 4; round++) {
+      const reader = await (round % 2 === 0 ? node.connect(5) : node.durable(5, `reader-${round}`))
+      await reader.subscribe("$s/earliest/t/a", 1)
+      const { messageId = 0 } = await reader.receive("publish")
+      reader.send({ cmd: "puback", messageId }, {
+        cmd: "subscribe",
+        messageId: 9,
+        subscriptions: [{ topic: "t/a", qos: 0 }]
+      })
+      await reader.receive("suback")
+      await reader.receive("publish", { retain: true })
+    }
   })
 
   it("is an ordinary subscriber as long as no stream is declared", async () => {

@@ -34,8 +34,7 @@ const stallSeconds = 5
 const slowBytesPerSecond = 128 * 1024
 
 export class Backpressure {
-  readonly senders = new Set<Sender>()
-  private readonly memory: { readonly limit: number; readonly isShort: boolean }
+  private readonly memory: { readonly limit: number; readonly isShort: boolean; senders(): ReadonlyArray<Sender> }
   private lazyShares: FairShares | null = null
   private readonly paused = new Map<Sender, Wanted>()
   /** Messages above the share of their senders. Each topic has at most one, so a fan-out cannot use the reserve up. */
@@ -53,7 +52,6 @@ export class Backpressure {
   }
 
   remove(sender: Sender): void {
-    this.senders.delete(sender)
     this.resume(sender)
     this.releaseReserve(sender)
     if (this.stalls.size > 0) this.stalls.delete(sender)
@@ -116,8 +114,7 @@ export class Backpressure {
   }
 
   private claims() {
-    return [...this.senders].filter(({ sentBytes }) => sentBytes > 0)
-      .map((sender) => ({ sender, owner: sender.owner, bytes: sender.measureSent() }))
+    return this.memory.senders().map((sender) => ({ sender, owner: sender.owner, bytes: sender.measureSent() }))
   }
 
   /** The memory in use has changed so much that the shares are outdated. */

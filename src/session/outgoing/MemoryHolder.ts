@@ -46,6 +46,8 @@ export class Holding {
 
 export interface MemoryHolder {
   readonly owner: Owner
+  /** Only a `Sender` has this. */
+  readonly sentBytes?: number
   /** Visits each message. Null: it holds nothing. */
   measure(): Holding | null
   /**

@@ -131,7 +131,6 @@ export class Outgoing implements MemoryHolder, Sender {
     this.replayed = 0
     this.exchanges.attach(connection)
     this.list()
-    this.memory.backpressure.senders.add(this)
   }
 
   /** Retained messages for a new subscription wait for the next connection. */

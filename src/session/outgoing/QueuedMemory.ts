@@ -72,6 +72,11 @@ export class QueuedMemory {
     return this.bytes > this.limit * keptShare
   }
 
+  /** The sessions that wait for their clients to read or to acknowledge. */
+  senders(): ReadonlyArray<Sender> {
+    return [...this.holders].filter((holder): holder is MemoryHolder & Sender => (holder.sentBytes ?? 0) > 0)
+  }
+
   /** See `Backpressure.pauses`. */
   pauses(sender: Sender, bytes: number, topic: string): boolean {
     this.review()

@@ -11,7 +11,7 @@ export const memoryByOwner = (
     const holding = holder.measure()
     if (holding !== null) tally.add(holder.owner, Math.round(holding.spillable + holding.droppable + holding.pinned))
   }
-  for (const { owner, unreadBytes } of memory.backpressure.senders) tally.add(owner, unreadBytes)
+  for (const { owner, unreadBytes } of memory.senders()) tally.add(owner, unreadBytes)
   for (const { bytes, owner } of memory.unfinished.claims()) tally.add(owner, bytes)
   for (const [owner, bytes] of streams.sources.heldBytes.byOwner) tally.add(owner, bytes)
   return tally.byOwner

@@ -15,9 +15,6 @@ import type { Answers } from "./LogSource.ts"
 /** The two user properties without their values: identifier, name and both lengths. */
 const stampBytes = 5 + "ts".length + 5 + "key".length
 
-/** The publisher's own `ts` and `key` get this prefix, so that no client takes them for those of the broker. */
-const ownPrefix = "publisher_"
-
 /** Small packets share a buffer, because making one costs more than filling it. */
 const slabBytes = 8192
 let slab = Buffer.alloc(0)
@@ -119,15 +116,15 @@ export class StreamMessage {
   /**
    * Makes the message for a session. With `isStamped` it gets
    * the user properties of EMQX after its own: `ts` is the time in microseconds, and `key` is the publisher.
+   * If it has such a name itself, they also come before its own. A client may take the first or the last of a name.
    */
   toMessage(isStamped: boolean): Message {
     const { buffer, end, payloadStart, propertiesStart, publisher, topicEnd, topicStart } = this
     const time = isStamped ? `${this.time}000` : ""
     const key = isStamped ? shownId(publisher) : ""
-    const own = payloadStart === propertiesStart ? undefined : buffer.subarray(propertiesStart, payloadStart)
-    const properties = isStamped && own !== undefined ? withoutStampNames(own) : own
-    const propertiesBytes = (properties?.length ?? 0) +
-      (isStamped ? stampBytes + time.length + Buffer.byteLength(key) : 0)
+    const stamps = !isStamped ? 0 : hasStampName(buffer, propertiesStart, payloadStart) ? 2 : 1
+    const propertiesBytes = payloadStart - propertiesStart +
+      stamps * (stampBytes + time.length + Buffer.byteLength(key))
     const identifierBytes = this.qos === 0 ? 0 : 2
     // Without properties, the packet has the form in which MQTT 3 sends it.
     const remaining = 2 + topicEnd - topicStart + identifierBytes + end - payloadStart +
@@ -141,8 +138,9 @@ export class StreamMessage {
     at += topicEnd - topicStart
     if (identifierBytes > 0) at = packet.writeUInt16BE(1, at)
     if (propertiesBytes > 0) at = writeVariableByteInteger(packet, at, propertiesBytes)
-    if (properties !== undefined) at += properties.copy(packet, at)
-    if (isStamped) at = writeUserProperty(packet, writeUserProperty(packet, at, "ts", time), "key", key)
+    if (stamps === 2) at = writeStamp(packet, at, time, key)
+    if (payloadStart > propertiesStart) at += buffer.copy(packet, at, propertiesStart, payloadStart)
+    if (isStamped) at = writeStamp(packet, at, time, key)
     buffer.copy(packet, at, payloadStart, end)
 
     const interval = this.properties?.messageExpiryInterval
@@ -155,22 +153,18 @@ export class StreamMessage {
   }
 }
 
-/** Changes only these names. A client may ignore their case. */
-const withoutStampNames = (properties: Buffer): Buffer => {
-  let renamed: Buffer | undefined
-  let [read, written] = [0, 0]
-  for (let at = 0; at < properties.length; at = skipPublishProperty(properties, at)) {
-    if (properties[at] !== Property.UserProperty) continue
-    const length = properties.readUInt16BE(at + 1)
-    const name = length > "key".length ? "" : properties.toString("latin1", at + 3, at + 3 + length)
-    if (!/^(ts|key)$/i.test(name)) continue
-    // Such a property has at least 7 bytes, and grows by 10.
-    renamed ??= Buffer.allocUnsafe(properties.length * 3)
-    written = writeString(renamed, written + properties.copy(renamed, written, read, at + 1), ownPrefix + name)
-    read = at + 3 + length
+/** A client may ignore the case of names. */
+const hasStampName = (buffer: Buffer, start: number, end: number): boolean => {
+  for (let at = start; at < end; at = skipPublishProperty(buffer, at)) {
+    if (buffer[at] !== Property.UserProperty) continue
+    const length = buffer.readUInt16BE(at + 1)
+    if (length <= "key".length && /^(ts|key)$/i.test(buffer.toString("latin1", at + 3, at + 3 + length))) return true
   }
-  return renamed?.subarray(0, written + properties.copy(renamed, written, read)) ?? properties
+  return false
 }
+
+const writeStamp = (target: Buffer, at: number, time: string, key: string): number =>
+  writeUserProperty(target, writeUserProperty(target, at, "ts", time), "key", key)
 
 const writeUserProperty = (target: Buffer, at: number, name: string, value: string): number => {
   target[at] = Property.UserProperty

@@ -108,7 +108,6 @@ const checkGroups = (groups): void => {
 const checkMemory = (memory, outgoings, connections): void => {
   checkQueuedMemory(memory, outgoings.flatMap(checkOutgoing))
   rule([...memory.holders].every((one) => outgoings.includes(one)), "the queued memory forgets an ended session")
-  rule([...memory.backpressure.senders].every(({ connection }) => connection !== null), "a sender has a client")
   const unfinished = [...memory.unfinished.held.keys()]
   same(memory.unfinished.total, sum(unfinished, ({ chunks }) => chunks.begunBytes), "the size of unfinished packets")
   for (const one of outgoings) same(one.chargedBytes, one.queuedBytes, "the queued bytes in the ledger")
