@@ -156,6 +156,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   /** Part of `ClientConnection`. */
+  get owesSuback(): boolean {
+    return this.events.length > 0 && this.events.some(({ _tag }) => _tag === "Subscribed")
+  }
+
+  /** Part of `ClientConnection`. */
   get hasClosed(): boolean {
     return this.socketGone || this.phase === Phase.Closed
   }

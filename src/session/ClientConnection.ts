@@ -33,6 +33,8 @@ export type ConnectionEvent =
 export interface ClientConnection {
   /** More portions of the same SUBSCRIBE or UNSUBSCRIBE follow. Only the answer to the last one waits for the store. */
   readonly asksMore?: boolean
+  /** True while a SUBACK waits in the mailbox of the connection. */
+  readonly owesSuback?: boolean
   /** True if the connection has ended, or the client has closed it. */
   readonly hasClosed?: boolean
   /** These services have the settings of the listener's zone. A session that this connection creates keeps them. */

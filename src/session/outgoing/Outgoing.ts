@@ -12,7 +12,7 @@ import { Route } from "../../router/Route.ts"
 import type { Subscriber, Subscription } from "../../router/Subscriber.ts"
 import { DurableDelivery } from "../../store/DurableDelivery.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
-import type { Journal, Waiter } from "../../store/Journal.ts"
+import type { Waiter } from "../../store/Journal.ts"
 import type { ReadingSession } from "../../stream/ReaderCounts.ts"
 import type { ReadJudge } from "../access/ReadJudge.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
@@ -35,12 +35,15 @@ const longQueue = 50_000
 const longQueueBytes = 64 * 1024 * 1024
 /** Size in bytes of the objects of a line in the queue of a shared group. */
 const lineOverhead = 3 * 1024
+/** Fewer sent bytes belong to the cost of a connection. So most clients need no entry in the memory. */
+const listedFrom = 4 * 1024
 
 interface Recipient extends ReadingSession, Subscriber, Waiter {
   /** True for a line in the queue of a shared group. It has no client, so it continues no exchange. */
   readonly isLine?: true
 }
 
+/** It has 18 fields. With a 19th, Bun needs more memory for each client. */
 export class Outgoing implements MemoryHolder, Sender {
   readonly queue: OutgoingQueue
   private readonly exchanges: Exchanges
@@ -54,7 +57,6 @@ export class Outgoing implements MemoryHolder, Sender {
   /** Checks each message. It is set while there may be messages that the client may not read. */
   judge: ReadJudge | null = null
   private readonly services: SessionServices
-  private readonly journal: Journal
   private readonly session: Recipient
   /** Null: the session does not outlive the process. */
   private readonly durable: DurableState | null
@@ -79,7 +81,6 @@ export class Outgoing implements MemoryHolder, Sender {
     stored = 0
   ) {
     this.services = services
-    this.journal = services.journal
     this.memory = services.memory
     this.session = session
     this.durable = durable
@@ -130,7 +131,6 @@ export class Outgoing implements MemoryHolder, Sender {
     this.connection = connection
     this.replayed = 0
     this.exchanges.attach(connection)
-    this.list()
   }
 
   /** Retained messages for a new subscription wait for the next connection. */
@@ -254,7 +254,7 @@ export class Outgoing implements MemoryHolder, Sender {
   }
 
   private forget(record: DurableDelivery | null): void {
-    if (record !== null) this.journal.done(record)
+    if (record !== null) this.services.journal.done(record)
   }
 
   /**
@@ -311,6 +311,7 @@ export class Outgoing implements MemoryHolder, Sender {
       hasMore = this.sendWaiting(connection)
       if (outlet.messagesSent !== messagesSent) this.replayed = outlet.waitingBytes
       else if (this.replayed > 0 && outlet.waitingBytes === 0) this.replayed = 0
+      if (!this.isListed && this.sentBytes + outlet.waitingBytes > listedFrom) this.list()
     }
     this.settle()
     if (this.memory.backpressure.hasPaused) this.memory.review()
@@ -320,7 +321,7 @@ export class Outgoing implements MemoryHolder, Sender {
   private sendWaiting(connection: ClientConnection): boolean {
     const { exchanges, memory, queue } = this
     if (this.awaitsLease) {
-      this.journal.wait(this.session)
+      this.services.journal.wait(this.session)
       return false
     }
     if (!connection.outlet.congested) this.drops.relieved()
@@ -338,6 +339,7 @@ export class Outgoing implements MemoryHolder, Sender {
     this.backlog?.readOn(queue.size, this.wantsPage, queue.bytes)
     if (this.backlog === null && this.judge?.settled === true) this.judge = null
     if (this.exchangesUnread || (this.retained === null && this.streams === null)) return false
+    if (connection.owesSuback === true) return true
     // These messages are read only when they can be sent at once. So the client gets the current retained one.
     const mayDraw = (route: Route) =>
       !connection.outlet.congested && !memory.backpressure.isPaused(this) &&
@@ -356,6 +358,7 @@ export class Outgoing implements MemoryHolder, Sender {
   }
 
   private sendDrawn(message: Message, route: Route, retain: boolean): void {
+    if (this.sentBytes + sizeOf(message) > listedFrom) this.list()
     if (message.mark === undefined && route.isForBridge) this.services.router.marks.mark(message)
     this.send(message, route, retain, this.durable?.deliver(message, route, retain) ?? null)
   }
@@ -379,7 +382,7 @@ export class Outgoing implements MemoryHolder, Sender {
 
   /** Another node may have this session by now, and deliver the same messages. */
   private get awaitsLease(): boolean {
-    return this.durable !== null && this.journal.lacksLease
+    return this.durable !== null && this.services.journal.lacksLease
   }
 
   // --- the store ---------------------------------------------------------------------------------------------------
@@ -395,7 +398,7 @@ export class Outgoing implements MemoryHolder, Sender {
       // An exchange that was under way is never dropped, because its client may hold the identifier.
       if (backlog.excess > 0 && isQueued) {
         backlog.excess--
-        this.journal.done(record)
+        this.services.journal.done(record)
         continue
       }
       if (isQueued) backlog.exchangesUnread = false
@@ -443,7 +446,9 @@ export class Outgoing implements MemoryHolder, Sender {
 
   /** Returns true if the message has to wait for memory. The session is woken when it may go. */
   postpones(message: Message): boolean {
-    return this.memory.isShort && this.memory.pauses(this, sizeOf(message), message.topic)
+    if (!this.memory.isShort) return false
+    this.list()
+    return this.memory.pauses(this, sizeOf(message), message.topic)
   }
 
   get unreadBytes(): number {
