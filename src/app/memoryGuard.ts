@@ -4,6 +4,7 @@ import type { Settings } from "../config/Settings.ts"
 import { collectAll, collectGarbage } from "../platform/collectGarbage.ts"
 import { memoryLimit } from "../platform/memoryLimit.ts"
 import type { Collector } from "../session/outgoing/QueuedMemory.ts"
+import type { RetainLimits } from "../retain/Retainer.ts"
 import type { NodeLimits } from "../session/SessionTallies.ts"
 
 /** Reading the resident size costs a system call, and reading the limit several files. */
@@ -84,11 +85,11 @@ export const messageCollector = (
 export const queueMemory = ({ node, queue }: Settings): number =>
   queue.maxMemoryBytes > 0 ? queue.maxMemoryBytes : ownMemory(node) * (node.memoryHighWatermark || 1) / 3
 
-/** Lowers the limits of `[retain]` to what this machine can hold, because all retained messages are in memory. */
-export const retainWithin = ({ node, retain }: Settings): Settings["retain"] =>
+/** Adds to the limits of `[retain]` what this machine can hold, because all retained messages are in memory. */
+export const retainWithin = ({ node, retain }: Settings): RetainLimits =>
   node.memoryHighWatermark === 0
     ? retain
-    : { ...retain, maxTotalBytes: Math.min(retain.maxTotalBytes, ownMemory(node) * node.memoryHighWatermark / 2) }
+    : { ...retain, maxMemoryBytes: ownMemory(node) * node.memoryHighWatermark / 2 }
 
 const bytesOfSubscription = 1_024
 

@@ -61,10 +61,10 @@ describe("the memory for queued messages", () => {
 
 describe("retained messages", () => {
   it("take at most half of the memory below the mark, whatever the setting says", () => {
-    const limited = (maxTotalBytes: number) =>
-      retainWithin({ ...withMark(0.5), retain: { ...defaultSettings.retain, maxTotalBytes } }).maxTotalBytes
-    assert.strictEqual(limited(500), 500)
-    assert.strictEqual(limited(memoryLimit()), memoryLimit() / 4)
+    assert.deepStrictEqual(retainWithin(withMark(0.5)), {
+      ...defaultSettings.retain,
+      maxMemoryBytes: memoryLimit() / 4
+    })
   })
 })
 
