@@ -234,10 +234,11 @@ export class Session extends Actor
 
   charge(charged: Charged): void {
     if (charged === this.charged || this.isFinished) return
-    const { tallies } = this.services
-    if (this.charged !== "nothing") tallies.add(this.holding, -1)
+    const { charged: before, services: { tallies } } = this
+    if (charged === "nothing") tallies.add(this.holding, -1)
     this.charged = charged
-    if (charged !== "nothing") tallies.add(this.holding, 1)
+    if (before === "nothing") tallies.add(this.holding, 1)
+    else if (charged !== "nothing" && this.isOfClient) tallies.addConnection(this.owner, charged === "session" ? -1 : 1)
   }
 
   private chargeConnection(isThere: boolean): void {

@@ -44,7 +44,7 @@ export class SessionTallies {
     this.limits = limits
   }
 
-  /** A session calls this with -1 before its holding changes, and with 1 afterwards. */
+  /** -1 releases. */
   add(holding: Holding, sign: 1 | -1): void {
     const { connections, sessions, subscriptions } = this.counts
     const { owner } = holding
@@ -52,6 +52,12 @@ export class SessionTallies {
     addTo(sessions, owner, sign * holding.sessions)
     addTo(subscriptions, owner, sign * holding.subscriptions)
     if (connections.tally !== null || sessions.tally !== null) this.onChange?.(owner)
+  }
+
+  addConnection(owner: Owner, sign: 1 | -1): void {
+    const { connections } = this.counts
+    addTo(connections, owner, sign)
+    if (connections.tally !== null) this.onChange?.(owner)
   }
 
   addSubscriptions(owner: Owner, cost: number): void {

@@ -4,7 +4,7 @@
 // Here and in the cluster, `clientId` is the id of a session, which also gives its kind (config/sessionIds.ts).
 import { kindOf, sessionIdOf, sessionIdOfRow, type SessionKind } from "../config/sessionIds.ts"
 import { withMadeBridges } from "../config/madeBridges.ts"
-import type { Owner } from "../ledger/Owner.ts"
+import { noOwner, type Owner } from "../ledger/Owner.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { invariant } from "../otp/invariant.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
@@ -347,7 +347,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
     if (session === undefined) {
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-6] [MQTT31-8] There is no session, so the client gets a new one.
       this.transfers.outdate(clientId)
-      session = this.create(clientId, connection.services)
+      session = this.create(clientId, connection.services, owner)
       session.userName = connection.subject.userName ?? null
       // Another CONNECT may come before the session's first turn. Setting the expiry now keeps that CONNECT from ending
       // the session. In a cluster, this would also end the client's older sessions.
@@ -442,10 +442,11 @@ export class Sessions extends MailboxActor<SessionsMessage>
 
   // --- the table, for this file and for the transfers ---------------------------------------------------------------
 
-  create(clientId: string, services: SessionServices): Session {
+  create(clientId: string, services: SessionServices, owner: Owner = noOwner): Session {
     invariant(this.byClientId.get(clientId)?.isFinished !== false, "a client id names one session that is not over")
     const make = this.makers.get(kindOf(clientId)) ?? makeSession
     const session = make(clientId, services, this)
+    session.owner = owner
     // The child's id is a number, because a former session of the same client may still be ending.
     this.supervisor.startChild({ id: ++this.serial, kind: "worker", restart: "transient", start: session })
     this.enter(session)
