@@ -47,7 +47,7 @@ export const memoryGuard = (share: number, { collect, limit, rss }: ProcessMemor
 
 /**
  * Bun lets garbage grow to several times the size of the waiting messages. Near the watermark it is collected at once,
- * for at most a fifth of the time. A large heap stops all clients for long, so it is collected later.
+ * for at most a third of the time. A large heap stops all clients for long, so it is collected later.
  */
 export const messageCollector = (
   { node }: Settings,
@@ -72,7 +72,7 @@ export const messageCollector = (
     collect()
     lowest = rss()
     const millis = now() - startedAt
-    notBefore = startedAt + millis * 5
+    notBefore = startedAt + millis * 3
     share = millis > 500 ? 0.9 : 0.6
   }
   return { freed: collectGarbage, check }

@@ -100,7 +100,10 @@ export class Backpressure {
   }
 
   private fitsShare({ owner, sentBytes }: Sender, bytes: number): boolean {
-    return (sentBytes <= littleBytes && bytes < largePacket) || sentBytes + bytes <= this.shares.of(owner)
+    if (sentBytes <= littleBytes && bytes < largePacket) return true
+    // A message may take its size twice: in flight, and in the socket.
+    return sentBytes + bytes <= this.shares.of(owner) &&
+      !this.shares.isExceededBy({ owner, bytes: sentBytes + 2 * bytes })
   }
 
   /** A message may take half of what is left, so a smaller one always finds room. */

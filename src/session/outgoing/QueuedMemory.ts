@@ -6,7 +6,7 @@
 // delivery.
 import type { Message } from "../../mqtt/Message.ts"
 import { Backpressure, type Sender } from "./Backpressure.ts"
-import { deliveryOverhead, type MemoryHolder, messageOverhead, sizeOf } from "./MemoryHolder.ts"
+import { deliveryOverhead, largePacket, type MemoryHolder, messageOverhead, sizeOf } from "./MemoryHolder.ts"
 import { keptShare, planRelief } from "./planRelief.ts"
 import { UnfinishedPackets } from "./UnfinishedPackets.ts"
 
@@ -54,12 +54,12 @@ export class QueuedMemory {
   }
 
   get isFull(): boolean {
-    return this.bytes > this.limit
+    return this.bytes + this.unsent > this.limit
   }
 
   /** True while a session has to call `pauses` before it sends. */
   get isShort(): boolean {
-    return this.bytes > this.limit || this.unsent * 2 > this.limit
+    return this.isFull || this.unsent * 2 > this.limit
   }
 
   /** From here on it is worth a copy to keep each message in a buffer of its own size. */
@@ -69,7 +69,7 @@ export class QueuedMemory {
 
   /** False once a request to give memory back is outdated. */
   get wantsRelief(): boolean {
-    return this.bytes > this.limit * keptShare
+    return this.bytes + this.unsent > this.limit * keptShare
   }
 
   /** The sessions that wait for their clients to read or to acknowledge. */
@@ -80,6 +80,7 @@ export class QueuedMemory {
   /** See `Backpressure.pauses`. */
   pauses(sender: Sender, bytes: number, topic: string): boolean {
     this.review()
+    if (bytes >= largePacket) this.collector?.check()
     return this.backpressure.pauses(sender, { bytes, topic })
   }
 
@@ -126,6 +127,7 @@ export class QueuedMemory {
     const load = this.bytes + this.unsent
     if (Math.abs(load - this.reviewedAt) < this.limit * stepShare) return
     this.reviewedAt = load
+    if (load > this.limit / 4) this.collector?.check()
     this.backpressure.review()
   }
 
@@ -153,7 +155,7 @@ export class QueuedMemory {
   private relieve(): void {
     if (this.asked.size > 0 || this.bytes - this.relievedAt < this.limit * stepShare) return
     this.relievedAt = this.bytes
-    const plan = planRelief(this.holders, this.limit)
+    const plan = planRelief(this.holders, this.limit, this.unsent)
     for (const holder of plan.keys()) this.asked.add(holder)
     for (const [holder, keptBytes] of plan) holder.giveBack(keptBytes)
   }

@@ -11,8 +11,12 @@ interface Measured {
   readonly holding: Holding
 }
 
-/** Returns the holders that have to pay, each with the argument for its `giveBack`. */
-export const planRelief = (holders: Iterable<MemoryHolder>, limit: number): ReadonlyMap<MemoryHolder, number> => {
+/** Returns the holders that have to pay, each with the argument for its `giveBack`. `unsent` bytes cause only spills. */
+export const planRelief = (
+  holders: Iterable<MemoryHolder>,
+  limit: number,
+  unsent: number
+): ReadonlyMap<MemoryHolder, number> => {
   const all: Array<Measured> = []
   for (const holder of holders) {
     const holding = holder.measure()
@@ -20,7 +24,7 @@ export const planRelief = (holders: Iterable<MemoryHolder>, limit: number): Read
   }
   const rest = sumOf(all, ({ holding }) => holding.droppable + holding.pinned)
   return new Map([
-    ...spills(all, Math.max(limit / 16, limit * keptShare - rest)),
+    ...spills(all, Math.max(limit / 16, limit * keptShare - rest - unsent)),
     ...rest > limit ? drops(all, limit) : []
   ])
 }

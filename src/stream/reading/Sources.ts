@@ -16,8 +16,8 @@ const mostSearches = 4
 
 const largePage = 256 * 1024
 const smallPage = 16 * 1024
-/** Pages may take half of `queue.max_memory`, within these bounds. */
-const leastHeldBytes = 4 * 1024 * 1024
+/** Pages may take an eighth of `queue.max_memory`, within these bounds. */
+const leastHeldBytes = 8 * 1024 * 1024
 const mostHeldBytes = 64 * 1024 * 1024
 
 /** A page that waits for its reader. If it is dropped, it is read again later. */
@@ -43,7 +43,7 @@ export class Sources {
   private readonly heldLimit: number
 
   constructor(self: string, local: LogSource, fork: Sources["fork"], memoryLimit: number) {
-    this.heldLimit = Math.max(leastHeldBytes, Math.min(mostHeldBytes, memoryLimit / 2))
+    this.heldLimit = Math.max(leastHeldBytes, Math.min(mostHeldBytes, memoryLimit / 8))
     this.self = self
     this.local = local
     this.fork = fork
