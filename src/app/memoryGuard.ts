@@ -45,6 +45,8 @@ export const memoryGuard = (share: number, { collect, limit, rss }: ProcessMemor
   }
 }
 
+const checkEveryMillis = 5
+
 /**
  * Bun lets garbage grow to several times the size of the waiting messages. Near the watermark it is collected at once,
  * for at most a third of the time. A large heap stops all clients for long, so it is collected later.
@@ -66,6 +68,7 @@ export const messageCollector = (
   const check = () => {
     const startedAt = now()
     if (startedAt < notBefore) return
+    notBefore = startedAt + checkEveryMillis
     const resident = rss()
     lowest = Math.min(lowest, resident)
     if (resident < Math.max(watermark * share, lowest + watermark / 64)) return

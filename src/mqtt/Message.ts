@@ -260,7 +260,8 @@ export class Message implements Frame, PublishBytes {
    */
   detach(): void {
     const size = this.end - this.start
-    if (this.buffer.length > 4096 && size * 2 < this.buffer.length) this.compact()
+    const unused = this.buffer.length - size
+    if (this.buffer.length > 4096 && (unused > size || unused > 16_384)) this.compact()
   }
 
   /** Like `detach`, but it leaves no other bytes in the buffer. */

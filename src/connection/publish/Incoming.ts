@@ -204,6 +204,8 @@ export class Incoming implements PublishHandler, RateOwner {
     const tooFast = (this.rate !== null && this.isTooFast(this.rate, message, reader.end - reader.start)) ||
       (services.ledger.hasQuota.message_rate && this.isAboveQuota(qos))
     this.count(qos)
+    // Large packets leave much garbage, even if the broker refuses them.
+    if (message.payloadLength > 16_384) services.memory.collector?.check()
     this.arrivedAt = this.times.arrivedAt === 0 ? 0 : this.times.take(services.scheduler)
     return tooFast
   }

@@ -28,6 +28,7 @@ const levelOf = (amounts: Float64Array, budget: number): number => {
 const sizeOfClaim = ({ bytes, size = bytes }: Claim): number => size
 
 export class FairShares {
+  readonly total: number
   private readonly ownerLevel: number
   /** The share of one holder, for each owner that has to pay. */
   private readonly holderLevels = new Map<Owner, number>()
@@ -35,6 +36,7 @@ export class FairShares {
   constructor(claims: ReadonlyArray<Claim>, budget: number) {
     const owners = [...Map.groupBy(claims, ({ owner }) => owner)]
       .map(([owner, own]) => ({ owner, own, bytes: sumOf(own, ({ bytes }) => bytes) }))
+    this.total = sumOf(owners, ({ bytes }) => bytes)
     this.ownerLevel = levelOf(Float64Array.from(owners, ({ bytes }) => bytes), Math.max(0, budget))
     for (const { bytes, own, owner } of owners) {
       if (bytes <= this.ownerLevel) continue
@@ -46,6 +48,10 @@ export class FairShares {
   /** How much one holder of this owner may have. */
   of(owner: Owner): number {
     return this.holderLevels.get(owner) ?? this.ownerLevel
+  }
+
+  hasToPay(owner: Owner): boolean {
+    return this.holderLevels.has(owner)
   }
 
   isExceededBy(claim: Claim): boolean {

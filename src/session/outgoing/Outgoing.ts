@@ -358,7 +358,10 @@ export class Outgoing implements MemoryHolder, Sender {
   }
 
   private sendDrawn(message: Message, route: Route, retain: boolean): void {
-    if (this.sentBytes + sizeOf(message) > listedFrom) this.list()
+    if (this.sentBytes + sizeOf(message) > listedFrom) {
+      this.list()
+      this.memory.collector?.check()
+    }
     if (message.mark === undefined && route.isForBridge) this.services.router.marks.mark(message)
     this.send(message, route, retain, this.durable?.deliver(message, route, retain) ?? null)
   }

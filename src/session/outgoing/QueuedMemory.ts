@@ -20,7 +20,7 @@ const restingGrowth = 64 * 1024 * 1024
 export interface Collector {
   /** Much memory was given back. */
   freed(): void
-  /** Called often while much memory is in use. */
+  /** Called often while much memory is in use, and while large packets come or go. */
   check(): void
 }
 

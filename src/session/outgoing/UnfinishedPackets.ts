@@ -27,6 +27,7 @@ export class UnfinishedPackets {
   change(holder: PacketHolder, before: number, bytes: number): void {
     if (before >= countedFrom) this.remove(holder)
     if (bytes < countedFrom) return
+    this.memory.collector?.check()
     this.held.set(holder, bytes)
     this.total += bytes
     const limit = Math.max(this.memory.limit / 2, 4 * countedFrom)
@@ -44,7 +45,6 @@ export class UnfinishedPackets {
 
   /** An owner loses its silent connections first, so that many small packets do not displace one that is arriving. */
   private relieve(budget: number): void {
-    this.memory.collector?.check()
     const claims = this.claims()
     const shares = new FairShares(claims, budget)
     for (const own of Map.groupBy(claims, ({ owner }) => owner).values()) {
