@@ -105,6 +105,8 @@ describe.each(ways)("after a %s", (way) => {
     await publisher.publish("q", "second", { qos: 1 })
     const { messageId } = await first.receive("publish", { payload: "first" })
     const second = await first.receive("publish", { payload: "second" })
+    // QoS 1 does not wait for the commit of its identifier. This acknowledgement does.
+    await publisher.publish("committed", "x", { qos: 1, retain: true })
     await broker[way]()
     const again = await broker.durable(4, "s")
     await again.receive("publish", { payload: "first", dup: true, messageId })

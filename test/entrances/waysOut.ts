@@ -46,7 +46,7 @@ const subscribing = (connect: Connect, prefix = ""): Way => async (site, attempt
 const atConnect: Way = async (site, attempt) => {
   const { broker } = site.at
   const before = broker.currentSettings
-  const options = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const
+  const options = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0, users: [], zones: [] } as const
   const topics = ["last", attempt.topic, ballast(attempt)].map((filter) => ({ ...options, filter }))
   await Effect.runPromise(broker.change({ ...before, auto_subscribe: { topics } }))
   const client = await overListener(site, "reader")

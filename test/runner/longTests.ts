@@ -45,6 +45,7 @@ const groups = {
     "broker/{*Attacks,clock,fuzz,largeFanOut,overload,queuedBytes}",
     "crash/*",
     "entrances/table",
+    "greedy/table",
     "plugin/failures",
     "e2e/{guessing,watchdog}",
     "messageRules/outage",

@@ -43,7 +43,7 @@ describe("messages of a client whose subscriptions are wider than Mosquitto's ac
       subject,
       services: { clientHooks: { subscribing: null }, rules, counters: new Counters() }
     } as unknown as ClientConnection
-    const subscriptions = new CountedSubscriptions()
+    const subscriptions = new CountedSubscriptions({ owner: "", chargeSubscriptions() {}, chargeReaders() {} })
     for (let n = 0; n < 20_000; n++) {
       for (const one of storedSubscription({ ...options, topicFilter: `+/${n}` })) subscriptions.set(one)
     }
