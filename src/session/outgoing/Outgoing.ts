@@ -149,37 +149,32 @@ export class Outgoing implements MemoryHolder, Sender {
    * The router has a message for this session. The subscription decides on RETAIN [MQTT-3.3.1-9] [MQTT5-3.3.1-12]
    * [MQTT5-3.3.1-13].
    */
-  deliver(message: Message, route: Route, record: DurableDelivery | null): void {
-    if (this.passes(message, route, record)) return
-    if (this.services.ledger.hasQuota.queued_bytes && this.refusesByQuota(message, record)) return
+  deliver(message: Message, route: Route, record: DurableDelivery | null, isNew = true): void {
+    const { connection } = this
+    const qos = message.qos < route.qos ? message.qos : route.qos
+    if (this.judge?.refuses(message, qos, route) === true) return this.forget(record)
+    if (connection === null) {
+      if (qos === 0 && !this.services.settings.queue.storeQoS0) return this.drops.offline(message)
+    } else if (this.awaitsLease) {
+      // The message waits in the queue.
+    } else if (qos > 0) {
+      if (this.queue.size === 0 && this.backlog === null && this.exchanges.canBegin && !this.postpones(message)) {
+        return this.exchanges.begin(message, route, route.retainAsPublished && message.retain, record)
+      }
+    } else if (this.queue.qos0Size === 0) {
+      const { outlet } = connection
+      if (outlet.congested && !outlet.hasRoomBehind(this.replayed)) return this.drops.congested(message)
+      if (!this.postpones(message)) {
+        return this.writer.writeQos0(connection, message, route, route.retainAsPublished && message.retain)
+      }
+    }
+    if (isNew && this.services.ledger.hasQuota.queued_bytes && this.refusesByQuota(message, record)) return
     this.keep(message, route, record)
   }
 
   /** Takes a message that has waited elsewhere. No quota refuses it. */
   takeOver(message: Message, route: Route, record: DurableDelivery | null): void {
-    if (!this.passes(message, route, record)) this.keep(message, route, record)
-  }
-
-  /** Sends or drops the message. Returns false if it has to wait. */
-  private passes(message: Message, route: Route, record: DurableDelivery | null): boolean {
-    const { connection } = this
-    const qos = message.qos < route.qos ? message.qos : route.qos
-    if (this.judge?.refuses(message, qos, route) === true) this.forget(record)
-    else if (connection === null) {
-      if (qos > 0 || this.services.settings.queue.storeQoS0) return false
-      this.drops.offline(message)
-    } else if (this.awaitsLease) return false
-    else if (qos > 0) {
-      if (this.queue.size > 0 || this.backlog !== null || !this.exchanges.canBegin || this.postpones(message)) {
-        return false
-      }
-      this.exchanges.begin(message, route, route.retainAsPublished && message.retain, record)
-    } else if (this.queue.qos0Size > 0) return false
-    else if (connection.outlet.congested && !connection.outlet.hasRoomBehind(this.replayed)) {
-      this.drops.congested(message)
-    } else if (this.postpones(message)) return false
-    else this.writer.writeQos0(connection, message, route, route.retainAsPublished && message.retain)
-    return true
+    this.deliver(message, route, record, false)
   }
 
   /** A connected client with a short queue does not lose messages because other sessions have used up the quota. */
@@ -319,7 +314,7 @@ export class Outgoing implements MemoryHolder, Sender {
   }
 
   private sendWaiting(connection: ClientConnection): boolean {
-    const { exchanges, memory, queue } = this
+    const { exchanges, queue } = this
     if (this.awaitsLease) {
       this.services.journal.wait(this.session)
       return false
@@ -339,8 +334,12 @@ export class Outgoing implements MemoryHolder, Sender {
     this.backlog?.readOn(queue.size, this.wantsPage, queue.bytes)
     if (this.backlog === null && this.judge?.settled === true) this.judge = null
     if (this.exchangesUnread || (this.retained === null && this.streams === null)) return false
-    if (connection.owesSuback === true) return true
-    // These messages are read only when they can be sent at once. So the client gets the current retained one.
+    return connection.owesSuback === true || this.sendReplays(connection)
+  }
+
+  /** These messages are read only when they can be sent at once. So the client gets the current retained one. */
+  private sendReplays(connection: ClientConnection): boolean {
+    const { exchanges, memory } = this
     const mayDraw = (route: Route) =>
       !connection.outlet.congested && !memory.backpressure.isPaused(this) &&
       (route.qos === 0 || exchanges.canBegin)
@@ -449,7 +448,10 @@ export class Outgoing implements MemoryHolder, Sender {
 
   /** Returns true if the message has to wait for memory. The session is woken when it may go. */
   postpones(message: Message): boolean {
-    if (!this.memory.isShort) return false
+    return this.memory.isShort && this.pauses(message)
+  }
+
+  private pauses(message: Message): boolean {
     this.list()
     return this.memory.pauses(this, sizeOf(message), message.topic)
   }

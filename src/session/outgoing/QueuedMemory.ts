@@ -59,7 +59,8 @@ export class QueuedMemory {
 
   /** True while a session has to call `pauses` before it sends. */
   get isShort(): boolean {
-    return this.isFull || this.unsent * 2 > this.limit
+    const { bytes, unsent } = this
+    return unsent + (bytes > unsent ? bytes : unsent) > this.limit
   }
 
   /** From here on it is worth a copy to keep each message in a buffer of its own size. */
