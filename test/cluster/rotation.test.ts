@@ -166,7 +166,7 @@ describe("changes while the cluster runs", { timeout: 300_000 }, () => {
     const { links } = young
     await until(() => links.peers.has("a@test"))
     // This is more than a link sends without new credit.
-    for (const kind of [0x0f, 0x1f, 0x7f, 0xd0, 0xe0, 0xf0, 0xff]) {
+    for (const kind of [0x0f, 0x1f, 0x7f, 0xdf, 0xe0, 0xf0, 0xff]) {
       const size = kind < FrameKind.RoutesDelta ? 1_000 : 1024 * 1024
       assert.isTrue(links.send("a@test", kind as FrameKind, Buffer.alloc(size)))
     }

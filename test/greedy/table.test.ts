@@ -29,6 +29,16 @@ const waiting = (options: ConnectOptions, then: (client: TestClient) => unknown 
 })
 
 const refused = (take: Row["take"]): Row => ({ take, isRefused: true })
+
+/** Smaller and smaller messages take the last bytes. */
+const filling = (topicOf: Parameters<Greedy["publish"]>[0], retain: boolean): Row =>
+  refused(async (greedy) => {
+    await greedy.publish(topicOf, { retain })
+    for (const size of [15_000, 1_000, 1]) {
+      await greedy.publish(topicOf, { payload: Buffer.alloc(size), count: 60, retain })
+    }
+  })
+
 const birthOf = (name: string) => encoded({ metrics: [{ name, alias: 1, type: "Int32", value: 0 }] })
 const byte = Buffer.of(1)
 
@@ -73,11 +83,11 @@ const rows: Record<string, Row> = {
   "delayed messages": refused((greedy) =>
     greedy.publish(() => "$delayed/86400/greedy", { payload: byte, count: greedy.scale.count })
   ),
-  "delayed bytes": refused((greedy) => greedy.publish(() => "$delayed/86400/greedy")),
+  "delayed bytes": filling(() => "$delayed/86400/greedy", false),
   "retained messages": refused((greedy) =>
     greedy.publish((_, number) => `greedy/${number}`, { payload: byte, count: greedy.scale.count, retain: true })
   ),
-  "retained bytes": refused((greedy) => greedy.publish((_, number) => `greedy/${number}`, { retain: true })),
+  "retained bytes": filling((_, number) => `greedy/${number}`, true),
   "Sparkplug births": {
     take: (greedy) =>
       greedy.publish((_, number) => `spBv1.0/greedy/NBIRTH/${number}`, { payload: birthOf("n".repeat(30_000)) })
