@@ -261,7 +261,7 @@ export class Message implements Frame, PublishBytes {
   detach(): void {
     const size = this.end - this.start
     const unused = this.buffer.length - size
-    if (this.buffer.length > 4096 && (unused > size || unused > 16_384)) this.compact()
+    if (this.buffer.length > 4096 && (unused > size || unused > 32_768)) this.compact()
   }
 
   /** Like `detach`, but it leaves no other bytes in the buffer. */
