@@ -13,9 +13,9 @@ export interface SocketOwner {
 
 /**
  * Number of event loop rounds to wait. A DISCONNECT that arrives in one round may be handled only in the next. Also,
- * one round may report only some of the clients that left.
+ * one round may report only some of the clients that left, and on a busy machine it may run only one actor.
  */
-const rounds = 10
+const rounds = 30
 
 export class Newcomer implements SocketOwner {
   readonly socket: TcpSocket
