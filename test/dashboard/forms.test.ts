@@ -111,8 +111,10 @@ describe("the forms of the dashboard", patient, () => {
     await ui.show("bridges?form=new")
     await ui.enter({ Addresses: `mqtt://127.0.0.1:${await freePort()}`, Filter: "a/#" })
     await ui.press("Add a row")
-    await form.getByLabel("Filter").nth(1).and(form.locator("[aria-invalid=true]")).waitFor()
-    assert.strictEqual(await form.locator("[aria-invalid=true]").count(), 1)
+    // The dry run of the half-filled form may still be shown.
+    const marked = form.locator("[aria-invalid=true]")
+    const isRowMarked = async () => await form.getByLabel("Filter").nth(1).and(marked).count() === 1
+    await eventually("only the empty row is marked", async () => await isRowMarked() && await marked.count() === 1)
     await ui.page.setViewportSize({ width: 360, height: 900 })
     await ui.press("Test", form.locator(".foot"))
     await ui.sees("missing: a filter", ui.region("Connection test"))
