@@ -1,6 +1,6 @@
 // The script `prepare`. It builds dist/npm when npm packs the package or installs it from git.
 import { spawnSync } from "node:child_process"
-import { existsSync, mkdirSync, realpathSync, unlinkSync } from "node:fs"
+import { cpSync, existsSync, mkdirSync, realpathSync, unlinkSync } from "node:fs"
 import path from "node:path"
 import { findBun } from "./findBun.js"
 
@@ -23,10 +23,14 @@ const repairGlobalInstall = () => {
   mkdirSync(target)
   const local = ["--global=false", "--location=project", "--prefix=."]
   run(process.execPath, npm_execpath, "ci", ...local, "--include=dev", "--include=optional", "--ignore-scripts")
+  // The link has also displaced the Bun that npm had unpacked there.
+  for (const folder of ["node_modules/bun", "node_modules/@oven"]) {
+    cpSync(folder, path.join(target, folder), { recursive: true })
+  }
 }
 
 // In that clone, npm runs this script again when it packs. `npm ci` runs it too, but only sets up a checkout.
-if (_PACOTE_NO_PREPARE_ !== undefined && !existsSync("node_modules")) repairGlobalInstall()
+if (_PACOTE_NO_PREPARE_ !== undefined && !existsSync("node_modules/effect")) repairGlobalInstall()
 else if (npm_command !== "ci") {
   const bun = findBun()
   if (bun === undefined) {

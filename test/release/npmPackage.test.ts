@@ -241,9 +241,11 @@ describe("the npm package", { timeout: 600_000, ...onlyIf(!isDeno) }, () => {
       const project = new Project(path.join(folder, "git"))
       project.install(`git+file://${repository}`)
       await tryCommand(project)
+      // Within the project, the command would find the Bun of the project.
+      const prefix = path.join(folder, "global")
       for (const round of ["first installation", "upgrade"]) {
-        project.install("-g", "--prefix", project.path("global"), `git+file://${repository}`)
-        assert.include(run(folder, project.path("global/bin/emqttd"), "--version"), packageJson.version, round)
+        project.install("-g", "--prefix", prefix, `git+file://${repository}`)
+        assert.include(run(folder, path.join(prefix, "bin/emqttd"), "--version"), packageJson.version, round)
       }
     })
   })
