@@ -11,7 +11,7 @@ export interface Holder {
 export interface Wanted {
   readonly limit: number
   readonly amount?: number
-  /** What one request may need. */
+  /** The largest amount of one request. */
   readonly unit?: number
 }
 

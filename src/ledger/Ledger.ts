@@ -1,4 +1,4 @@
-// What each owner makes this process hold, and its quotas. Plain state. The part that holds a resource charges it here.
+// Counts each owner's resources, and has its quotas. Plain state. The part that holds a resource charges it here.
 // Invariant: a quota refuses only what is new. Restored and handed-over state is always charged.
 import { Record } from "effect"
 import { isDeepStrictEqual } from "node:util"

@@ -17,7 +17,7 @@ export interface Envelope {
   readonly topic: string
   /** The number of rules that this message has passed. */
   readonly hops: number
-  /** Who is charged if the result becomes a retained or delayed message. Results for sinks have none. */
+  /** The owner, if the result becomes a retained or delayed message. Results for sinks have none. */
   readonly owner?: string | undefined
   readonly fields: ValueMap
   /** True if a stored result has bytes that are not UTF-8 among its fields. */

@@ -9,7 +9,7 @@ export interface Identity {
   readonly address: string | undefined
   /** The authenticator that allowed the client. "anonymous" may accept a name without checking it. */
   readonly by?: string | undefined
-  /** Who is charged, if the other fields do not show it (ledger/Owner.ts). */
+  /** The owner, if the other fields do not show it (ledger/Owner.ts). */
   readonly owner?: string | undefined
 }
 

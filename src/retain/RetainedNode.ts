@@ -7,7 +7,7 @@ import type { Message } from "../mqtt/Message.ts"
 export class RetainedNode {
   readonly level: string
   message: Message | undefined = undefined
-  /** Who is charged for the message. */
+  /** The ledger charges the message to this owner. */
   owner: Owner = noOwner
   /** When the message expires, in milliseconds since the epoch; 0 = never. */
   expiresAt = 0

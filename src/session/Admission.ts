@@ -12,7 +12,7 @@ import type { Holding } from "./SessionTallies.ts"
 
 export type ClusterResource = "connections" | "sessions"
 
-/** What owners hold on the other nodes. The cluster implements it. */
+/** Counts the connections and sessions of owners on the other nodes. The cluster implements it. */
 export interface RemoteHoldings {
   /** By the latest reports of the peers, without those in `except`. */
   countOf(resource: ClusterResource, owner: Owner, except?: ReadonlyArray<string>): number

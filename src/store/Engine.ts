@@ -46,7 +46,7 @@ export interface SessionRow {
   readonly token?: number
   /** True if the client has a newer session on another node. This one only keeps messages for that session. */
   readonly outdated?: boolean
-  /** Who is charged for the session (ledger/Owner.ts). "" or missing: nobody. */
+  /** The owner of the session (ledger/Owner.ts). "" or missing: nobody. */
   readonly owner?: string
 }
 

@@ -1,4 +1,4 @@
-// What the connections to all databases share: the URL, the password, the limits of a stored address, and TLS.
+// Prepares the connection to any database: the URL, the password, the limits of a stored address, and TLS.
 import { Effect, type FileSystem, Redacted } from "effect"
 import { type Database, databaseOf, type UrlSettings } from "../../config/database/databaseOf.ts"
 import type { DatabaseKind } from "../../config/database/splitUrl.ts"

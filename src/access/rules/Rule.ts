@@ -89,7 +89,7 @@ export interface Subject {
   readonly rules?: RuleFile | undefined
   /** The authenticator that allowed the client. */
   readonly by?: string | undefined
-  /** Who is charged, if the other fields do not show it (ledger/Owner.ts). */
+  /** The owner, if the other fields do not show it (ledger/Owner.ts). */
   readonly owner?: string | undefined
 }
 

@@ -16,7 +16,7 @@ export interface ForeignLine {
   readonly text: string
 }
 
-/** What stands between a client and a message: one listener or all of them, the login, and the access rules. */
+/** An import can close these: one listener or all of them, the login, and the access rules. */
 export type Gate = "listeners" | `listeners.${string}` | "authentication" | "authorization"
 
 const effects = new Map<Gate, string>([

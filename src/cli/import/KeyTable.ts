@@ -6,13 +6,13 @@ export interface KeyRow {
   readonly status: "converted" | "irrelevant" | "unsupported"
   /** Separated by white space. "*" stands for any text. */
   readonly keys: string
-  /** What a converted key becomes. For the others: what emqttd does instead. */
+  /** The result of a converted key. For other keys, the behaviour of emqttd. */
   readonly text: string
   /** Converts the value, if the key by itself gives the setting that `text` names. */
   readonly read?: ((value: string) => unknown) | undefined
   /** The values with which emqttd behaves the same. */
   readonly kept?: RegExp | undefined
-  /** What stays closed with any other value. For a key of one listener, "listeners" means that one. */
+  /** Any other value closes this gate. For a key of one listener, "listeners" means that one. */
   readonly closes?: ReadonlyArray<Gate>
 }
 

@@ -15,7 +15,7 @@ export interface OwnerCountsOptions extends Pick<SessionServices, "ledger" | "ta
   readonly post: (task: () => void) => boolean
 }
 
-/** What one peer does not know yet. */
+/** The counts that one peer has not received yet. */
 interface Unsent {
   /** True if the peer has to drop all earlier reports. */
   isFirst: boolean

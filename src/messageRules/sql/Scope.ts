@@ -14,7 +14,7 @@ export interface Columns {
   readonly names: ReadonlyArray<string>
   /** The size of the message in bytes. Undefined: it is the sum of the fields. */
   readonly size?: number
-  /** Who is charged for the message. Events have no owner. */
+  /** The owner of the message. Events have no owner. */
   readonly owner?: string | undefined
   /** The names from the last birth, if the topic is one of Sparkplug B. */
   metricNames?(): MetricNames | undefined

@@ -7,7 +7,7 @@ import type { Limits, Member, Members } from "./Members.ts"
 
 type Limit = "capacity" | "maxBytes"
 
-/** What each member covers, by line. */
+/** The amount that each member covers, by line. */
 const accounts: Record<Limit, WeakMap<Subscriber, Tally<Allowance | null>>> = {
   capacity: new WeakMap(),
   maxBytes: new WeakMap()

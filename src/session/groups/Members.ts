@@ -19,7 +19,7 @@ export interface Member {
 const isCurrent = ({ route, subscriber }: Member): boolean => isMember(subscriber, route.topicFilter)
 
 export class Members {
-  /** What the members on other nodes bring. */
+  /** The members on other nodes add these limits. */
   readonly elsewhere: Limits = { capacity: 0, maxBytes: 0 }
   /** A line may always hold this much. So a restart or a lost member drops nothing that was acknowledged. */
   readonly floor: Limits = { capacity: 0, maxBytes: 0 }

@@ -102,7 +102,7 @@ export class Backpressure {
   private fitsShare({ owner, sentBytes }: Sender, bytes: number): boolean {
     if (sentBytes <= littleBytes && bytes < largePacket) return true
     const { shares } = this
-    // What was sent cannot be cut to a share. So a share for each further session would have no bound.
+    // Sent messages cannot be cut to a share. So a share for each further session would have no bound.
     if (shares.total > this.memory.limit && shares.hasToPay(owner)) return false
     // A message may take its size twice: in flight, and in the socket.
     return sentBytes + bytes <= shares.of(owner) && !shares.isExceededBy({ owner, bytes: sentBytes + 2 * bytes })

@@ -4,7 +4,7 @@ import type { Owner } from "../../ledger/Owner.ts"
 
 export interface Claim {
   readonly owner: Owner
-  /** What the holder adds to the memory of its owner. */
+  /** The holder adds this to the memory of its owner. */
   readonly bytes: number
   /** Compares the holders of one owner, and is the unit of their shares. By default `bytes`. */
   readonly size?: number

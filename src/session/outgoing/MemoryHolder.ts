@@ -1,4 +1,4 @@
-// What the node's memory for messages (QueuedMemory.ts) knows of those who hold a part of it, and what a message costs.
+// Declares the interface between QueuedMemory.ts and the holders of messages, and estimates the memory of a message.
 import type { Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 

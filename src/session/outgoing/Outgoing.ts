@@ -67,7 +67,7 @@ export class Outgoing implements MemoryHolder, Sender {
   private isListed = false
   /** The open request of `memory`, with the bytes that may stay. The session handles it at the start of its next turn. */
   private request: number | "rest" | null = null
-  /** What the ledger has of this session under `queued_bytes`. */
+  /** The present charge of this session under `queued_bytes`. */
   private chargedTo: Owner = noOwner
   private chargedBytes = 0
   /** The bytes in the socket after `pump` has last sent a message. */

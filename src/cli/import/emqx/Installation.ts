@@ -1,4 +1,4 @@
-// What the meaning of EMQX's settings depends on, besides their lines: the release, and the places of its files.
+// Describes an installation of EMQX. Its release and the paths of its files affect the meaning of its settings.
 import { statSync } from "node:fs"
 import { basename, dirname, isAbsolute, resolve } from "node:path"
 

@@ -81,7 +81,7 @@ const readHocon = Effect.fnUntraced(function* (
     : parsed
 })
 
-/** What the emqx.conf in the image of EMQX 4 says about access. Its internal listener is of no use outside of it. */
+/** The access settings in the image of EMQX 4. Its internal listener is of no use outside of it. */
 const ofImage: ReadonlyArray<FlatSetting> = [
   ["allow_anonymous", "true"],
   ["acl_nomatch", "allow"],
