@@ -31,6 +31,25 @@ export interface SpaceUser {
 /** Losses, each with the client id, topic or key that it concerns. Undefined if the damage hides that. */
 export type Damage = ReadonlyMap<Loss, string | undefined>
 
+/** The members that stay and have a link, sorted by name. The list can change during a hand-over, and can be empty. */
+export type Receivers = () => ReadonlyArray<string>
+
+/**
+ * Moves one kind of state to other members. A leave, an adoption and a change of workers all use it.
+ * Invariant: an item leaves this store only when a receiver has committed it. No limit or quota drops it there.
+ */
+export interface HandOver {
+  /** Counts the sessions, messages or records that would be lost with this store. */
+  held(): number
+  /** A reason why `move` cannot succeed, if one is known beforehand. It changes nothing. */
+  obstacle?(receivers: Receivers): string | undefined
+  /**
+   * Ends when nothing is held, or when it makes no more progress. It may fail with the reason. It can be interrupted
+   * and repeated, and the node may go on as a member afterwards.
+   */
+  move(receivers: Receivers): Effect.Effect<void, { readonly message: string }>
+}
+
 export interface StoredState {
   /** Reads the state back. It runs once, in its phase of the start. */
   readonly restore: Effect.Effect<void, StoreFailure>

@@ -1,0 +1,19 @@
+// Waits for a condition by polling. For rare operations, such as a hand-over, whose conditions span several actors.
+import { Effect } from "effect"
+
+const pollMillis = 20
+
+export const until = (holds: () => boolean, everyMillis = pollMillis): Effect.Effect<void> =>
+  Effect.whileLoop({ while: () => !holds(), body: () => Effect.sleep(everyMillis), step: () => {} })
+
+/** Waits until the count is 0. Returns false if it has not reached a new low for `patienceMillis`. */
+export const untilNone = Effect.fnUntraced(function* (count: () => number, patienceMillis: number) {
+  let least = Infinity
+  for (let idleMillis = 0; idleMillis < patienceMillis; idleMillis += pollMillis) {
+    const left = count()
+    if (left === 0) return true
+    if (left < least) [least, idleMillis] = [left, 0]
+    yield* Effect.sleep(pollMillis)
+  }
+  return false
+})
