@@ -2,6 +2,7 @@
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { WorkerNode } from "../cli/WorkerNode.ts"
 import { freePort } from "../support/freePort.ts"
+import { TestClient } from "../support/TestClient.ts"
 import { NodeFarm } from "./ClusterNode.ts"
 import { nothing } from "./History.ts"
 import { WorkerLoad } from "./WorkerLoad.ts"
@@ -38,6 +39,31 @@ describe("a node of two workers in a cluster", { timeout: 300_000 }, () => {
     await load.progress(200)
     assert.deepStrictEqual(await load.findings(), nothing)
     assert.strictEqual((await node.status()).sessions, 0)
+  })
+
+  it("a ctl command that changes something covers the cluster, or names the members that it leaves out", async () => {
+    const flags = ["--set", "delayed.enabled=true", "--set", "cluster.max_backoff=500ms"]
+    const other = await farm.start("other@test", ...flags)
+    node = await WorkerNode.start(
+      ...["--node-name", "n@test", "--cluster-listen", `127.0.0.1:${await freePort(2)}`, "--cluster", other.address],
+      ...flags
+    )
+    for (const name of ["n-1@test", "n-2@test"]) await other.logged("cluster: member is alive", `node=${name}`)
+    for (const [here, there, leftOut] of [[other, node, "n-1@test, n-2@test"], [node, other, "other@test"]]) {
+      const near = await (await TestClient.open(here.port, 5)).connect()
+      const far = await (await TestClient.open(there.port, 5)).connect({ clientId: "far" })
+      for (const client of [near, far]) await client.publish("$delayed/600/a", "x", { qos: 1 })
+      const cancelled = await here.ctlInProcess("delayed", "cancel", "--topic", "#", "--json")
+      assert.deepStrictEqual([cancelled.stderr, JSON.parse(cancelled.stdout || "{}").cancelled], ["", 2])
+      assert.deepInclude(await here.ctlInProcess("clients", "kick", "far"), { code: 0, stderr: "" })
+      await far.expectRefused(0x98)
+      assert.deepInclude(await here.ctlInProcess("log", "level", "info"), {
+        code: 0,
+        stderr: `emqttd: this command covers one node, and leaves out ${leftOut}\n`
+      })
+    }
+    await other.kill()
+    assert.match((await node.ctlInProcess("delayed", "cancel", "--topic", "#")).stderr, /other@test has not answered/)
   })
 
   it("leaves whole: every session goes to another machine; joins whole; when it is dead it is removed whole", async () => {

@@ -6,10 +6,11 @@ import { HttpClient, HttpClientError, HttpClientResponse } from "effect/http"
 import { HttpApiClient } from "effect/http-api"
 import { Api } from "../../manage/Api.ts"
 import { Invalid, NotFound, Refused } from "../../manage/faults.ts"
+import { leftOutHeader, missingHeader } from "../../manage/server/jointAnswer.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } from "./askWorkers.ts"
-import { overHttp, RemoteFailed, type RemoteNode } from "./remoteNode.ts"
+import { checked, overHttp, RemoteFailed, type RemoteNode } from "./remoteNode.ts"
 
 /** Sends the requests of the call that runs. */
 const Transport = Context.Reference<HttpClient.HttpClient>("emqttd/ctl/Transport", {
@@ -109,6 +110,9 @@ export class NodeClient {
       return askWorkers(workers, { method, url, headers, body: body._tag === "Uint8Array" ? body.body : noBytes }).pipe(
         Effect.tap(({ missing }) => this.warnOf(missing)),
         Effect.map(({ response }) => HttpClientResponse.fromWeb(request, response)),
+        Effect.tap((response) =>
+          method !== "GET" && namesOtherNodes(response) ? checked("the node", response) : Effect.void
+        ),
         Effect.mapError((cause) =>
           new HttpClientError.HttpClientError({ reason: new HttpClientError.TransportError({ request, cause }) })
         )
@@ -133,6 +137,9 @@ export class NodeClient {
     return exitWith(ExitCode.Unavailable, reasons.map((reason) => `emqttd: ${reason}`))
   }
 }
+
+const namesOtherNodes = ({ headers }: HttpClientResponse.HttpClientResponse): boolean =>
+  missingHeader in headers || leftOutHeader in headers
 
 const noBytes = new Uint8Array(0)
 

@@ -1,12 +1,20 @@
 // Sends one request of `emqttd ctl` to the workers of a local node, and makes one answer of theirs. The endpoint
 // declares how, and the code that combines the nodes of a cluster does it. A node without workers counts as one worker.
+// The last worker passes a change on to the other nodes of the cluster.
 // Invariant: each worker is asked on its own socket, so ctl also works while the workers have no link to each other.
 import { Data, Effect } from "effect"
 import { requestHttpSocket } from "../../http/requestHttpSocket.ts"
 import { combiningAt } from "../../manage/Api.ts"
 import { type Combining, everyone } from "../../manage/combining.ts"
 import { linesType } from "../../manage/pages.ts"
-import { answerOf, jointAnswer, responseOf } from "../../manage/server/jointAnswer.ts"
+import {
+  answerOf,
+  jointAnswer,
+  leftOutHeader,
+  missingHeader,
+  responseOf,
+  workersHeader
+} from "../../manage/server/jointAnswer.ts"
 import type { JointNodeAnswer } from "../../manage/server/OtherNodes.ts"
 import { jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import { atOnce } from "../../otp/inSlices.ts"
@@ -95,7 +103,8 @@ const askTogether = Effect.fnUntraced(function* (
   const ask = async (node: string) => {
     const worker = byName.get(node)
     invariant(worker !== undefined, "only workers of this node are asked")
-    const sent = await Effect.runPromise(Effect.result(send(worker, { ...request, headers })))
+    const own = withWorkers({ ...request, headers }, worker === workers.at(-1) ? workers.length : 0)
+    const sent = await Effect.runPromise(Effect.result(send(worker, own)))
     if (sent._tag === "Failure") {
       unreached.set(node, sent.failure.missing)
       return { node, reason: "it does not answer" }
@@ -116,6 +125,13 @@ const askTogether = Effect.fnUntraced(function* (
   )
   // A cluster counts a node that refuses as missing. For ctl its refusal is the answer.
   const response = responseOf(joint.missing.flatMap(({ node }) => answers.get(node) ?? [])[0] ?? joint.answer)
+  // Of the workers that have responded, the last one knows most about the other nodes.
+  const last = [...byName.keys()].flatMap((node) => answers.get(node) ?? []).at(-1)
+  for (const name of [missingHeader, leftOutHeader]) {
+    const value = last?.headers.find(([key]) => key === name)?.[1]
+    if (value === undefined) response.headers.delete(name)
+    else response.headers.set(name, value)
+  }
   const missing = joint.missing.flatMap(({ node }) => unreached.get(node) ?? [])
   // A change has to reach all workers. For most changes the combined answer says so itself, with the status 503.
   const needsAll = response.status === 503 || (combining._tag === "Merged" && request.method !== "GET" && response.ok)
@@ -124,19 +140,23 @@ const askTogether = Effect.fnUntraced(function* (
   return { response, missing: response.ok || combining._tag === "Holder" || combining._tag === "Anyone" ? missing : [] }
 })
 
+const withWorkers = (request: WorkerRequest, count: number): WorkerRequest => ({
+  ...request,
+  headers: { ...request.headers, [workersHeader]: String(count) }
+})
+
 const partsOf = ({ body, url }: WorkerRequest) => ({ query: url.searchParams, body: () => jsonOfBody(body) })
 
 export const askWorkers = (
   workers: ReadonlyArray<Worker>,
   request: WorkerRequest
 ): Effect.Effect<Outcome, WorkersMissing> => {
-  if (workers.length === 1) return askFirst(workers, request)
   const combining = combiningAt(request.method, request.url.pathname)
+  if (combining._tag === "Alone" || (combining._tag === "Anyone" && !combining.when(partsOf(request)))) {
+    return askFirst(workers, request)
+  }
+  if (workers.length === 1) return askFirst(workers, withWorkers(request, 1))
   switch (combining._tag) {
-    case "Alone":
-      return askFirst(workers, request)
-    case "Anyone":
-      return combining.when(partsOf(request)) ? askTogether(workers, request, combining) : askFirst(workers, request)
     case "Merged":
       // ctl names missing workers by their numbers, and not in the answer.
       return askTogether(workers, request, { ...combining, addsMissing: false })

@@ -6,6 +6,8 @@ import { Console, Data, Effect, Predicate } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, HttpClientRequest, type HttpClientResponse } from "effect/http"
 import { remoteEnvironment } from "../../config/environment.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
+import type { Missing } from "../../manage/combining.ts"
+import { leftOutHeader, missingHeader } from "../../manage/server/jointAnswer.ts"
 import { fetchTrusting } from "../../platform/fetchAuthority.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { plain } from "./render.ts"
@@ -113,9 +115,9 @@ const unreached = (url: string, { reason }: HttpClientError.HttpClientError): Re
 }
 
 /**
- * Passes on the answers that the API client understands. If nodes have not answered, it prints their names on stderr.
+ * Passes on the answers that the API client understands. It names missing and left-out nodes on stderr.
  */
-const checked = (
+export const checked = (
   url: string,
   response: HttpClientResponse.HttpClientResponse
 ): Effect.Effect<HttpClientResponse.HttpClientResponse, RemoteFailed> =>
@@ -123,9 +125,11 @@ const checked = (
     const { headers, status } = response
     const isJson = /^application\/json\b/i.test(headers["content-type"] ?? "")
     if ((status >= 200 && status < 300) || (isJson && (status === 404 || status === 409))) {
-      for (const { node, reason } of missingIn(headers["emqttd-missing"])) {
+      for (const { node, reason } of listIn<Missing>(headers[missingHeader])) {
         yield* Console.error(`emqttd: ${plain(node)} has not answered: ${plain(reason)}`)
       }
+      const leftOut = listIn<string>(headers[leftOutHeader]).map(plain).join(", ")
+      if (leftOut !== "") yield* Console.error(`emqttd: this command covers one node, and leaves out ${leftOut}`)
       return response
     }
     const body = isJson ? yield* Effect.orElseSucceed(response.json, () => undefined) : undefined
@@ -137,7 +141,7 @@ const checked = (
     })
   })
 
-const missingIn = (header: string | undefined): ReadonlyArray<{ readonly node: string; readonly reason: string }> => {
+const listIn = <A>(header: string | undefined): ReadonlyArray<A> => {
   try {
     return JSON.parse(header ?? "[]")
   } catch {

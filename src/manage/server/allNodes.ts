@@ -9,14 +9,26 @@ import { combiningAt } from "../Api.ts"
 import type { ApiHandler, CallerFacts } from "../Caller.ts"
 import type { Among, Missing } from "../combining.ts"
 import { linesType } from "../pages.ts"
-import { answerOf, jointAnswer, jsonAnswer, type Question, responseOf } from "./jointAnswer.ts"
+import {
+  answerOf,
+  asciiJson,
+  jointAnswer,
+  jsonAnswer,
+  leftOutHeader,
+  type Question,
+  responseOf,
+  workersHeader
+} from "./jointAnswer.ts"
 import { type ManagedNode, nodeName, runInSlices } from "./ManagedNode.ts"
 import type { JointNodeAnswer, OtherNodes } from "./OtherNodes.ts"
 import { jsonOfBody } from "./readJsonBody.ts"
 
 /** `own` answers for this node alone. */
-export const allNodes = (own: ApiHandler, node: ManagedNode): ApiHandler => {
-  const nodes = node.clusteredNode?.otherNodes ?? { ...nobodyElse, self: nodeName(node) }
+export const allNodes = (
+  own: ApiHandler,
+  node: ManagedNode,
+  nodes = node.clusteredNode?.otherNodes ?? { ...nobodyElse, self: nodeName(node) }
+): ApiHandler => {
   return async (request, caller) => {
     const url = new URL(request.url)
     const name = url.searchParams.get("node")
@@ -61,9 +73,34 @@ export const allNodes = (own: ApiHandler, node: ManagedNode): ApiHandler => {
     }
     const among = "among" in combining ? combining.among : "members"
     const { answer, missing } = await jointAnswer(combining, { ...question, nodes: named ?? concerned(nodes, among) })
-    return responseOf(answer, missing)
+    const isPartial = named === undefined && among === "workers" && isChangeOfEachNode(request)
+    return responseOf(isPartial ? leavingOut(answer, ofOtherNodes(nodes)) : answer, missing)
   }
 }
+
+/** Handles a change from `emqttd ctl`, which asks the workers of this node on their own sockets. */
+export const withOtherNodes =
+  (own: ApiHandler, node: ManagedNode, nodes: OtherNodes): ApiHandler => async (request, caller) => {
+    const others = ofOtherNodes(nodes)
+    const asked = request.headers.get(workersHeader)
+    if (asked === null || others.length === 0 || !isChangeOfEachNode(request)) return own(request, caller)
+    if (Number(asked) === nodes.workers.length + 1) {
+      return allNodes(own, node, { ...nodes, workers: [], members: () => others })(request, caller)
+    }
+    const response = await own(request, caller)
+    const isComplete = combiningAt(request.method, new URL(request.url).pathname)._tag === "Holder" &&
+      response.status !== 404
+    return isComplete ? response : responseOf(leavingOut(await answerOf(response), others))
+  }
+
+/** A join or a leave concerns only one node, so it leaves nobody out. */
+const isChangeOfEachNode = ({ method, url }: Request): boolean =>
+  method !== "GET" && !new URL(url).pathname.startsWith("/api/v1/cluster/")
+
+const ofOtherNodes = ({ members, workers }: OtherNodes) => members().filter((name) => !workers.includes(name))
+
+const leavingOut = (answer: JointNodeAnswer, members: ReadonlyArray<string>): JointNodeAnswer =>
+  members.length === 0 ? answer : { ...answer, headers: [...answer.headers, [leftOutHeader, asciiJson(members)]] }
 
 const nobodyElse: Omit<OtherNodes, "self"> = {
   members: () => [],

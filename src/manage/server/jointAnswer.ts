@@ -174,6 +174,15 @@ const withoutWorkers = async (
 /** The header that names the nodes without an answer, as JSON. A JSON object also lists them in its field `missing`. */
 export const missingHeader = "emqttd-missing"
 
+/** The header that names the other nodes, as JSON, after a change that has covered only one node. */
+export const leftOutHeader = "emqttd-left-out"
+
+/**
+ * With this header, `emqttd ctl` lets a socket pass a change on to the other nodes. Its value is the number of workers
+ * that ctl asks itself. One of them gets that number, and the others get 0.
+ */
+export const workersHeader = "emqttd-workers"
+
 export const missingHeaders = (missing: ReadonlyArray<Missing>): Readonly<Record<string, string>> =>
   missing.length === 0 ? {} : { [missingHeader]: asciiJson(missing) }
 
@@ -197,7 +206,7 @@ export const responseOf = (
 }
 
 /** Escapes all characters outside ASCII, because headers cannot contain them. */
-const asciiJson = (value: unknown): string =>
+export const asciiJson = (value: unknown): string =>
   JSON.stringify(value).replace(
     /[^ -~]/g,
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`

@@ -8,7 +8,8 @@ import type { Settings } from "../../config/Settings.ts"
 import { serveOnSocket } from "../../http/serveOnSocket.ts"
 import type { Supervisor } from "../../otp/Supervisor.ts"
 import { hasPrivateSockets, probeSocket, removeSocket } from "../../platform/unixSocket.ts"
-import { lazyApi } from "./lazyApi.ts"
+import type { ApiHandler } from "../Caller.ts"
+import { lazyApi, loadDefinition } from "./lazyApi.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
 import { socketCaller } from "./socketCaller.ts"
 
@@ -53,7 +54,14 @@ const serveAdmin = (
   )
 
 const asOwner = (node: ManagedNode) => {
-  const api = lazyApi(node, "ignore")
+  const own = lazyApi(node, "ignore")
+  const api: ApiHandler = async (request, caller) => {
+    const nodes = node.clusteredNode?.otherNodes
+    if (nodes === undefined || request.method === "GET") return own(request, caller)
+    await loadDefinition()
+    const { withOtherNodes } = await import("./allNodes.ts")
+    return withOtherNodes(own, node, nodes)(request, caller)
+  }
   return (request: Request) =>
     api(request, socketCaller).catch((defect: unknown) =>
       Response.json({ _tag: "Failed", message: `the node failed to answer: ${String(defect)}` }, { status: 500 })
