@@ -33,6 +33,7 @@ export type RuleTextType = Exclude<RuleSourceType, "built_in" | "jwt" | "http" |
 
 export const parsers: { readonly [Type in RuleTextType]: (file: string, text: string) => Steps<ParsedRules> } = {
   default: parseAclConfig,
+  inline: parseAclConfig,
   acl_config: parseAclConfig,
   mosquitto: parseMosquittoAcl,
   toml: parseTomlRules
@@ -56,7 +57,7 @@ export const loadRules = Effect.fn("loadRules")(function* (
     faults.push(fault)
     return Effect.void
   }
-  for (const [index, { path, type }] of authorization.sources.entries()) {
+  for (const [index, { path, rules, type }] of authorization.sources.entries()) {
     if (type === "built_in") {
       // `Authorization.replacing` later puts the rules from the node's own store here.
       files.push(noRules)
@@ -78,8 +79,10 @@ export const loadRules = Effect.fn("loadRules")(function* (
       )
       continue
     }
-    const file = type === "default" ? defaultRulesName : path
-    const text = type === "default" ? defaultRules : yield* Effect.catch(readText("authorization.sources", path), noted)
+    const file = type === "default" ? defaultRulesName : path || `authorization.sources.${index}.rules`
+    const text = type === "default"
+      ? defaultRules
+      : rules?.join("\n") ?? (yield* Effect.catch(readText("authorization.sources", path), noted))
     if (text === undefined) continue
     if (type === "dynamic_security") {
       const security = yield* inSlices(parseDynamicSecurity(file, text))

@@ -6,7 +6,7 @@ import { databaseTypes } from "./databases.ts"
 
 const fileTypes = ["acl_config", "mosquitto", "dynamic_security", "toml"] as const
 const serviceTypes = ["built_in", "jwt", "http", ...databaseTypes] as const
-export const sourceTypes = ["default", ...fileTypes, ...serviceTypes] as const
+export const sourceTypes = ["default", "inline", ...fileTypes, ...serviceTypes] as const
 
 /**
  * "default" has the original's default rules. "built_in" has the rules of `emqttd ctl acl` in the store. "jwt" has the
@@ -18,15 +18,22 @@ export interface RuleSource {
   readonly type: RuleSourceType
   /** "" for sources that are not files. */
   readonly path: string
+  /** The lines of an acl.config, for the type "inline". */
+  readonly rules?: ReadonlyArray<string>
 }
 
-const sourceOf = (type: unknown, path: unknown): RuleSource | undefined => {
+const sourceOf = (type: unknown, path: unknown, rules?: unknown): RuleSource | undefined => {
   const known = sourceTypes.find((one) => one === type)
   if (known === undefined || typeof path !== "string") return undefined
   const isFile = fileTypes.some((one) => one === known)
   if (isFile === (path === "")) return undefined
-  return { type: known, path }
+  if (known !== "inline") return rules === undefined ? { type: known, path } : undefined
+  return Array.isArray(rules) && rules.every((line) => typeof line === "string")
+    ? { type: known, path, rules }
+    : undefined
 }
+
+export const writeSource = ({ path, ...rest }: RuleSource) => path === "" ? rest : { ...rest, path }
 
 /** A list of tables. In the environment and in flags it is a text such as "acl_config:etc/acl.config, default". */
 export const readSources = (input: unknown): ReadonlyArray<RuleSource> | undefined => {
@@ -37,8 +44,8 @@ export const readSources = (input: unknown): ReadonlyArray<RuleSource> | undefin
     const [, type, path] = typeof one === "string" ? /^([^:]*):?(.*)$/s.exec(one) ?? [] : []
     const source = typeof one === "string"
       ? sourceOf(type, path)
-      : isTree(one) && Object.keys(one).every((key) => key === "type" || key === "path")
-      ? sourceOf(one["type"], one["path"] ?? "")
+      : isTree(one) && Object.keys(one).every((key) => key === "type" || key === "path" || key === "rules")
+      ? sourceOf(one["type"], one["path"] ?? "", one["rules"])
       : undefined
     if (source === undefined) return undefined
     sources.push(source)
@@ -48,15 +55,15 @@ export const readSources = (input: unknown): ReadonlyArray<RuleSource> | undefin
 
 const [services, files] = [quotedList(serviceTypes, "or"), quotedList(fileTypes, "or")]
 const ruleSources = codec<ReadonlyArray<RuleSource>, ReadonlyArray<Partial<RuleSource>>>(
-  `a list of { type = "default" }, { type = ${services} } and { type = ${files}, path = "FILE" }`,
+  `a list of { type = "default" }, { type = ${services} }, { type = "inline", rules = ["LINE"] } and { type = ${files}, path = "FILE" }`,
   {
     shape: { kind: "other" },
     read: readSources,
-    write: (sources) => sources.map(({ path, type }) => path === "" ? { type } : { type, path }),
+    write: (sources) => sources.map(writeSource),
     use: {
       kind: "input",
       mapPaths: (sources, change) =>
-        sources.map(({ path, type }) => ({ type, path: path === "" ? path : change(path) }))
+        sources.map((source) => source.path === "" ? source : { ...source, path: change(source.path) })
     }
   }
 )
@@ -67,7 +74,8 @@ export const authorization = section({
     sources: setting("sources", ruleSources, [{ type: "default" }])`
       Sources of access rules, asked in this order. The first source with a matching rule decides. Types: "default" (the
       rules of etc/acl.config, built in: clients on other machines may not read $SYS, everything else is allowed),
-      "acl_config" (the original's acl.config), "mosquitto" (its acl_file), "dynamic_security" (the roles in its
+      "acl_config" (the original's acl.config), "inline" (lines of such a file, in the list "rules"),
+      "mosquitto" (its acl_file), "dynamic_security" (the roles in its
       dynamic-security.json), "toml" (docs/authorization.md), "built_in" (the rules of \`emqttd ctl acl\` in the store),
       "jwt" (rules from a token or from the answer of an HTTP service; asked first if it is not in the list), "http",
       "postgres", "mysql" and "redis" (see their tables). Files need a path. The packages have a file with the default

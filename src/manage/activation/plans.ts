@@ -3,7 +3,7 @@
 // Invariant: a plan removes no authenticator and no source of access rules.
 import { isLoopback } from "../../platform/addresses.ts"
 import { checksUserNames } from "../../access/authentication/makeAuthenticators.ts"
-import { readSources, type RuleSource } from "../../config/sections/authorization.ts"
+import { readSources, writeSource } from "../../config/sections/authorization.ts"
 import type { AnonymousAccess, ListenerSettings, Settings } from "../../config/Settings.ts"
 import type { StoredValues } from "../../config/stored/Revision.ts"
 
@@ -100,8 +100,6 @@ export interface StoredRules {
 
 const sourcesKey = "authorization.sources"
 
-const written = ({ path, type }: RuleSource) => path === "" ? { type } : { type, path }
-
 export const planForAccessRules = (settings: Settings, { stored, total }: StoredRules): Plan => {
   const { noMatch, whenRevoked } = settings.authorization
   // The settings have resolved the paths of a stored list, but a change has to repeat them as they were written.
@@ -124,7 +122,7 @@ export const planForAccessRules = (settings: Settings, { stored, total }: Stored
     "No password is checked, so a rule for a user applies to everybody who gives that name."
   ]
   return {
-    set: { [sourcesKey]: [{ type: "built_in" }, ...others.map(written)] },
+    set: { [sourcesKey]: [{ type: "built_in" }, ...others.map(writeSource)] },
     consequences: consequences.filter((line) => line !== false),
     forConnected: [
       whenRevoked === "disconnect"

@@ -25,6 +25,7 @@ const start = async (saved: string) => {
     "etc/listeners.conf",
     `listeners.tcp.default.bind = "127.0.0.1:${port}"\nlisteners.ws.default.enable = false`
   )
+  folder.write("etc/acl.conf", "{allow, all}.")
   folder.write("data/configs/cluster.hocon", Buffer.from(`\ufeff${saved.replaceAll("\n", "\r\n")}`, "utf16le"))
   await folder.convert("etc/emqx.conf")
   return { port, broker: await folder.start() }
@@ -84,6 +85,11 @@ describe("imported rules of EMQX", () => {
     await farWriter.publish("down/x", frame, { qos: 1 })
     await reader.receive("publish", { topic: "t/1" })
     assert.deepStrictEqual((await reader.receive("publish", { topic: "local/down/x", qos: 1 })).payload, frame)
+
+    writer.send({ cmd: "publish", topic: "$outgoing/a/up/x", payload: "forged", qos: 1, messageId: 9 })
+    await writer.receive("puback", { reasonCode: 0x87 })
+    writer.send({ cmd: "subscribe", subscriptions: [{ topic: "$incoming/+/down/x", qos: 1 }], messageId: 10 })
+    await writer.receive("suback", { granted: [0x87] })
   }, 120_000)
 
   it("a damaged file ends the import with its line", async () => {

@@ -1,6 +1,7 @@
 // The files and variables of EMQX, imported as a whole.
 import { assert, describe, expect, it } from "@effect/vitest"
-import { importFiles } from "./converted.ts"
+import { runInProcess } from "../runInProcess.ts"
+import { importFiles, ImportFolder } from "./converted.ts"
 
 const open4 = "listener.tcp.a = 1883\nlistener.tcp.a.zone = external\nallow_anonymous = true\n"
 const compose = (image: string, ...lines: ReadonlyArray<string>) =>
@@ -35,6 +36,50 @@ describe("files of EMQX", () => {
       (await importFiles({ "emqx.conf": text, "acl.conf": "{allow, all}." })).tree.authorization.sources
     assert.deepStrictEqual(await sourcesOf("node.cookie = x"), [{ type: "acl_config", path: "/acl.conf" }])
     assert.deepStrictEqual(await sourcesOf("authorization.sources = []"), [])
+  })
+
+  it("without an acl.conf, other machines may not subscribe to everything, as in EMQX", async () => {
+    const folder = new ImportFolder()
+    const config = `${folder.path}/emqttd.toml`
+    await runInProcess(["import", folder.write("emqx.conf", "node.cookie = x"), "--output", config])
+    const decide = async (address: string, filter: string) =>
+      (await runInProcess(["acl", "test", "--config", config, "--address", address, "subscribe", filter])).code
+    const codes = [await decide("10.0.0.7", "#"), await decide("10.0.0.7", "a/#"), await decide("127.0.0.1", "#")]
+    await folder.remove()
+    assert.deepStrictEqual(codes, [1, 0, 0])
+  })
+
+  const installed5 = { "etc/emqx.conf": `node { data_dir = "data" }`, "etc/acl.conf": "{allow, all}." }
+  const installed4 = { "etc/emqx.conf": `${open4}acl_nomatch = allow\nplugins.loaded_file = data/loaded_plugins` }
+  it.each([
+    ["no data directory", installed5, "nowhere", "deny", /cluster\.hocon.*Copy it/],
+    [
+      "an empty cluster.hocon",
+      { ...installed5, "etc/cluster.hocon": "" },
+      "anywhere",
+      "deny",
+      /^(?:.*listeners\.\w+ is disabled.*\n)*$/
+    ],
+    [
+      "no saved changes",
+      { ...installed5, "data/configs/app.config": "" },
+      "anywhere",
+      "deny",
+      /^(?:.*listeners\.\w+ is disabled.*\n)*$/
+    ],
+    ["no acl.conf", { "emqx.conf": installed5["etc/emqx.conf"], "cluster.hocon": "" }, "anywhere", "deny", /acl\.conf/],
+    ["no loaded_plugins", installed4, "nowhere", "deny", /loaded_plugins.*Copy it/],
+    [
+      "an empty loaded_plugins",
+      { ...installed4, "etc/loaded_plugins": "" },
+      "anywhere",
+      "allow",
+      /^(?:.*listeners\.\w+ is disabled.*\n)*$/
+    ]
+  ])("an installation with %s", async (_, files, anonymous, noMatch, summary) => {
+    const { closed, tree } = await importFiles(files)
+    assert.deepStrictEqual([tree.access.anonymous, tree.authorization.no_match], [anonymous, noMatch])
+    assert.match(closed, summary)
   })
 
   it.each([[true, "nowhere"], [false, "anywhere"]])("a plugin of EMQX 4 with %s", async (state, anonymous) => {

@@ -15,6 +15,8 @@ export interface Installation {
   readonly isReleaseKnown?: boolean
   /** True for a container. A file that is not found is then that of the image. */
   readonly isImage?: boolean
+  /** True if the settings are a part of an installation on a machine. A file that is not found may then protect it. */
+  readonly isInstalled?: boolean
   /** The directory that EMQX_ETC_DIR stands for. */
   readonly etc: string
   /** Returns the path on this machine of a file that the settings name, if it exists. */

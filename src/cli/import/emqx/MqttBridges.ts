@@ -1,6 +1,6 @@
 // Converts the MQTT connectors of EMQX, with their actions and sources, to bridges. Plain code without I/O.
 // In EMQX only message rules see these messages, while a bridge carries topics. So a rule publishes for the peer below
-// "$outgoing/ACTION/", and the messages of the peer arrive below "$incoming/SOURCE/". The filter "#" matches neither.
+// "$outgoing/ACTION/", and the messages of the peer arrive below "$incoming/SOURCE/". An access rule denies both to clients.
 import { parseSharedFilter } from "../../../mqtt/Topic.ts"
 import type { Conversion } from "../Conversion.ts"
 import { type Action, tlsFilesOf } from "./Action.ts"
@@ -9,6 +9,8 @@ import { filterOfTemplate } from "./templates.ts"
 
 /** The SQL for the topic that an incoming message has at the peer. */
 export const topicAtPeer = String.raw`regex_replace(topic, '^[$]incoming/[^/]*/', '')`
+
+const denial = { type: "inline", rules: [`{deny, all, pubsub, ["$outgoing/#", "$incoming/#"]}.`] }
 
 interface Bridge {
   readonly name: string
@@ -47,7 +49,7 @@ export class MqttBridges {
     const bridge = this.#bridges.get(action.connector.text)?.find((one) => !this.#stopped.has(one)) ??
       this.#open(action.connector, action.connector.name)
     this.#add(bridge, action, { filter: filterOfTemplate(topic), qos: qosOf(action.parameters), local_prefix: prefix })
-    this.#to.note(action.own, `a bridge sends what is published below ${prefix}; deny this topic to clients`)
+    this.#to.note(action.own, `a bridge sends what is published below ${prefix}, which is denied to clients`)
     return prefix
   }
 
@@ -74,7 +76,7 @@ export class MqttBridges {
     if (connector.get("proto_ver") === "v5" && !parameters.isOn("no_local", false)) {
       this.#to.note(own, "with MQTT 5, messages that went from here to the peer do not come back")
     }
-    this.#to.note(own, `its messages are published below ${prefix}; deny this topic to clients that must not read them`)
+    this.#to.note(own, `its messages are published below ${prefix}, which is denied to clients`)
     return bridge.name
   }
 
@@ -85,6 +87,9 @@ export class MqttBridges {
 
   #open(connector: Section, wanted: string): Bridge {
     const to = this.#to
+    if (this.#bridges.size === 0) {
+      to.set("authorization.sources", [denial, to.get("authorization.sources") ?? { type: "default" }].flat())
+    }
     const others = this.#bridges.get(connector.text) ?? []
     const bridge = { name: to.tableName("bridges", wanted), topics: [] }
     this.#bridges.set(connector.text, [...others, bridge])

@@ -55,8 +55,16 @@ const convertAnonymous = (to: Conversion, inForce: InForce, { release }: Install
   }
 }
 
+/** These have the effect of the acl.conf that comes with EMQX. */
+const shippedRules = [
+  `{allow, {user, "dashboard"}, subscribe, ["$SYS/#"]}.`,
+  `{allow, {ipaddr, "127.0.0.1"}, pubsub, ["$SYS/#", "#"]}.`,
+  `{deny, all, subscribe, ["$SYS/#", {eq, "#"}]}.`,
+  "{allow, all}."
+]
+
 const convertAccessRules = (to: Conversion, lines: Lines, inForce: InForce, home: Installation): void => {
-  const { find, isImage, isReleaseKnown, release } = home
+  const { find, isImage, isInstalled, isReleaseKnown, release } = home
   const given = lines.filter(({ name }) => /^authorization\.sources\b/.test(name))
   const usual = { ...to.absent("authorization.sources"), value: "etc/acl.conf" }
   const files = release < 5
@@ -85,18 +93,16 @@ const convertAccessRules = (to: Conversion, lines: Lines, inForce: InForce, home
   }
 
   const sources = files.map((file) =>
-    file === shipped ? { type: "default" } : { type: "acl_config", path: find(file.value) ?? file.value }
+    file === shipped
+      ? { type: "inline", rules: shippedRules }
+      : { type: "acl_config", path: find(file.value) ?? file.value }
   )
   to.set("authorization.sources", sources, files[0])
   if (shipped === undefined) return
-  // The default rules end with {allow, all}, which would undo the denial.
-  if (denies) {
-    return to.close("authorization", denial ?? shipped, "acl.conf is not found; name it in authorization.sources")
-  }
-  to.note(
-    shipped,
-    `acl.conf is not found, so the default access rules apply. Unlike those of EMQX, they allow the filter "#"`
-  )
+  // The shipped rules end with {allow, all}, which would undo a denial. An installation may have changed them.
+  if (denies || isInstalled) {
+    to.close("authorization", denial ?? shipped, "acl.conf is not found; copy it beside emqx.conf")
+  } else to.note(shipped, "acl.conf is not found, so the import writes the default access rules of EMQX")
 }
 
 /** Without the access rules of a database or service, the other sources would decide differently. */

@@ -3,7 +3,7 @@
 import { Effect, type FileSystem } from "effect"
 import { basename, dirname, isAbsolute, resolve } from "node:path"
 import { readTextFile, TextFileUnreadable } from "../../../config/readTextFile.ts"
-import type { Conversion } from "../Conversion.ts"
+import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { convertEmq } from "../convertEmq.ts"
 import { type FlatSetting, flatSetting, flattenHocon, flattenLines } from "../flatSettings.ts"
 import { convertRules, tablesOfRules } from "./convertRules.ts"
@@ -28,17 +28,16 @@ const readEmqx5 = Effect.fnUntraced(function* ({ file, home, variables }: Source
   const merged = (tables: ReadonlyArray<HoconTable>) =>
     tables.reduce(mergeTables, { _tag: "Table", location: "", entries: new Map() })
   const tables = [...yield* read(file), ...variablesAsTables(variables, home.etc)]
+  const dataDir = hoconAt(merged(tables), ["node", "data_dir"])
+  const isInstalled = dataDir !== undefined && !home.isImage
   if (file?.endsWith(".hocon")) {
     to.note(to.absent("emqx.conf"), "it may set listeners and logins; import it to get both")
   } else {
-    const dataDir = hoconAt(merged(tables), ["node", "data_dir"])
     const configs = `${dataDir?._tag === "Text" ? dataDir.text : "data"}/configs`
     const saved = (name: string) => home.find(`etc/${name}`) ?? home.find(`${configs}/${name}`)
-    if ((saved("cluster.hocon") ?? saved("cluster-override.conf")) === undefined) {
-      to.note(
-        to.absent(`${configs}/cluster.hocon`),
-        "logins and all else that the dashboard of EMQX has saved are missing. Copy it beside emqx.conf"
-      )
+    // EMQX creates the directory at its start, and the file with the first change.
+    if ((saved("cluster.hocon") ?? saved("cluster-override.conf") ?? home.find(configs)) === undefined) {
+      reportMissing(to, to.absent(`${configs}/cluster.hocon`), isInstalled)
     }
     tables.unshift(...yield* read(home.find("etc/base.hocon"), saved("cluster.hocon")))
     // The dashboard of EMQX 5.0 has written these.
@@ -53,12 +52,20 @@ const readEmqx5 = Effect.fnUntraced(function* ({ file, home, variables }: Source
   const sources = hoconAt(settings, ["authorization", "sources"])
   convertEmq(
     sources?._tag === "List" ? [...lines, flatSetting(sources.location, "authorization.sources", "[]")] : lines,
-    home,
+    { ...home, isInstalled },
     to
   )
   convertRules(to, new Section(settings, ""))
   return to
 })
+
+/** A file of the data directory may switch on logins and access rules. A new container has none. */
+const reportMissing = (to: Conversion, line: ForeignLine, isInstalled: boolean): void => {
+  const why = "the file is not found, and the dashboard of EMQX saves logins and access rules there. " +
+    "Copy it beside emqx.conf, or create an empty one if nothing was saved"
+  if (!isInstalled) return to.note(line, why)
+  for (const gate of ["authentication", "authorization"] as const) to.close(gate, line, why)
+}
 
 const includedPath = (file: string, path: string, { find }: Installation): string =>
   isAbsolute(path) ? find(path) ?? path : resolve(dirname(file), path)
@@ -101,9 +108,7 @@ const readEmqx4 = Effect.fnUntraced(function* ({ file, home, variables }: Source
   const loaded = Effect.fnUntraced(function* (kind: string) {
     const line = lines.get(`${kind}.loaded_file`) ?? lines.get(`mqtt.${kind}.loaded_file`)
     const path = home.find(`etc/loaded_${kind}`) ?? home.find(line?.value ?? `data/loaded_${kind}`)
-    if (path === undefined && line !== undefined) {
-      to.note(line, `the file is not found, so the import assumes the usual ${kind}. Copy it beside emqx.conf`)
-    }
+    if (path === undefined && line !== undefined) reportMissing(to, line, !home.isImage)
     return path === undefined ? "" : (yield* readTextFile(path)).replace(/%.*/g, "")
   })
   const plugins = (yield* loaded("plugins")).replace(/\{\s*\w+\s*,\s*false\s*\}|\btrue\b/g, "").match(/\w+/g) ?? []
