@@ -86,6 +86,7 @@ const readsOwnJson = [
   "web/emqx/askApi.ts",
   "web/emqx/emqxPart.ts",
   // Between nodes that know the secret of the cluster.
+  "cluster/requests/RequestKind.ts",
   "cluster/streams/StreamRequests.ts",
   // The page runs in the browser.
   "dashboard/",

@@ -122,6 +122,12 @@ export const FrameKind = {
   TakesLookups: 0xd1,
   Lookup: 0xd2,
   LookedUp: 0xd3,
+  /** PeerRequests.ts: requests with a name. 0xd8 to 0xdf */
+  TakesRequests: 0xd8,
+  Request: 0xd9,
+  Response: 0xda,
+  RequestCancel: 0xdb,
+  RequestError: 0xdc,
   /** Ownership by the database. 0x80 to 0x87 */
   OwnerOrder: 0x80,
   OwnerRefused: 0x81,

@@ -43,6 +43,8 @@ export class Introductions implements BusPart, MembersListener {
   onChange: (node: string, introduction: Introduction | undefined) => void = () => {}
   /** Called in the cluster's turn for the details of another node. */
   onDetails: (node: string, details: NodeDetails) => void = () => {}
+  /** Called in the cluster's turn. Every release introduces itself on each new link. */
+  onIntroduced: (node: string) => void = () => {}
   private readonly bus: Bus
   private readonly own: Introduction
   private body: Uint8Array
@@ -85,6 +87,7 @@ export class Introductions implements BusPart, MembersListener {
       this.onChange(name, introduction)
     }
     this.onDetails(name, details)
+    this.onIntroduced(name)
   }
 
   writable({ name }: Peer): void {

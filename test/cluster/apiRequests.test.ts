@@ -1,7 +1,9 @@
-// Requests of the management API between nodes in memory: answers of any length, nodes that are silent, and links that break.
+// Requests between nodes in memory: answers of any length, nodes that are silent, and links that break.
 import { assert, beforeEach, describe, it } from "@effect/vitest"
 import { ApiRequests, mostForPeer } from "../../src/cluster/requests/ApiRequests.ts"
 import type { ApiAnswer, ApiRequest } from "../../src/cluster/requests/requestFrames.ts"
+import { PeerRequests } from "../../src/cluster/requests/PeerRequests.ts"
+import { requestKind } from "../../src/cluster/requests/RequestKind.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 const request: ApiRequest = {
@@ -15,6 +17,7 @@ const request: ApiRequest = {
 }
 
 let network: MemoryNetwork
+let peers: { readonly [name in "a" | "b"]: PeerRequests }
 let requests: { readonly [name in "a" | "b"]: ApiRequests }
 
 const start = (version = 2) => {
@@ -22,11 +25,12 @@ const start = (version = 2) => {
   const part = (name: string) => {
     const node = network.node(name)
     node.self = { ...node.self, version }
-    const made = new ApiRequests({ bus: node, now: () => network.now, post: (task) => (queueMicrotask(task), true) })
+    const made = new PeerRequests({ bus: node, now: () => network.now, post: (task) => (queueMicrotask(task), true) })
     node.add(made)
     return made
   }
-  requests = { a: part("a"), b: part("b") }
+  peers = { a: part("a"), b: part("b") }
+  requests = { a: new ApiRequests(peers.a), b: new ApiRequests(peers.b) }
   network.connect("a", "b")
 }
 beforeEach(() => start())
@@ -117,5 +121,38 @@ describe("requests between nodes", () => {
     assert.deepStrictEqual(await settled(requests.a.ask("b", long, 2_000)), {
       reason: "the request is too long to be passed on"
     })
+  })
+})
+
+describe("requests with a name", () => {
+  const echo = requestKind<string, string>("echo", { limitMillis: 60_000 })
+
+  it("arrive in order, also if they are longer than the queue of the link", async () => {
+    const long = "0123456789abc".repeat(100_000)
+    const lengths: Array<number> = []
+    peers.b.serve(echo, (text, { peer }) => {
+      lengths.push(text.length)
+      return peer + text
+    })
+    const results = await settled(Promise.all([peers.a.ask(echo, "b", long), peers.a.ask(echo, "b", "x")]))
+    assert.deepStrictEqual(results, [{ response: `a${long}` }, { response: "ax" }])
+    assert.deepStrictEqual(lengths, [long.length, 1])
+  })
+
+  it("are unsupported by a node that does not serve them, and by an earlier release", async () => {
+    assert.deepInclude(await settled(peers.a.ask(echo, "b", "x")), { error: "unsupported" })
+    const old = network.node("old")
+    old.self = { ...old.self, version: 2 }
+    network.connect("a", "old")
+    const early = new Promise((resolve) => peers.a.send(echo, "old", "x", resolve))
+    peers.a.introduced("old")
+    assert.deepInclude(await settled(early), { error: "unsupported" })
+    assert.deepInclude(await settled(peers.a.ask(echo, "old", "x")), { error: "unsupported" })
+  })
+
+  it("fail with the error of their handler", async () => {
+    peers.b.serve(echo, () => Promise.reject(new Error("broken")))
+    const result = await settled(peers.a.ask(echo, "b", "x"))
+    assert.deepStrictEqual(result, { error: "failed", reason: "the request failed: Error: broken" })
   })
 })

@@ -6,6 +6,7 @@ import type { Cluster } from "../../cluster/Cluster.ts"
 import type { HybridClock } from "../../cluster/HybridClock.ts"
 import type { Introductions } from "../../cluster/Introductions.ts"
 import type { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
+import type { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
 import type { ClusterFailed } from "./ClusterFailed.ts"
 import type { ClusterTransport } from "./makeClusterTransport.ts"
@@ -34,6 +35,8 @@ export interface ClusteredNode {
   readonly bridges: BridgePlaces
   /** Makes the tokens under which nodes hold sessions and bridges, and the stamps of replicated changes. */
   readonly tokens: HybridClock
+  /** Nodes ask each other through this. */
+  readonly requests: PeerRequests
   /** Passes requests of the management API on to the other nodes, and answers theirs. */
   readonly apiRequests: ApiRequests
   /** Answers requests of other nodes from now on. */

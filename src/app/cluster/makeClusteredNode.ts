@@ -7,6 +7,7 @@ import { Cluster } from "../../cluster/Cluster.ts"
 import { HybridClock } from "../../cluster/HybridClock.ts"
 import { Introductions } from "../../cluster/Introductions.ts"
 import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
+import { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import { Refusal, versionsSpoken } from "../../cluster/links/handshake.ts"
 import { Links } from "../../cluster/links/Links.ts"
 import { Membership } from "../../cluster/membership/Membership.ts"
@@ -108,8 +109,10 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     expectsPeers: () => settings.cluster.peers.length > 0 || settings.cluster.discovery !== ""
   })
   membership.listen(bridges)
-  const apiRequests = new ApiRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
-  cluster.add(time, membership, introductions, bridges, apiRequests)
+  const requests = new PeerRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
+  introductions.onIntroduced = (name) => requests.introduced(name)
+  const apiRequests = new ApiRequests(requests)
+  cluster.add(time, membership, requests, introductions, bridges)
   const handOver: ClusteredNode["handOver"] = []
   let state: ClusteredNode["state"] = "member"
   /** Runs `act` in the turn of the cluster's actor. Completes when the frames of `act` have been sent. */
@@ -128,6 +131,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     introductions,
     bridges,
     tokens,
+    requests,
     apiRequests,
     serveApi: (api) => answerOtherNodes(apiRequests, api),
     transport,

@@ -19,9 +19,8 @@ export const shareStreams = (
   node: ClusteredNode,
   { scheduler, streams }: Pick<SessionServices, "scheduler" | "streams">
 ): void => {
-  const { cluster, introductions, links, otherNodes, routes } = node
-  const requests = new StreamRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
-  cluster.add(requests)
+  const { introductions, links, otherNodes, routes } = node
+  const requests = new StreamRequests(node.requests)
   requests.serve(streams.local)
 
   const patientUntil = scheduler.refresh() + startMillis

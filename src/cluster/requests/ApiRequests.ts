@@ -1,30 +1,89 @@
 // Sends requests of the management API to other nodes, and answers theirs. The other node trusts the role that this node
 // sends.
+// Invariant: a reader ignores what follows the fields that it knows, so later versions can add fields.
+import { BodyReader } from "../BodyReader.ts"
+import { BodyWriter } from "../BodyWriter.ts"
 import { FrameKind } from "../Bus.ts"
-import { PeerRequests, type PeerRequestsOptions } from "./PeerRequests.ts"
-import { type ApiAnswer, type ApiRequest, readAnswer, readRequest, writeAnswer, writeRequest } from "./requestFrames.ts"
+import type { PeerRequests } from "./PeerRequests.ts"
+import { type ApiAnswer, type ApiRequest, longFrames, mostRequestBytes } from "./requestFrames.ts"
+import { requestKind } from "./RequestKind.ts"
 
-export type { Unanswered } from "./PeerRequests.ts"
+/** The reason for a missing answer, in a few words for people. */
+export interface Unanswered {
+  readonly reason: string
+}
 
 /** The longest answer. The longest page of clients has about 3 MB. */
 export const mostAnswerBytes = 32 * 1024 * 1024
 /** Requests of one other node that this node answers at the same time. Further ones get the status 503. */
 export const mostForPeer = 64
+const mostTextBytes = 0xffff
 
-export class ApiRequests extends PeerRequests<ApiRequest, ApiAnswer> {
-  constructor(options: PeerRequestsOptions) {
-    super(options, {
-      frames: { request: FrameKind.ApiRequest, answer: FrameKind.ApiAnswer, cancel: FrameKind.ApiCancel },
-      limits: { waiting: 1_024, forPeer: mostForPeer, answerBytes: mostAnswerBytes },
-      writeRequest,
-      readRequest,
-      writeAnswer,
-      readAnswer,
-      refusal: (kind, message) => ({
-        status: kind === "busy" ? 503 : 500,
-        headers: [["content-type", "application/json"]],
-        body: Buffer.from(JSON.stringify({ _tag: "Unavailable", message }))
-      })
-    })
+export class ApiRequests {
+  /** Answers a request of another node, which waits for `limitMillis` at most. It is set once this node can answer. */
+  answer: (request: ApiRequest, limitMillis: number, signal: AbortSignal) => Promise<ApiAnswer> = () =>
+    Promise.resolve(refusal("busy", "the node is starting"))
+  private readonly requests: PeerRequests
+
+  constructor(requests: PeerRequests) {
+    this.requests = requests
+    requests.serve(apiRequest, (request, { limitMillis, signal }) => this.answer(request, limitMillis, signal))
+  }
+
+  async ask(peer: string, request: ApiRequest, limitMillis: number): Promise<ApiAnswer | Unanswered> {
+    const result = await this.requests.ask(apiRequest, peer, request, { limitMillis })
+    return "response" in result ? result.response : { reason: result.reason }
   }
 }
+
+/** Returns undefined if the request is too long for a frame. */
+const writeRequest = (request: ApiRequest): Uint8Array | undefined => {
+  const { accept, body, caller, contentType, method, path, role } = request
+  const texts = [method, path, role, caller, contentType, accept]
+  const sizes = texts.map((text) => Buffer.byteLength(text))
+  const total = sizes.reduce((sum, size) => sum + size, body.length)
+  if (total > mostRequestBytes || sizes.some((size) => size > mostTextBytes)) return undefined
+  return new BodyWriter().texts(texts).data(body).written()
+}
+
+const readRequest = (bytes: Buffer): ApiRequest => {
+  const reader = new BodyReader(bytes)
+  const [method, path, role, caller, contentType, accept] = [
+    reader.text(),
+    reader.text(),
+    reader.text(),
+    reader.text(),
+    reader.text(),
+    reader.text()
+  ]
+  return { method, path, role, caller, contentType, accept, body: reader.data() }
+}
+
+const writeAnswer = ({ body, headers, status }: ApiAnswer): Uint8Array => {
+  const fitting = headers.filter(([name, value]) => Buffer.byteLength(name + value) <= mostTextBytes)
+  return new BodyWriter(body.length + 1024).uint16(status).uint16(fitting.length).texts(fitting.flat()).raw(body)
+    .written()
+}
+
+/** `bytes` are all pieces of the answer. */
+const readAnswer = (bytes: Buffer): ApiAnswer => {
+  const reader = new BodyReader(bytes)
+  const status = reader.uint16()
+  const headers = Array.from({ length: reader.uint16() }, () => [reader.text(), reader.text()] as const)
+  return { status, headers, body: reader.take(reader.left) }
+}
+
+const refusal = (error: "busy" | "failed", message: string): ApiAnswer => ({
+  status: error === "busy" ? 503 : 500,
+  headers: [["content-type", "application/json"]],
+  body: Buffer.from(JSON.stringify({ _tag: "Unavailable", message }))
+})
+
+const apiRequest = requestKind<ApiRequest, ApiAnswer>("api", {
+  frames: longFrames(FrameKind.ApiRequest, FrameKind.ApiAnswer, FrameKind.ApiCancel),
+  request: { write: writeRequest, read: readRequest },
+  response: { write: writeAnswer, read: readAnswer },
+  mostForPeer,
+  mostBytes: mostAnswerBytes,
+  refusal
+})

@@ -1,13 +1,28 @@
-// Sends requests to other nodes and returns their answers, which may be longer than a frame. Also answers such requests
-// of other nodes. The management API and streams each have one such part of the cluster.
-// Invariants: `ask` always answers, at most one tick after its time limit. Requests go only over links that know the
-// secret of the cluster. After a pause, a node may read a request together with its cancellation. It then skips the
-// request.
-import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
-import { pieceBytes, readCancel, readHead, readPiece, withHead, writeCancel, writePiece } from "./requestFrames.ts"
+// Sends requests to other nodes and serves theirs. It has the node's only table of open requests. RequestKind.ts
+// declares what can be asked. A part of the cluster.
+// Invariants: each request ends once, at most one tick after its time limit. Requests of one kind reach a peer in order.
+// They go only over links that know the secret of the cluster.
+import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
+import {
+  errorLayout,
+  type Layout,
+  mostRequestBytes,
+  namedFrames,
+  noBytes,
+  type Piece,
+  pieceBytes,
+  readPiece,
+  type RequestFrames,
+  writePiece
+} from "./requestFrames.ts"
+import type { RequestKind } from "./RequestKind.ts"
 
-/** Why there is no answer, in a few words for people. */
-export interface Unanswered {
+/** After the first three errors, the peer has not acted on the request. After the others, it may have. */
+export type RequestError = "unsupported" | "not sent" | "busy" | "failed" | "link down" | "timeout" | "cancelled"
+
+/** The reason is a few words for people. */
+export type RequestResult<Response> = { readonly response: Response } | {
+  readonly error: RequestError
   readonly reason: string
 }
 
@@ -19,221 +34,361 @@ export interface PeerRequestsOptions {
   readonly now: () => number
 }
 
-/** One kind of requests. */
-export interface RequestKind<Request, Answer> {
-  readonly frames: { readonly request: FrameKind; readonly answer: FrameKind; readonly cancel: FrameKind }
-  readonly limits: {
-    /** Requests of this node that wait for other nodes. */
-    readonly waiting: number
-    /** Requests of one other node that this node answers at the same time. */
-    readonly forPeer: number
-    readonly answerBytes: number
-  }
-  /** Returns undefined if the request is too long for a frame. */
-  readonly writeRequest: (request: Request) => Uint8Array | undefined
-  readonly readRequest: (bytes: Buffer) => Request
-  readonly writeAnswer: (answer: Answer) => Uint8Array
-  readonly readAnswer: (bytes: Buffer) => Answer
-  /** The answer of a node that cannot answer. */
-  readonly refusal: (kind: "busy" | "failed", reason: string) => Answer
+export interface RequestContext {
+  readonly peer: string
+  /** The peer waits this long at most. */
+  readonly limitMillis: number
+  /** Aborts when the peer waits no longer. */
+  readonly signal: AbortSignal
 }
 
-/** The bytes of answers that have arrived in part, unless one answer may be longer. */
-const mostWaitingBytes = 256 * 1024 * 1024
-/** Pieces sent in one turn of the cluster, so that other frames get between them. */
+/** The bytes of responses that have arrived in part, unless one response may be longer. */
+const mostPartialBytes = 256 * 1024 * 1024
+/** Pieces of one kind sent in one turn of the cluster, so that other frames get between them. */
 const piecesPerTurn = 16
 /** The first protocol whose links prove that both nodes know the secret. */
 const firstTrustedVersion = 2
+const unsupported = { error: "unsupported", reason: "its version cannot answer" } as const
 
-interface Sent<Request> {
-  readonly id: number
-  readonly peer: string
-  readonly request: Request
-  readonly limitMillis: number
-}
+type AnyKind = Omit<RequestKind<unknown, unknown>, "request" | "response">
 
-interface Waiting<Answer> {
-  readonly peer: string
+/** A request of this node. */
+interface Open {
+  readonly lane: Lane
   readonly deadline: number
-  readonly done: (answer: Answer | Unanswered) => void
-  readonly pieces: Array<Buffer>
+  /** Reads the response and ends the request. */
+  readonly complete: (bytes: Buffer) => void
+  readonly fail: (result: RequestResult<never>) => void
+  readonly pieces: Array<Uint8Array>
   bytes: number
 }
 
-interface Outgoing {
+/** A request or response that waits for room on the link. */
+interface Unsent {
+  readonly layout: Layout
   readonly id: number
-  readonly bytes: Uint8Array
-  sent: number
+  readonly limitMillis?: number
+  bytes: Uint8Array
 }
 
-/** The requests of one other node that this node is answering. */
-interface Served {
-  /** The requests that are not answered yet, by their numbers. */
-  readonly working: Map<number, AbortController>
-  answers: Array<Outgoing>
+/** The traffic of one kind on one link. So a long response delays no other kind. */
+interface Lane {
+  readonly peer: string
+  readonly kind: AnyKind
+  /** The peer's requests whose responses have not left yet, by their numbers. */
+  readonly serving: Map<number, AbortController>
+  /** The first pieces of the peer's next request. */
+  partial: Array<Piece>
+  unsent: Array<Unsent>
   isPosted: boolean
 }
 
-export class PeerRequests<Request, Answer> implements BusPart {
-  readonly kinds: ReadonlyArray<FrameKind>
-  /**
-   * Answers a request of another node, which waits for `limitMillis` at most. `signal` says when it waits no longer.
-   * It is set once this node can answer.
-   */
-  answer: (request: Request, limitMillis: number, signal: AbortSignal) => Promise<Answer> = () =>
-    Promise.resolve(this.kind.refusal("busy", "the node is starting"))
-  private readonly options: PeerRequestsOptions
-  private readonly kind: RequestKind<Request, Answer>
-  private readonly waiting = new Map<number, Waiting<Answer>>()
-  private waitingBytes = 0
-  private readonly served = new Map<string, Served>()
-  private lastId = 0
+interface Server {
+  readonly kind: AnyKind
+  readonly start: (lane: Lane, head: Piece, bytes: Buffer) => void
+}
 
-  constructor(options: PeerRequestsOptions, kind: RequestKind<Request, Answer>) {
+export class PeerRequests implements BusPart {
+  readonly kinds = [
+    FrameKind.TakesRequests,
+    FrameKind.Request,
+    FrameKind.Response,
+    FrameKind.RequestCancel,
+    FrameKind.RequestError,
+    FrameKind.ApiRequest,
+    FrameKind.ApiAnswer,
+    FrameKind.ApiCancel,
+    FrameKind.StreamRequest,
+    FrameKind.StreamAnswer,
+    FrameKind.StreamCancel
+  ]
+  private readonly options: PeerRequestsOptions
+  private readonly open = new Map<number, Open>()
+  private readonly openCounts = new Map<string, number>()
+  private partialBytes = 0
+  private lastId = 0
+  /** By the name of the kind, and by the frame of its request if it has its own. */
+  private readonly servers = new Map<string | FrameKind, Server>()
+  /** By peer and name of the kind. */
+  private readonly lanes = new Map<string, Map<string, Lane>>()
+  /** False for a peer of a release without named requests. A new link has no entry yet. */
+  private readonly takesNames = new Map<string, boolean>()
+
+  constructor(options: PeerRequestsOptions) {
     this.options = options
-    this.kind = kind
-    this.kinds = Object.values(kind.frames)
   }
 
-  ask(peer: string, request: Request, limitMillis: number, signal?: AbortSignal): Promise<Answer | Unanswered> {
+  /** May be called in any turn. The promise never rejects. */
+  ask<Request, Response>(
+    kind: RequestKind<Request, Response>,
+    peer: string,
+    request: Request,
+    { limitMillis = kind.limitMillis, signal }: { readonly limitMillis?: number; readonly signal?: AbortSignal } = {}
+  ): Promise<RequestResult<Response>> {
     const { post } = this.options
-    const id = this.lastId = (this.lastId + 1) >>> 0
-    signal?.addEventListener("abort", () => post(() => this.cancel(id, "nobody waits for it any more")))
     return new Promise((resolve) => {
-      const isPosted = post(() => this.send({ id, peer, request, limitMillis }, resolve))
-      if (!isPosted) resolve({ reason: "this node's cluster does not run" })
+      let id = 0
+      const abort = () => post(() => this.cancel(id))
+      const done = (result: RequestResult<Response>) => {
+        signal?.removeEventListener("abort", abort)
+        resolve(result)
+      }
+      signal?.addEventListener("abort", abort)
+      const isPosted = post(() => id = this.send({ ...kind, limitMillis }, peer, request, done))
+      if (!isPosted) done({ error: "not sent", reason: "this node's cluster does not run" })
     })
   }
 
-  linkUp({ name }: Peer): void {
-    this.served.set(name, { working: new Map(), answers: [], isPosted: false })
-  }
-
-  linkDown({ name }: Peer): void {
-    for (const work of this.served.get(name)?.working.values() ?? []) work.abort()
-    this.served.delete(name)
-    for (const [id, { peer }] of this.waiting) if (peer === name) this.end(id, { reason: "the link to it broke" })
-  }
-
-  receive(peer: Peer, kind: FrameKind, body: Buffer): void {
-    if (peer.version < firstTrustedVersion) return
-    if (kind === this.kind.frames.answer) this.onPiece(peer.name, body)
-    else if (kind === this.kind.frames.request) this.onRequest(peer.name, body)
-    else this.onCancel(peer.name, readCancel(body))
-  }
-
-  writable({ name }: Peer): void {
-    this.sendPieces(name)
-  }
-
-  tick(): void {
-    const now = this.options.now()
-    for (const [id, { deadline }] of this.waiting) if (now >= deadline) this.cancel(id, "it did not answer in time")
-  }
-
-  private cancel(id: number, reason: string): void {
-    const peer = this.waiting.get(id)?.peer
-    if (peer === undefined) return
-    this.end(id, { reason })
-    this.options.bus.send(peer, this.kind.frames.cancel, writeCancel(id))
-  }
-
-  private send({ id, limitMillis, peer, request }: Sent<Request>, done: Waiting<Answer>["done"]): void {
-    const { frames, limits, writeRequest } = this.kind
-    const { bus, now } = this.options
-    const link = bus.peers.get(peer)
-    if (link === undefined) return done({ reason: "there is no link to it" })
-    if (link.version < firstTrustedVersion) return done({ reason: "its version cannot answer" })
-    if (this.waiting.size >= limits.waiting) return done({ reason: "too many requests wait for other nodes" })
-    const body = writeRequest(request)
-    if (body === undefined) return done({ reason: "the request is too long to be passed on" })
-    if (!bus.send(peer, frames.request, withHead(id, limitMillis, body))) {
-      return done({ reason: "the link to it is full" })
+  /** Like `ask`, for code in the cluster's turn. It may call `done` at once. Returns the number for `cancel`. */
+  send<Request, Response>(
+    kind: RequestKind<Request, Response>,
+    peer: string,
+    request: Request,
+    done: (result: RequestResult<Response>) => void
+  ): number {
+    const id = this.lastId = (this.lastId + 1) >>> 0
+    const failure = this.transmit(kind, peer, id, kind.request.write(request))
+    if (failure !== undefined) {
+      done(failure)
+      return id
     }
-    this.waiting.set(id, { peer, deadline: now() + limitMillis, done, pieces: [], bytes: 0 })
-  }
-
-  private end(id: number, answer: Answer | Unanswered): void {
-    const waiting = this.waiting.get(id)
-    if (waiting === undefined) return
-    this.waiting.delete(id)
-    this.waitingBytes -= waiting.bytes
-    waiting.done(answer)
-  }
-
-  private onPiece(peer: string, body: Buffer): void {
-    const { bytes, id, isLast } = readPiece(body)
-    const waiting = this.waiting.get(id)
-    // The time for this answer was over, or it was too long.
-    if (waiting === undefined || waiting.peer !== peer) return
-    waiting.pieces.push(bytes)
-    waiting.bytes += bytes.length
-    this.waitingBytes += bytes.length
-    const { limits: { answerBytes }, readAnswer } = this.kind
-    if (waiting.bytes > answerBytes || this.waitingBytes > Math.max(answerBytes, mostWaitingBytes)) {
-      return this.end(id, { reason: "its answer is too long" })
+    const complete = (bytes: Buffer) => {
+      const response = kind.response.read(bytes)
+      this.remove(id)
+      done({ response })
     }
-    if (isLast) this.end(id, readAnswer(Buffer.concat(waiting.pieces)))
+    const deadline = this.options.now() + kind.limitMillis
+    this.open.set(id, { lane: this.laneOf(peer, kind), deadline, complete, fail: done, pieces: [], bytes: 0 })
+    this.count(kind, 1)
+    return id
   }
 
-  private onRequest(peer: string, body: Buffer): void {
-    const served = this.served.get(peer)
-    if (served === undefined) return
-    const { frames, limits, readRequest, refusal, writeAnswer } = this.kind
-    const { id, limitMillis, rest } = readHead(body)
-    const request = readRequest(rest)
-    if (served.working.size + served.answers.length >= limits.forPeer) {
-      // The other node accepts answers in any order, so a short answer may overtake the waiting ones.
-      const busy = writeAnswer(refusal("busy", "the node answers too many requests of this node already"))
-      return void this.options.bus.send(peer, frames.answer, writePiece(id, true, busy))
-    }
-    /** After a broken link or a cancellation, nobody waits. */
-    const isAwaited = () => this.served.get(peer) === served && served.working.has(id)
-    const answered = (answer: Answer) =>
-      this.options.post(() => {
-        if (!isAwaited()) return
-        served.working.delete(id)
-        served.answers.push({ id, bytes: writeAnswer(answer), sent: 0 })
-        this.sendPieces(peer)
-      })
-    const work = new AbortController()
-    served.working.set(id, work)
-    // The answer begins in the next turn. So the node first reads a cancellation that has already arrived.
-    this.options.post(() => {
-      if (!isAwaited()) return
-      void this.answer(request, limitMillis, work.signal).then(
-        answered,
-        (defect: unknown) => answered(refusal("failed", `the request failed: ${String(defect)}`))
+  /** Ends a request of this node, if it is still open, and tells the peer. */
+  cancel(id: number, error: RequestError = "cancelled", reason = "nobody waits for it any more"): void {
+    const open = this.remove(id)
+    if (open === undefined) return
+    const { lane } = open
+    const { cancel, request } = lane.kind.frames
+    dropUnsent(lane, request, id)
+    if (cancel !== undefined) this.sendFrame(lane.peer, cancel, { id })
+    open.fail({ error, reason })
+  }
+
+  /**
+   * Serves a kind of request. Call this before the first link is up: until then, peers get "unsupported". The handler
+   * begins in a turn of the cluster. If it throws or rejects, the peer gets "failed".
+   */
+  serve<Request, Response>(
+    kind: RequestKind<Request, Response>,
+    handler: (request: Request, context: RequestContext) => Response | Promise<Response>
+  ): void {
+    const { post } = this.options
+    this.addServer(kind, (lane, { id, limitMillis }, bytes) => {
+      const { peer, serving } = lane
+      const request = kind.request.read(bytes)
+      const refuse = (error: "busy" | "failed", reason: string) => {
+        serving.delete(id)
+        // The peer accepts responses in any order, so this short one may overtake the waiting ones.
+        if (kind.refusal === undefined) this.sendError(peer, id, error, reason)
+        else this.sendFrame(peer, kind.frames.response, { id, bytes: kind.response.write(kind.refusal(error, reason)) })
+      }
+      if (serving.size >= kind.mostForPeer) {
+        return refuse("busy", "the node answers too many requests of this node already")
+      }
+      const work = new AbortController()
+      const { signal } = work
+      serving.set(id, work)
+      const ifAwaited = (task: () => void) => post(() => signal.aborted || task())
+      const run = async () => kind.response.write(await handler(request, { peer, limitMillis, signal }))
+      // The work begins in the next turn. So after a pause, the node first reads a cancellation that has arrived.
+      ifAwaited(() =>
+        void run().then(
+          (response) => ifAwaited(() => this.respond(lane, id, response)),
+          (defect: unknown) => ifAwaited(() => refuse("failed", `the request failed: ${String(defect)}`))
+        )
       )
     })
   }
 
-  private onCancel(peer: string, id: number): void {
-    const served = this.served.get(peer)
-    served?.working.get(id)?.abort()
-    served?.working.delete(id)
-    if (served !== undefined) served.answers = served.answers.filter((answer) => answer.id !== id)
+  /** A peer that takes named requests says so before its introduction. */
+  introduced(peer: string): void {
+    if (this.takesNames.has(peer)) return
+    this.takesNames.set(peer, false)
+    for (const [id, { lane }] of this.open) {
+      if (lane.peer === peer && lane.kind.frames === namedFrames) this.cancel(id, unsupported.error, unsupported.reason)
+    }
   }
 
-  private sendPieces(peer: string): void {
-    const served = this.served.get(peer)
-    if (served === undefined) return
-    const { bus, post } = this.options
-    for (let left = piecesPerTurn; left > 0; left--) {
-      const [answer] = served.answers
-      // `writable` sends the rest later.
-      if (answer === undefined || bus.isCongested(peer)) return
-      const end = Math.min(answer.sent + pieceBytes, answer.bytes.length)
-      const isLast = end === answer.bytes.length
-      const piece = writePiece(answer.id, isLast, answer.bytes.subarray(answer.sent, end))
-      if (!bus.send(peer, this.kind.frames.answer, piece)) return
-      answer.sent = end
-      if (isLast) served.answers.shift()
+  linkUp({ name }: Peer): void {
+    this.options.bus.send(name, FrameKind.TakesRequests, noBytes)
+  }
+
+  linkDown({ name }: Peer): void {
+    for (const lane of this.lanesTo(name)) {
+      lane.unsent = []
+      for (const work of lane.serving.values()) work.abort()
     }
-    if (served.isPosted) return
-    served.isPosted = post(() => {
-      served.isPosted = false
-      this.sendPieces(peer)
+    this.lanes.delete(name)
+    this.takesNames.delete(name)
+    for (const [id, { lane }] of this.open) {
+      if (lane.peer === name) this.remove(id)?.fail({ error: "link down", reason: "the link to it broke" })
+    }
+  }
+
+  receive({ name: peer, version }: Peer, frame: FrameKind, body: Buffer): void {
+    if (version < firstTrustedVersion) return
+    if (frame === FrameKind.TakesRequests) return void this.takesNames.set(peer, true)
+    const frames = frame === FrameKind.Request ? namedFrames : this.servers.get(frame)?.kind.frames
+    if (frames !== undefined) return this.onRequest(peer, frames, body)
+    const id = body.readUInt32BE(0)
+    for (const lane of this.lanesTo(peer)) if (frame === lane.kind.frames.cancel?.kind) stopServing(lane, id)
+    const open = this.open.get(id)
+    // The time for this response may be over.
+    if (open?.lane.peer !== peer) return
+    const { response } = open.lane.kind.frames
+    if (frame === response.kind) this.onResponse(open, readPiece(response, body))
+    else if (frame === errorLayout.kind) this.onError(readPiece(errorLayout, body))
+  }
+
+  writable({ name }: Peer): void {
+    for (const lane of this.lanesTo(name)) this.sendPieces(lane)
+  }
+
+  tick(): void {
+    const now = this.options.now()
+    for (const [id, { deadline }] of this.open) {
+      if (now >= deadline) this.cancel(id, "timeout", "it did not answer in time")
+    }
+  }
+
+  // The requests of this node.
+
+  /** Returns undefined if the request is on its way. */
+  private transmit(kind: AnyKind, peer: string, id: number, bytes?: Uint8Array): RequestResult<never> | undefined {
+    const { frames: { request: layout }, limitMillis, name } = kind
+    const notSent = (reason: string) => ({ error: "not sent", reason } as const)
+    const link = this.options.bus.peers.get(peer)
+    if (link === undefined) return notSent("there is no link to it")
+    if (link.version < firstTrustedVersion || (layout.hasName && this.takesNames.get(peer) === false)) {
+      return unsupported
+    }
+    if ((this.openCounts.get(name) ?? 0) >= kind.mostOpen) return notSent("too many requests wait for other nodes")
+    const isQueued = layout.hasPieces && !kind.isUrgent
+    if (bytes === undefined || bytes.length > (isQueued ? kind.mostBytes : mostRequestBytes)) {
+      return notSent("the request is too long to be passed on")
+    }
+    if (isQueued) this.enqueue(this.laneOf(peer, kind), { layout, id, limitMillis, bytes })
+    else if (!this.sendFrame(peer, layout, { id, limitMillis, name, bytes })) return notSent("the link to it is full")
+    return undefined
+  }
+
+  private onResponse(open: Open, { bytes, id, isLast }: Piece): void {
+    const { mostBytes } = open.lane.kind
+    open.pieces.push(bytes)
+    open.bytes += bytes.length
+    this.partialBytes += bytes.length
+    if (open.bytes > mostBytes || (!isLast && this.partialBytes > Math.max(mostBytes, mostPartialBytes))) {
+      this.cancel(id, "failed", "its answer is too long")
+    } else if (isLast) open.complete(Buffer.concat(open.pieces))
+  }
+
+  private onError({ bytes, id, name }: Piece): void {
+    this.cancel(id, name === "unsupported" || name === "busy" ? name : "failed", Buffer.from(bytes).toString())
+  }
+
+  private remove(id: number): Open | undefined {
+    const open = this.open.get(id)
+    if (open === undefined) return undefined
+    this.open.delete(id)
+    this.count(open.lane.kind, -1)
+    this.partialBytes -= open.bytes
+    return open
+  }
+
+  private count({ name }: AnyKind, change: number): void {
+    this.openCounts.set(name, (this.openCounts.get(name) ?? 0) + change)
+  }
+
+  // The requests of other nodes.
+
+  private addServer(kind: AnyKind, start: Server["start"]): void {
+    this.servers.set(kind.frames === namedFrames ? kind.name : kind.frames.request.kind, { kind, start })
+  }
+
+  private onRequest(peer: string, { request: layout }: RequestFrames, body: Buffer): void {
+    const piece = readPiece(layout, body)
+    const server = this.servers.get(layout.hasName ? piece.name : layout.kind)
+    if (server === undefined) return this.sendError(peer, piece.id, unsupported.error, unsupported.reason)
+    const lane = this.laneOf(peer, server.kind)
+    // The cancellation of an unfinished request is lost if the link is full.
+    if (lane.partial[0]?.id !== piece.id) lane.partial = []
+    if (lane.partial.length * pieceBytes > server.kind.mostBytes) throw new RangeError("a request is too long")
+    lane.partial.push(piece)
+    if (piece.isLast) server.start(lane, piece, Buffer.concat(lane.partial.splice(0).map(({ bytes }) => bytes)))
+  }
+
+  private respond(lane: Lane, id: number, bytes: Uint8Array): void {
+    const { frames: { response: layout }, isUrgent } = lane.kind
+    if (isUrgent && this.sendFrame(lane.peer, layout, { id, bytes })) lane.serving.delete(id)
+    else this.enqueue(lane, { layout, id, bytes })
+  }
+
+  private sendError(peer: string, id: number, error: RequestError, reason: string): void {
+    this.sendFrame(peer, errorLayout, { id, name: error, bytes: Buffer.from(reason).subarray(0, pieceBytes) })
+  }
+
+  // The links.
+
+  private lanesTo(peer: string): Iterable<Lane> {
+    return this.lanes.get(peer)?.values() ?? []
+  }
+
+  private laneOf(peer: string, kind: AnyKind): Lane {
+    const lanes = this.lanes.get(peer) ?? new Map<string, Lane>()
+    const lane = lanes.get(kind.name) ?? { peer, kind, serving: new Map(), partial: [], unsent: [], isPosted: false }
+    this.lanes.set(peer, lanes.set(kind.name, lane))
+    return lane
+  }
+
+  private enqueue(lane: Lane, unsent: Unsent): void {
+    lane.unsent.push(unsent)
+    this.sendPieces(lane)
+  }
+
+  private sendPieces(lane: Lane): void {
+    const { bus, post } = this.options
+    const { kind: { frames, name }, peer } = lane
+    for (let left = piecesPerTurn; left > 0; left--) {
+      const [next] = lane.unsent
+      // `writable` sends the rest later.
+      if (next === undefined || bus.isCongested(peer)) return
+      const isLast = next.bytes.length <= pieceBytes
+      if (!this.sendFrame(peer, next.layout, { ...next, name, isLast, bytes: next.bytes.subarray(0, pieceBytes) })) {
+        return
+      }
+      next.bytes = next.bytes.subarray(pieceBytes)
+      if (!isLast) continue
+      lane.unsent.shift()
+      if (next.layout === frames.response) lane.serving.delete(next.id)
+    }
+    lane.isPosted ||= post(() => {
+      lane.isPosted = false
+      this.sendPieces(lane)
     })
   }
+
+  private sendFrame(peer: string, layout: Layout, piece: Parameters<typeof writePiece>[1]): boolean {
+    return this.options.bus.send(peer, layout.kind, writePiece(layout, piece))
+  }
+}
+
+const stopServing = (lane: Lane, id: number): void => {
+  lane.serving.get(id)?.abort()
+  lane.serving.delete(id)
+  if (lane.partial[0]?.id === id) lane.partial = []
+  dropUnsent(lane, lane.kind.frames.response, id)
+}
+
+const dropUnsent = (lane: Lane, layout: Layout, id: number): void => {
+  lane.unsent = lane.unsent.filter((unsent) => unsent.id !== id || unsent.layout !== layout)
 }

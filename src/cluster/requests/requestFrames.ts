@@ -1,8 +1,8 @@
-// The frames with which nodes send each other requests of the management API, and the answers. A request is one frame.
-// An answer is a sequence of bytes, cut into pieces.
-// Invariant: a reader ignores what follows the fields that it knows, so later versions can add fields.
+// The frames of requests between nodes and of their responses. Each frame begins with the number of its request.
+// Invariant: the layouts are released. A new kind of request needs no new frame, because it has a name.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
+import { FrameKind } from "../Bus.ts"
 
 export interface ApiRequest {
   readonly method: string
@@ -27,69 +27,68 @@ export interface ApiAnswer {
 /** Every link accepts frames of 256 KiB (`cluster.max_frame`). */
 export const mostRequestBytes = 200 * 1024
 export const pieceBytes = 60 * 1024
-const mostTextBytes = 0xffff
 
-/** Each kind of request begins with its number and its time limit. */
-export const withHead = (id: number, limitMillis: number, request: Uint8Array): Uint8Array =>
-  new BodyWriter(request.length + 8).uint32(id).uint32(limitMillis).raw(request).written()
-
-export const readHead = (
-  frame: Buffer
-): { readonly id: number; readonly limitMillis: number; readonly rest: Buffer } => {
-  const reader = new BodyReader(frame)
-  return { id: reader.uint32(), limitMillis: reader.uint32(), rest: frame.subarray(8) }
+/** The fields between the number and the bytes, in this order. */
+export interface Layout {
+  readonly kind: FrameKind
+  readonly hasLimit?: true
+  readonly hasName?: true
+  /** The bytes may fill several frames. A flag marks the last one. */
+  readonly hasPieces?: true
 }
 
-/** Returns undefined if the request is too long for a frame. */
-export const writeRequest = (request: ApiRequest): Uint8Array | undefined => {
-  const { accept, body, caller, contentType, method, path, role } = request
-  const texts = [method, path, role, caller, contentType, accept]
-  const sizes = texts.map((text) => Buffer.byteLength(text))
-  const total = sizes.reduce((sum, size) => sum + size, body.length)
-  if (total > mostRequestBytes || sizes.some((size) => size > mostTextBytes)) return undefined
-  return new BodyWriter().texts(texts).data(body).written()
+export interface RequestFrames {
+  readonly request: Layout
+  readonly response: Layout
+  readonly cancel?: Layout
 }
 
-export const readRequest = (bytes: Buffer): ApiRequest => {
-  const reader = new BodyReader(bytes)
-  const [method, path, role, caller, contentType, accept] = [
-    reader.text(),
-    reader.text(),
-    reader.text(),
-    reader.text(),
-    reader.text(),
-    reader.text()
-  ]
-  return { method, path, role, caller, contentType, accept, body: reader.data() }
+export interface Piece {
+  readonly id: number
+  readonly limitMillis: number
+  readonly name: string
+  readonly isLast: boolean
+  readonly bytes: Uint8Array
 }
 
-export const writeAnswer = ({ body, headers, status }: ApiAnswer): Uint8Array => {
-  const fitting = headers.filter(([name, value]) => Buffer.byteLength(name + value) <= mostTextBytes)
-  return new BodyWriter(body.length + 1024).uint16(status).uint16(fitting.length).texts(fitting.flat()).raw(body)
-    .written()
+export const namedFrames: RequestFrames = {
+  request: { kind: FrameKind.Request, hasLimit: true, hasName: true, hasPieces: true },
+  response: { kind: FrameKind.Response, hasPieces: true },
+  cancel: { kind: FrameKind.RequestCancel }
 }
 
-/** `bytes` are all pieces of the answer. */
-export const readAnswer = (bytes: Buffer): ApiAnswer => {
-  const reader = new BodyReader(bytes)
-  const status = reader.uint16()
-  const headers = Array.from({ length: reader.uint16() }, () => [reader.text(), reader.text()] as const)
-  return { status, headers, body: reader.take(reader.left) }
-}
+/** The name is the error, and the bytes are its reason. */
+export const errorLayout: Layout = { kind: FrameKind.RequestError, hasName: true }
 
+/** The request is one frame, and the response may be long. */
+export const longFrames = (request: FrameKind, response: FrameKind, cancel: FrameKind): RequestFrames => ({
+  request: { kind: request, hasLimit: true },
+  response: { kind: response, hasPieces: true },
+  cancel: { kind: cancel }
+})
+
+export const noBytes = new Uint8Array(0)
 const lastPiece = 1
+const writer = new BodyWriter()
 
-export const writePiece = (id: number, isLast: boolean, bytes: Uint8Array): Uint8Array =>
-  new BodyWriter(bytes.length + 8).uint32(id).uint8(isLast ? lastPiece : 0).raw(bytes).written()
+/** The result is valid until the next call. */
+export const writePiece = (layout: Layout, piece: Partial<Piece> & Pick<Piece, "id">): Uint8Array => {
+  const { bytes = noBytes, id, isLast = true, limitMillis = 0, name = "" } = piece
+  writer.reset().uint32(id)
+  if (layout.hasLimit) writer.uint32(Math.min(limitMillis, 0xffff_ffff))
+  if (layout.hasName) writer.text(name)
+  if (layout.hasPieces) writer.uint8(isLast ? lastPiece : 0)
+  return writer.raw(bytes).written()
+}
 
 /** The bytes are a copy. */
-export const readPiece = (frame: Buffer): { readonly id: number; readonly isLast: boolean; readonly bytes: Buffer } => {
+export const readPiece = (layout: Layout, frame: Buffer): Piece => {
   const reader = new BodyReader(frame)
-  const id = reader.uint32()
-  const isLast = (reader.uint8() & lastPiece) !== 0
-  return { id, isLast, bytes: Buffer.from(reader.take(reader.left)) }
+  return {
+    id: reader.uint32(),
+    limitMillis: layout.hasLimit ? reader.uint32() : Infinity,
+    name: layout.hasName ? reader.text() : "",
+    isLast: !layout.hasPieces || (reader.uint8() & lastPiece) !== 0,
+    bytes: Buffer.from(reader.take(reader.left))
+  }
 }
-
-export const writeCancel = (id: number): Uint8Array => new BodyWriter(4).uint32(id).written()
-
-export const readCancel = (frame: Buffer): number => new BodyReader(frame).uint32()

@@ -1,4 +1,4 @@
-// Carries the questions of readers about streams to other nodes, and answers theirs. A part of the cluster.
+// Carries the questions of readers about streams to other nodes, and answers theirs.
 // A question is JSON. An answer is JSON, and the items of a page follow it as bytes.
 import { Effect } from "effect"
 import { RecordReader } from "../../store/records/RecordReader.ts"
@@ -6,8 +6,9 @@ import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import type { LocalSource } from "../../stream/reading/LocalSource.ts"
 import type { Absence, Answers, LogSource, Question, Questions } from "../../stream/reading/LogSource.ts"
 import { FrameKind } from "../Bus.ts"
-import { PeerRequests, type PeerRequestsOptions } from "../requests/PeerRequests.ts"
-import { mostRequestBytes } from "../requests/requestFrames.ts"
+import type { PeerRequests } from "../requests/PeerRequests.ts"
+import { longFrames } from "../requests/requestFrames.ts"
+import { requestKind } from "../requests/RequestKind.ts"
 
 interface Asked {
   readonly kind: Question
@@ -39,37 +40,34 @@ const readAnswer = (bytes: Uint8Array): Answered => {
     : answered
 }
 
-export class StreamRequests extends PeerRequests<Asked, Answered> {
+const streamRequest = requestKind<Asked, Answered>("stream", {
+  frames: longFrames(FrameKind.StreamRequest, FrameKind.StreamAnswer, FrameKind.StreamCancel),
+  response: { write: writeAnswer, read: readAnswer },
+  mostOpen,
+  mostForPeer: mostOpen,
+  refusal: (_, reason) => ({ absence: { reason } })
+})
+
+export class StreamRequests {
+  private readonly requests: PeerRequests
   private local: LocalSource | undefined = undefined
 
-  constructor(options: PeerRequestsOptions) {
-    super(options, {
-      frames: { request: FrameKind.StreamRequest, answer: FrameKind.StreamAnswer, cancel: FrameKind.StreamCancel },
-      // A page may consist of one message of the largest size that MQTT allows.
-      limits: { waiting: mostOpen, forPeer: mostOpen, answerBytes: 257 * 1024 * 1024 },
-      writeRequest: (asked) => {
-        const bytes = Buffer.from(JSON.stringify(asked))
-        return bytes.length > mostRequestBytes ? undefined : bytes
-      },
-      readRequest: (bytes) => JSON.parse(bytes.toString()),
-      writeAnswer,
-      readAnswer,
-      refusal: (_, reason) => ({ absence: { reason } })
-    })
+  constructor(requests: PeerRequests) {
+    this.requests = requests
   }
 
   serve(local: LocalSource): void {
     this.local = local
     // A smaller difference may be the time that the question was on its way.
     const skewOf = (now = local.now()) => Math.abs(now - local.now()) < answerMillis ? 0 : now - local.now()
-    this.answer = ({ kind, now, question }, _, signal) =>
+    this.requests.serve(streamRequest, ({ kind, now, question }, { signal }) =>
       Effect.runPromise(
         Effect.match(local.ask(kind, { ...question, skew: skewOf(now) }), {
           onSuccess: (answer) => ({ answer }),
           onFailure: (absence) => ({ absence })
         }),
         { signal }
-      )
+      ))
   }
 
   sourceOf(node: string): LogSource {
@@ -77,11 +75,15 @@ export class StreamRequests extends PeerRequests<Asked, Answered> {
       ask: <Kind extends Question>(kind: Kind, question: Questions[Kind]) => {
         const limitMillis = answerMillis + ("millis" in question ? question.millis : 0)
         return Effect.flatMap(
-          Effect.promise((signal) => this.ask(node, { kind, question, now: this.local?.now() }, limitMillis, signal)),
-          (result) =>
-            "answer" in result
-              ? Effect.succeed(result.answer as Answers[Kind]) // The other node answers the kind that was asked.
-              : Effect.fail("absence" in result ? result.absence : result)
+          Effect.promise((signal) =>
+            this.requests.ask(streamRequest, node, { kind, question, now: this.local?.now() }, { limitMillis, signal })
+          ),
+          (result) => {
+            if ("error" in result) return Effect.fail({ reason: result.reason })
+            return "answer" in result.response
+              ? Effect.succeed(result.response.answer as Answers[Kind]) // The other node answers the kind that was asked.
+              : Effect.fail(result.response.absence)
+          }
         )
       }
     }
