@@ -9,7 +9,7 @@ import type { StoredValues } from "../../config/stored/Revision.ts"
 
 export interface Plan {
   /** New values by their keys. It is empty if the broker uses the users or access rules already. */
-  readonly set: Readonly<Record<string, ReadonlyArray<string | Readonly<Record<string, string>>>>>
+  readonly set: Readonly<Record<string, ReadonlyArray<string | ReturnType<typeof writeSource>>>>
   readonly consequences: ReadonlyArray<string>
   /** The further consequences on a broker that runs. */
   readonly forConnected: ReadonlyArray<string>
