@@ -15,6 +15,8 @@ export interface FleetParts {
   readonly peer: Door
   readonly random: (below: number) => number
   readonly tell: (event: string) => void
+  /** Adds stream readers, shared groups and delayed messages. */
+  readonly hasAllKinds: boolean
 }
 
 interface Device {
@@ -58,14 +60,22 @@ export class Fleet {
     const lineOf = (client: Client, door: Door) => new Line(client, door, parts.tell)
     const device = (name: string, qos: 1 | 2, door: Door, filters: ReadonlyArray<string>): Device => {
       const subscriber = new Subscriber(name)
-      const pattern = new RegExp(`^(?:${filters.join("|").replaceAll("+", "[^/]+")})$`)
+      const plain = filters.map((filter) => filter.replace(/^\$\w+\/[^/]+\//, ""))
+      const pattern = new RegExp(`^(?:${plain.join("|").replaceAll("+", "[^/]+")})$`)
       return { subscriber, line: lineOf(subscriber, door), qos, filters, wants: (topic) => pattern.test(topic) }
     }
     const devices = (kind: string, length: number) =>
       Array.from({ length }, (_, index) => {
         const name = `${kind}-${index}`
         return device(name, index < 4 ? 2 : 1, parts.cluster, [`+/${name}`, "+/all"])
-      })
+      }).concat(
+        parts.hasAllKinds
+          ? [
+            device(`${kind}-reader`, 2, parts.cluster, ["$stream/all@earliest/+/all"]),
+            device(`${kind}-member`, 1, parts.cluster, [`$share/${kind}/+/all`])
+          ]
+          : []
+      )
     this.senderLines = this.senders.map((one) => lineOf(one, one === this.remote ? parts.peer : parts.cluster))
     this.steady = devices("steady", 6)
     this.nappers = devices("napper", 6)
@@ -112,14 +122,13 @@ export class Fleet {
 
   /** `failures` has the times at which a node was killed or frozen. They excuse the order of a move that they met. */
   receivers(failures: ReadonlyArray<number>): ReadonlyArray<Receiver> {
-    return [this.atPeer, ...this.devices].map(({ line, qos, subscriber, wants }) => ({
+    return [this.atPeer, ...this.devices].map(({ filters, line, qos, subscriber, wants }) => ({
       name: subscriber.name,
       payloads: subscriber.order,
       wants,
       qos,
-      keepsOrder: !line.attempts.slice(1).some(({ from, to }) =>
-        failures.some((at) => from < at && at < to + moveMillis)
-      )
+      keepsOrder: !filters[0].startsWith("$share/") &&
+        !line.attempts.slice(1).some(({ from, to }) => failures.some((at) => from < at && at < to + moveMillis))
     }))
   }
 
@@ -165,12 +174,13 @@ export class Fleet {
 
   /** One publisher sends a few messages at once. It waits for their answers, so a slow machine gets fewer messages. */
   private publish(): void {
-    const { random, tell } = this.parts
+    const { hasAllKinds, random, tell } = this.parts
     const sender = this.senders[random(this.senders.length)]
     if (sender?.isIdle !== true) return
     for (let left = 1 + random(3); left > 0; left--) {
       const target = random(5) === 0 ? "all" : this.devices[random(this.devices.length)]?.subscriber.name
-      const message = sender.publish(`${sender === this.remote ? "remote" : "local"}/${target}`)
+      const delaySeconds = hasAllKinds && sender !== this.remote && random(5) === 0 ? 1 + random(8) : 0
+      const message = sender.publish(`${sender === this.remote ? "remote" : "local"}/${target}`, delaySeconds)
       if (message !== undefined) tell(`PUBLISH ${message.payload} to ${target}`)
     }
   }

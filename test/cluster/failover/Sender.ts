@@ -9,6 +9,7 @@ export interface Sent {
   readonly payload: string
   readonly topic: string
   readonly qos: 1 | 2
+  readonly delaySeconds: number
   isAcknowledged: boolean
   /** The message was also sent on a later connection, which may have led to another node. */
   isResent: boolean
@@ -55,19 +56,20 @@ export class Sender {
   }
 
   /** Does nothing while the publisher has no connection. */
-  publish(topic: string): Sent | undefined {
+  publish(topic: string, delaySeconds: number): Sent | undefined {
     const messageId = this.sent.length % 65_535 + 1
     if (this.client?.closed !== false) return undefined
     const stream = `${this.name}.${this.connections}`
     const payload = `${stream}:${this.sent.length + 1}`
-    const message = { stream, payload, topic, qos: this.qos, isAcknowledged: false, isResent: false }
+    const message = { stream, payload, topic, delaySeconds, qos: this.qos, isAcknowledged: false, isResent: false }
     this.sent.push(message)
     this.inFlight.set(messageId, message)
     this.send(messageId, message)
     return message
   }
 
-  private send(messageId: number, { isResent, payload, qos, topic }: Sent): void {
+  private send(messageId: number, { delaySeconds, isResent, payload, qos, topic: target }: Sent): void {
+    const topic = delaySeconds > 0 ? `$delayed/${delaySeconds}/${target}` : target
     this.client?.send({ cmd: "publish", topic, payload, qos, dup: isResent, retain: false, messageId })
   }
 

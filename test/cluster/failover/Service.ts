@@ -97,9 +97,10 @@ ${tables}`
     if (signal === "SIGTERM" && ended?.code !== 0) this.badEnds.push(`${this.name} stopped with code ${ended?.code}`)
   }
 
-  async leave(): Promise<void> {
-    const { code, stderr } = await run(["ctl", "cluster", "leave", "--data", this.data], this.setup)
-    if (code !== 0) throw new Error(`${this.name} cannot leave: ${stderr}`)
+  async ctl(...args: ReadonlyArray<string>): Promise<string> {
+    const { code, stderr, stdout } = await run(["ctl", ...args, "--data", this.data], this.setup)
+    if (code !== 0) throw new Error(`${this.name}: ctl ${args.join(" ")}: ${stderr}${stdout}`)
+    return stdout
   }
 
   private spawn(): void {

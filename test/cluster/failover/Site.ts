@@ -23,6 +23,7 @@ interface SiteParts {
   readonly nodes: ReadonlyArray<Service>
   readonly proxy: HaProxy
   readonly outside: Outside
+  readonly hasAllKinds: boolean
 }
 
 /** Messages count as lost if none of the missing ones has come for this time. */
@@ -34,6 +35,7 @@ export class Site {
   private readonly directory: string
   private readonly proxy: HaProxy
   private readonly outside: Outside
+  private readonly tables: string
   private readonly random: (below: number) => number
   /** The times at which a node was killed or frozen. */
   private readonly failures: Array<number> = []
@@ -45,16 +47,25 @@ export class Site {
     this.outside = parts.outside
     this.proxy = parts.proxy
     this.random = seeded(seed)
+    const { hasAllKinds } = parts
+    const ofAllKinds = `[delayed]\nenabled = true\n[streams.all]\nfilters = ["+/all"]\n`
+    this.tables = `[queue]\ncapacity = 1000000\n${hasAllKinds ? ofAllKinds : ""}${this.outside.tables}\n`
     const tell = (event: string) => this.tell(event)
-    this.fleet = new Fleet({ cluster: this.proxy.port, peer: this.outside.peerPort, random: seeded(~seed), tell })
+    this.fleet = new Fleet({
+      cluster: this.proxy.port,
+      peer: this.outside.peerPort,
+      random: seeded(~seed),
+      tell,
+      hasAllKinds
+    })
   }
 
-  static async make(seed: number): Promise<Site> {
+  static async make(seed: number, hasAllKinds: boolean): Promise<Site> {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-failover-"))
     const nodes: Array<Service> = []
     for (const name of ["a", "b", "c"]) nodes.push(new Service(directory, name, await freePort(3)))
     const proxy = await HaProxy.start({ check: "/readyz", options: "send-proxy-v2", servers: nodes })
-    return new Site(seed, { directory, nodes, proxy, outside: await Outside.start() })
+    return new Site(seed, { directory, nodes, proxy, hasAllKinds, outside: await Outside.start() })
   }
 
   /** Starts all nodes and clients. The nappers have begun to move when this returns. */
@@ -68,17 +79,18 @@ export class Site {
   // --- the operator ------------------------------------------------------------------------------------------------
 
   /** Restarts each node in turn with this setup. The sleepers wake while a node is down. */
-  async roll(setup: Setup, { leavesFirst = false } = {}): Promise<void> {
+  async roll(setup: Setup, { afterEach = async () => {}, leavesFirst = false } = {}): Promise<void> {
     const first = this.random(this.nodes.length)
     for (const node of [...this.nodes.slice(first), ...this.nodes.slice(0, first)]) {
       this.fleet.sleep()
       this.tell(`STEP ${node.name} ${leavesFirst ? "leaves and stops" : "stops"}`)
-      if (leavesFirst) await node.leave()
+      if (leavesFirst) await node.ctl("cluster", "leave")
       await node.stop("SIGTERM")
       await this.fleet.wake()
       this.start(node, setup)
       await this.healthy()
       await this.fleet.served()
+      await afterEach()
     }
   }
 
@@ -164,7 +176,7 @@ export class Site {
 
   private start(node: Service, setup: Setup): void {
     this.tell(`STEP ${node.name} starts`)
-    node.start(setup, this.nodes, `[queue]\ncapacity = 1000000\n${this.outside.tables}\n`)
+    node.start(setup, this.nodes, this.tables)
   }
 
   private get logLines(): ReadonlyArray<string> {

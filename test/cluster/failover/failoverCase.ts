@@ -18,7 +18,10 @@ export const caseNames = [
   "upgrade",
   "patroni",
   "sqlite-restart",
-  "sqlite-upgrade"
+  "sqlite-upgrade",
+  "state-sqlite",
+  "state-gossip",
+  "state-database"
 ] as const
 
 export interface Run {
@@ -32,6 +35,8 @@ export interface FailoverCase {
   readonly name: (typeof caseNames)[number]
   readonly title: string
   readonly isSample?: boolean
+  /** Adds stream readers, shared groups and delayed messages. */
+  readonly hasAllKinds?: boolean
   /** The reason why the case cannot run on this machine. */
   readonly missing?: string | undefined
   readonly play: (run: Run) => Promise<void>
@@ -60,9 +65,9 @@ const expectNothing = (outcome: Outcome): void => {
   assert(found.length === 0, found.map(([kind, all]) => `${all.length} ${kind} (${all.slice(0, 3)})`).join("; "))
 }
 
-const runOnce = async ({ expect, name, play }: FailoverCase, seed: number): Promise<void> => {
+const runOnce = async ({ expect, hasAllKinds = false, name, play }: FailoverCase, seed: number): Promise<void> => {
   const began = performance.now()
-  const site = await Site.make(seed)
+  const site = await Site.make(seed, hasAllKinds)
   const cleanUps: Array<() => unknown> = []
   const log = path.join(projectRoot, "dist", "failover", `${name}-${seed}.log`)
   let outcome: Outcome | undefined

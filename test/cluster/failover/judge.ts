@@ -26,7 +26,8 @@ const streamsOf = (sent: ReadonlyArray<Sent>): ReadonlyArray<Published> =>
   }))
 
 /** The bridge publishes the messages of its peer, and it moves from node to node. */
-const hasOneWay = ({ isResent, topic }: Sent): boolean => !isResent && topic.startsWith("local/")
+const hasOneWay = ({ delaySeconds, isResent, topic }: Sent): boolean =>
+  !isResent && delaySeconds === 0 && topic.startsWith("local/")
 
 /** `early` has the messages that were published before the subscriptions were known everywhere. They may be missing. */
 export const judge = (

@@ -1,8 +1,9 @@
 // The nodes behind HAProxy are upgraded one after the other under load. FORMER names the executable of the former
-// release. That release gives a client a new session while its node is down, so its nodes leave before they stop.
+// release. An early release gives a client a new session while its node is down, so its nodes leave before they stop.
+import { assert } from "@effect/vitest"
 import * as fs from "node:fs"
 import { missingPostgres, PostgresDatabase } from "../../support/PostgresServer.ts"
-import { failoverCase } from "./failoverCase.ts"
+import { failoverCase, sharing } from "./failoverCase.ts"
 
 const executable = process.env["FORMER"] ?? ""
 const missingFormer = fs.existsSync(executable)
@@ -33,3 +34,38 @@ failoverCase({
     await site.roll({}, { leavesFirst: true })
   }
 })
+
+const modes = {
+  "state-sqlite": () => ({}),
+  "state-gossip": (database = PostgresDatabase.create()) => ({ storeUrl: (node) => database.url(`node_${node}`) }),
+  "state-database": () => sharing(PostgresDatabase.create())
+}
+
+for (const [name, makeSetup] of Object.entries(modes)) {
+  failoverCase({
+    name,
+    title: "a rolling upgrade keeps streams, delayed messages, group queues and stored settings, and so does a leave",
+    missing: missingFormer ?? missingPostgres,
+    hasAllKinds: true,
+    play: async ({ site }) => {
+      const setup = makeSetup()
+      const zones: Array<string> = []
+      const changeSettings = async () => {
+        for (const node of site.nodes) {
+          zones.push(`zone${zones.length}of${node.name}`)
+          await node.ctl("config", "set", `zones.${zones.at(-1)}.session.max_inflight=7`)
+        }
+      }
+      await site.begin({ ...setup, executable })
+      await changeSettings()
+      await site.roll(setup, { afterEach: changeSettings })
+      const [leaving, ...staying] = site.nodes
+      await leaving.ctl("cluster", "leave")
+      await leaving.stop("SIGTERM")
+      for (const node of staying) {
+        const stored = await node.ctl("config", "export")
+        assert.deepStrictEqual(zones.filter((zone) => !stored.includes(zone)), [])
+      }
+    }
+  })
+}
