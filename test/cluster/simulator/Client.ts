@@ -25,6 +25,8 @@ export interface Sent {
   readonly retain: boolean
   readonly identifier: number
   readonly at: number
+  /** Set for a delayed message: the time at which a node has published it. */
+  readonly routedAt?: number
   /** The connections on which the PUBLISH went out. */
   readonly visits: Array<Visit>
   acknowledgedAt: number
@@ -52,6 +54,8 @@ export class Client {
   onAccepted: () => void = () => {}
   /** False: the client stays away when it loses its connection. */
   reconnects = true
+  /** The client acknowledges each message after this time. */
+  workMillis = 0
   private readonly network: Network
   private readonly world: World
   private readonly nodes: ReadonlyArray<string>
@@ -259,6 +263,9 @@ export class Client {
       visit: this.visit
     })
     if (qos === 2) this.unreleased.add(identifier)
-    this.write(qos === 2 ? packets.pubrec(identifier) : packets.puback(identifier))
+    const { socket, workMillis } = this
+    const response = qos === 2 ? packets.pubrec(identifier) : packets.puback(identifier)
+    if (workMillis === 0) this.write(response)
+    else this.world.after(workMillis, () => socket === this.socket && this.write(response))
   }
 }

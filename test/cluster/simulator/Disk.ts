@@ -38,7 +38,9 @@ export class Disk {
       commit: (changes: Changes, now: number) =>
         Effect.flatMap(wait, () => Effect.flatMap(content.write(changes, now), () => wait)),
       readDeliveries: (session: number, after: number, limit: number) =>
-        Effect.tap(content.engine.readDeliveries(session, after, limit), wait)
+        Effect.tap(content.engine.readDeliveries(session, after, limit), wait),
+      readRecords: (kind: string, after: string, limit: number) =>
+        Effect.tap(content.engine.readRecords(kind, after, limit), /^(stream|delayed)/.test(kind) ? wait : Effect.void)
     })
   }
 

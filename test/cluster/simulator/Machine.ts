@@ -1,10 +1,13 @@
 // One simulated machine with a complete broker, and a service manager that starts the broker again if it exits.
 // The broker has the default time-outs. Its store is on the machine's disk, or in the shared database.
-import { Cause, Effect, Exit, Logger, References, Scope } from "effect"
+import { Cause, Effect, Exit, Logger, References, Result, Scope } from "effect"
 import { Broker } from "../../../src/app/Broker.ts"
 import { adoptLostMembers } from "../../../src/app/cluster/adoption/adoptLostMembers.ts"
 import { logSink } from "../../../src/app/makeFoundation.ts"
-import { defaultListener, defaultSettings, type Settings } from "../../../src/config/Settings.ts"
+import { decodeSettings } from "../../../src/config/decodeSettings.ts"
+import { type LoadedSettings, withoutSources } from "../../../src/config/loadSettings.ts"
+import type { Settings } from "../../../src/config/Settings.ts"
+import { assignmentSource } from "../../../src/config/SettingsSource.ts"
 import { openOwnStore } from "../../../src/store/shared/openMemberStore.ts"
 import type { Database } from "./Database.ts"
 import { Disk } from "./Disk.ts"
@@ -22,26 +25,37 @@ export interface Site {
   readonly history: RunHistory
   /** Undefined: gossip decides who owns a session. */
   readonly database: Database | undefined
+  /** More settings of each node, by their keys. */
+  readonly flags?: Record<string, unknown>
+  /** Set if the nodes apply stored settings. It gives the settings of a node that has none. */
+  beforeStored?: (settings: Settings) => Settings
 }
 
-const settingsOf = (name: string, { database, names, network: { world } }: Site): Settings => ({
-  ...defaultSettings,
-  log: { ...defaultSettings.log, level: world.trace === null ? "error" : "info" },
-  http: { ...defaultSettings.http, enabled: false },
-  node: { ...defaultSettings.node, name, dataDir: `/nonexistent/${name}`, memoryHighWatermark: 0 },
-  admin: { ...defaultSettings.admin, socket: "" },
-  router: { ...defaultSettings.router, topicCache: 256 },
-  sys: { ...defaultSettings.sys, intervalMillis: 0 },
-  listeners: [{ ...defaultListener, address: "127.0.0.1", port: mqttPort }],
-  cluster: {
-    ...defaultSettings.cluster,
-    ownership: database === undefined ? "gossip" : "database",
-    secret: "the secret of the simulated cluster",
-    listen: `${name}:4370`,
-    advertise: `${name}:4370`,
-    peers: names.filter((other) => other !== name).map((other) => `${other}:4370`)
-  }
+const flagsOf = (name: string, { database, names, network: { world } }: Site) => ({
+  "log.level": world.trace === null ? "error" : "info",
+  "http.enabled": false,
+  "node.name": name,
+  "node.data_dir": `/nonexistent/${name}`,
+  "node.memory_high_watermark": 0,
+  "admin.socket": "",
+  "router.topic_cache": 256,
+  "sys.interval": 0,
+  "listeners.tcp.address": "127.0.0.1",
+  "listeners.tcp.port": mqttPort,
+  "cluster.secret": "the secret of the simulated cluster",
+  "cluster.listen": `${name}:4370`,
+  "cluster.advertise": `${name}:4370`,
+  "cluster.peers": names.filter((other) => other !== name).map((other) => `${other}:4370`),
+  ...database &&
+    { "cluster.ownership": "database", "store.engine": "postgres", "store.url": "postgres://database/mqtt" }
 })
+
+const loadFlags = (flags: Record<string, unknown>): LoadedSettings => {
+  const assignments = Object.entries(flags).map(([key, value]) => ({ path: key.split("."), value, origin: "--set" }))
+  const source = assignmentSource(assignments)
+  const settings = Result.getOrThrowWith(decodeSettings([source]), (errors) => new Error(JSON.stringify(errors)))
+  return { ...withoutSources(settings), sources: [source], originOf: source.originOf }
+}
 
 /** A node is right to log these errors while it cannot use the database. */
 const errorsOfAnOutage = [
@@ -55,10 +69,10 @@ const machines = new Map<string, Machine>()
 // The broker's own code starts the stand-ins. So this is the only place that sees them.
 const startBroker = Broker.start
 Object.assign(Broker, {
-  start: (settings: Settings, ...more) =>
+  start: (...given) =>
     Effect.tap(
-      startBroker(settings, ...more),
-      (broker) => machines.get(settings.node.dataDir.split("/")[2]).host(broker)
+      startBroker(...given),
+      (broker) => machines.get(broker.currentSettings.node.dataDir.split("/")[2]).host(broker)
     )
 })
 
@@ -93,12 +107,7 @@ export class Machine {
     this.process = Object.assign(new Process(name), { clockError: this.process.clockError })
     this.scope = Scope.makeUnsafe()
     this.exited = () => this.startLater(started)
-    const starting = this.startNode.pipe(
-      Effect.provideService(Scope.Scope, this.scope),
-      Effect.provideService(Logger.CurrentLoggers, new Set([this.logger])),
-      Effect.withTracerEnabled(false)
-    )
-    this.run(starting, () => {
+    this.run(Effect.provideService(this.startNode, Scope.Scope, this.scope), () => {
       this.exited = () => this.startLater()
       started()
     })
@@ -138,12 +147,16 @@ export class Machine {
   }
 
   /** Runs the effect in the broker's process, and then `done` outside of it. */
-  run(effect: Effect.Effect<unknown, unknown>, done: () => void): void {
+  run<A>(effect: Effect.Effect<A, unknown>, done: (result: A) => void): void {
     const { process, site: { history, network: { world } } } = this
+    const logged = effect.pipe(
+      Effect.provideService(Logger.CurrentLoggers, new Set([this.logger])),
+      Effect.withTracerEnabled(false)
+    )
     const fork = () =>
-      Effect.runFork(effect).addObserver((exit) => {
+      Effect.runFork(logged).addObserver((exit) => {
         if (exit._tag === "Failure") history.errors.push(`${this.name}: ${Cause.pretty(exit.cause)}`)
-        else world.after(0.01, () => process.isDead || done())
+        else world.after(0.01, () => process.isDead || done(exit.value))
       })
     world.after(0, fork, process)
   }
@@ -168,7 +181,8 @@ export class Machine {
   /** Does what app/startNode.ts and cli/start.ts do. */
   private readonly startNode = Effect.gen({ self: this }, function* () {
     const { name, site, site: { database } } = this
-    const settings = settingsOf(name, site)
+    const loaded = loadFlags({ ...flagsOf(name, site), ...site.flags })
+    const settings = site.beforeStored ? { ...loaded, settings: site.beforeStored(loaded.settings) } : loaded.settings
     if (database === undefined) {
       this.broker = yield* Broker.start(settings, Effect.sync(() => this.disk.open()))
       return

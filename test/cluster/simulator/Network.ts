@@ -132,6 +132,8 @@ export class Network {
   listen(wanted: number, handlers: TcpHandlers<unknown>): { readonly port: number; readonly stop: () => void } {
     const process = this.world.current
     const port = wanted || this.freePort++
+    // A check of settings tries the open port of the cluster, and ignores the result.
+    if (this.listeners.get(`${process.name}:${port}`)?.process === process) return { port, stop: () => {} }
     this.listeners.set(`${process.name}:${port}`, { process, handlers })
     return { port, stop: () => this.listeners.delete(`${process.name}:${port}`) }
   }

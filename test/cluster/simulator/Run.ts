@@ -5,10 +5,11 @@ import { Client } from "./Client.ts"
 import { Database } from "./Database.ts"
 import { Faults } from "./Faults.ts"
 import { checkCluster, checkNode, checkOwner } from "./invariants.ts"
-import { Machine } from "./Machine.ts"
+import type { Load } from "./loads/Load.ts"
+import { Machine, type Site } from "./Machine.ts"
 import type { Fault, Mode } from "./modes.ts"
-import { Network } from "./Network.ts"
-import { simulated } from "./platform.ts"
+import type { Network } from "./Network.ts"
+import { enter } from "./platform.ts"
 import { RunHistory } from "./RunHistory.ts"
 import { World } from "./World.ts"
 
@@ -24,7 +25,9 @@ export class Run {
   readonly world: World
   readonly history: RunHistory
   readonly database: Database | undefined
-  readonly machines: ReadonlyArray<Machine>
+  readonly site: Site
+  readonly loads: ReadonlyArray<Load>
+  readonly machines: Array<Machine>
   readonly publishers: ReadonlyArray<Client>
   readonly subscribers: ReadonlyArray<Client>
   /** The members of one shared subscription. */
@@ -35,33 +38,31 @@ export class Run {
   readonly quitters: ReadonlyArray<Client>
   /** One for each node. They read the retained messages at the end. */
   readonly watchers: Array<Client> = []
-  readonly clients: ReadonlyArray<Client>
+  /** All clients that roam. */
+  readonly clients: Array<Client> = []
+  private readonly names: Array<string>
   private readonly network: Network
   private readonly faults: Faults
   private published = 0
 
-  constructor(mode: Mode, seed: number, print?: (line: string) => void) {
+  constructor(mode: Mode, loads: ReadonlyArray<(run: Run) => Load>, seed: number, print?: (line: string) => void) {
     this.mode = mode
     const world = this.world = new World(seed, print)
-    const network = this.network = simulated.network = new Network(world)
-    simulated.epochs.clear()
+    const network = this.network = enter(world)
     this.history = new RunHistory(world)
-    const names = ["a", "b", "c", "d"].slice(0, world.chance(0.25) ? 4 : 3)
+    const names = this.names = ["a", "b", "c", "d"].slice(0, world.chance(0.25) ? 4 : 3)
     this.database = mode.hasDatabase
       ? new Database(network, (clientId) => checkOwner(this.brokers, this.database, clientId))
       : undefined
-    const site = { names, network, history: this.history, database: this.database }
+    const site = this.site = { flags: {}, names, network, history: this.history, database: this.database }
     this.machines = names.map((name) => new Machine(name, site))
     this.faults = new Faults(site, this.machines)
-    const clients = (role: string, length: number) =>
-      Array.from({ length }, (_, index) => new Client(`${role}${index}`, network, names))
-    this.publishers = clients("pub", 6)
-    this.subscribers = clients("sub", 6)
-    this.members = clients("mem", 2)
+    this.publishers = this.addClients("pub", 6)
+    this.subscribers = this.addClients("sub", 6)
+    this.members = this.addClients("mem", 2)
     for (const member of this.members) member.topicFilter = "$share/group/data/pub0"
-    this.devices = clients("dev", 4)
-    this.quitters = clients("quit", 2)
-    this.clients = [...this.publishers, ...this.subscribers, ...this.members, ...this.devices, ...this.quitters]
+    this.devices = this.addClients("dev", 4)
+    this.quitters = this.addClients("quit", 2)
     for (const client of [...this.subscribers, ...this.quitters]) {
       client.topicFilter = `data/${world.pick(this.publishers).id}`
     }
@@ -71,6 +72,27 @@ export class Run {
       device.terms = { cleanStart: !isDurable, isDurable, willTopic: `status/${device.id}` }
       device.onAccepted = () => device.publish(`status/${device.id}`, "online", 1, true)
     }
+    this.loads = loads.map((load) => load(this))
+  }
+
+  addClients(role: string, length: number): ReadonlyArray<Client> {
+    const added = Array.from({ length }, (_, index) => new Client(`${role}${index}`, this.network, this.names))
+    this.clients.push(...added)
+    return added
+  }
+
+  /** From now on, clients connect to the machine, and faults can meet it. */
+  addMachine(machine: Machine): void {
+    this.faults.machines = [...this.faults.machines, machine]
+    this.machines.push(machine)
+    this.names.push(machine.name)
+  }
+
+  /** Lets time pass until nothing is pending. */
+  async waitFor(pending: () => string | undefined, millis = patienceMillis): Promise<void> {
+    for (const end = this.world.now + millis; pending() !== undefined; await this.world.advance(100)) {
+      if (this.world.now > end) throw new Stuck(pending())
+    }
   }
 
   get running(): ReadonlyArray<Machine> {
@@ -78,7 +100,7 @@ export class Run {
   }
 
   /** With the stand-ins. */
-  private get brokers(): ReadonlyArray<Broker> {
+  get brokers(): ReadonlyArray<Broker> {
     return this.machines.flatMap(({ brokers }) => [...brokers.keys()])
   }
 
@@ -88,6 +110,7 @@ export class Run {
     await world.advance(1_000)
     for (const client of this.clients) client.connect()
     await this.rest()
+    for (const load of this.loads) await load.begin?.()
     const overlaps = world.chance(0.6)
     for (let count = faults.length === 0 ? 0 : 3; count > 0; count--) {
       await this.strike(world.pick(faults))
@@ -95,13 +118,14 @@ export class Run {
       else await this.heal()
     }
     await this.heal()
-    if (finalFaults.length > 0 && (faults.length === 0 || world.chance(0.2))) {
+    if (finalFaults.length > 0 && (faults.length === 0 || world.chance(0.35))) {
       await this.strike(world.pick(finalFaults))
       await this.heal()
     }
     this.publishWithin(10, Math.max(12, leastMessages - this.published))
     await this.rest()
     await this.look()
+    for (const load of this.loads) await load.end?.()
   }
 
   /** Why the cluster is not at rest, or undefined. */
@@ -128,7 +152,7 @@ export class Run {
       if (isConnected !== (sessions[0]?.connected ?? false)) return `${id} has a half-open connection`
       if (isConnected && sessions[0].owed + sessions[0].inbox.messageCount > 0) return `messages wait for ${id}`
     }
-    return undefined
+    return this.loads.map((load) => load.unrest?.()).find((reason) => reason !== undefined)
   }
 
   /** Clients move just before the fault and just after it. */
@@ -136,6 +160,7 @@ export class Run {
     const { world } = this
     const span = world.spread(4, 200)
     for (const client of [...this.subscribers, ...this.publishers]) if (world.chance(0.15)) this.sleep(client)
+    for (const load of this.loads) load.beforeFault?.(span, fault)
     this.stir(span, 5, 50)
     await world.advance(world.between(0, span))
     if (fault === "crash during moves") {
@@ -148,7 +173,7 @@ export class Run {
   }
 
   /** The client misses the begin of a fault, and often wakes while its node is down. */
-  private sleep(client: Client): void {
+  sleep(client: Client): void {
     client.leave("disconnect")
     client.connectAfter(this.world.spread(500, 15_000))
   }
@@ -174,9 +199,10 @@ export class Run {
     if (this.faults.active > 0) this.history.errors.push("a node does not finish its start, stop or leave")
     await this.keepBusy(1_000)
     await this.rest()
+    for (const load of this.loads) await load.afterFault?.()
   }
 
-  private async rest(): Promise<void> {
+  async rest(): Promise<void> {
     const { world } = this
     for (let calm = 0, end = world.now + patienceMillis; calm < 3 && world.now < end;) {
       await world.advance(250)
@@ -186,11 +212,12 @@ export class Run {
     this.history.rests.push(world.now)
   }
 
-  private stir(millis: number, moves: number, messages: number): void {
+  stir(millis: number, moves: number, messages: number): void {
     const { world } = this
     world.after(millis, () => this.brokers.forEach(checkNode))
     this.publishWithin(millis, messages)
-    for (let count = 0; count < moves; count++) {
+    // `moves` is meant for 20 clients.
+    for (let count = 0; count < Math.round(moves * this.clients.length / 20); count++) {
       const client = world.pick(world.chance(0.3) ? this.subscribers : this.clients)
       world.after(world.between(0, millis), () => this.move(client))
     }

@@ -78,6 +78,12 @@ export class RunHistory {
     return this.between(a, b, from, until).length > 0
   }
 
+  /** True if some member could not talk to the node. Members that are gone for good at the last rest do not count. */
+  wasAbsent(node: string, from: number, until: number): boolean {
+    const rest = this.rests.findLast((at) => at < from) ?? 0
+    return this.between(node, "*", from, until).some((outage) => outage.from > rest)
+  }
+
   wereApartBy(cause: Cause, [a, b]: [string, string], from: number, until: number): boolean {
     return this.between(a, b, from, until).some((outage) => outage.cause === cause)
   }

@@ -3,8 +3,8 @@ import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
 import { Client } from "./Client.ts"
 import { Database } from "./Database.ts"
 import { Machine } from "./Machine.ts"
-import { Network } from "./Network.ts"
-import { simulated } from "./platform.ts"
+import type { Network } from "./Network.ts"
+import { enter } from "./platform.ts"
 import { RunHistory } from "./RunHistory.ts"
 import { World } from "./World.ts"
 
@@ -22,8 +22,7 @@ export class Stage {
 
   constructor(world: World, hasDatabase: boolean) {
     this.world = world
-    this.network = simulated.network = new Network(world)
-    simulated.epochs.clear()
+    this.network = enter(world)
     this.database = hasDatabase ? new Database(this.network) : undefined
     this.history = new RunHistory(world)
     const site = { names, network: this.network, history: this.history, database: this.database }
@@ -83,8 +82,6 @@ export class Stage {
 }
 
 export const openStage = async (seed: number, hasDatabase: boolean, print?: (line: string) => void): Promise<Stage> => {
-  // A module may draw random numbers when it is loaded. So all are loaded before the first run.
-  await import("../../../src/app/cluster/joinCluster.ts")
   const stage = new Stage(new World(seed, print), hasDatabase)
   for (const machine of stage.machines) machine.start()
   await stage.world.advance(3_000)

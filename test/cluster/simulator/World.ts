@@ -1,5 +1,6 @@
 // The time, the random numbers and the event loop of one simulated run. All processes of the run share one queue of events.
 // Invariant: nothing here depends on the real clock, so a seed repeats a run exactly.
+import { drainMicrotasks } from "bun:jsc"
 
 /** One run of a program, from its start to its crash. All clients together are one process too. */
 export class Process {
@@ -52,12 +53,10 @@ export class World {
   readonly outside = new Process("outside")
   /** The process whose code is running. */
   current = this.outside
-  readonly microtasks: Array<() => void> = []
   /** Gets a line for each step. Null: nobody wants to read them. */
   readonly trace: ((line: string) => void) | null
   events = 0
   private readonly heap: Array<WorldEvent> = []
-  private readonly promises: Array<() => Promise<unknown>> = []
   private order = 0
   private state: number
 
@@ -109,26 +108,16 @@ export class World {
     }
   }
 
-  /** Time stands still until this promise of the real runtime is settled. Its result is then an event of the process. */
-  whenSettled<A>(promise: Promise<A>, resolved: (value: A) => void, rejected: (error: unknown) => void): void {
-    const { current } = this
-    const event = <B>(run: (result: B) => void) => (result: B) => this.after(0, () => run(result), current)
-    this.promises.push(() => promise.then(event(resolved), event(rejected)))
-  }
-
   async advance(millis: number): Promise<void> {
     const end = this.now + millis
-    do {
-      while (this.promises.length > 0) await this.promises.shift()()
-      this.runUntil(end)
-    } while (this.promises.length > 0)
+    await this.runUntil(end)
     this.now = end
     this.current = this.outside
   }
 
   private runUntil(end: number): void {
     let atOnce = 0
-    while (this.promises.length === 0 && this.heap.length > 0 && this.heap[0].at <= end) {
+    while (this.heap.length > 0 && this.heap[0].at <= end) {
       const event = this.pop()
       const { process, run } = event
       if (run === null || process.isDead) continue
@@ -142,7 +131,8 @@ export class World {
       this.current = process
       this.events++
       run()
-      while (this.microtasks.length > 0) this.microtasks.shift()()
+      // The promises of a process go on within its event.
+      drainMicrotasks()
     }
   }
 

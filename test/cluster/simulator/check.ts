@@ -5,13 +5,23 @@ import type { Limit } from "./modes.ts"
 import { type Run, Stuck } from "./Run.ts"
 
 export interface Finding {
-  readonly kind: "lost" | "duplicate" | "order" | "session" | "revived" | "status" | "stuck" | "error"
+  readonly kind:
+    | "lost"
+    | "duplicate"
+    | "order"
+    | "session"
+    | "revived"
+    | "status"
+    | "early"
+    | "setting"
+    | "stuck"
+    | "error"
   readonly text: string
   readonly excuse?: Limit | undefined
 }
 
 /** Nodes need this time to exchange what is new after their link has come up, in ms. */
-const catchUpMillis = 500
+export const catchUpMillis = 500
 /** The longest delay of a link, in ms. */
 const latencyMillis = 50
 
@@ -26,10 +36,11 @@ export const playAndCheck = async (run: Run): Promise<ReadonlyArray<Finding>> =>
 
 const findAll = (run: Run): ReadonlyArray<Finding> => [
   ...[...run.publishers, ...run.subscribers].flatMap((client) => checkSession(run, client)),
-  ...run.subscribers.flatMap((client) => checkMessages(run, client)),
-  ...checkGroup(run),
+  ...run.subscribers.flatMap((client) => checkMessages(run, client, flowsTo(run, client))),
+  ...checkGroup(run, run.members, run.publishers[0]),
   ...run.quitters.flatMap((client) => checkEnd(run, client)),
-  ...run.devices.flatMap((client) => checkStatus(run, client))
+  ...run.devices.flatMap((client) => checkStatus(run, client)),
+  ...run.loads.flatMap((load) => load.check?.() ?? [])
 ]
 
 const accepted = ({ visits }: Client) => visits.filter(({ acceptedAt }) => acceptedAt < Infinity)
@@ -58,7 +69,7 @@ const isDirectorySplit = ({ history }: Run, { acceptedAt, askedAt, endedAt }: Vi
 }
 
 /** The connections on which the client may have got another session than it had before. */
-const breaksOf = (run: Run, client: Client) => {
+export const breaksOf = (run: Run, client: Client) => {
   const breaks: Array<{ visit: Visit; from: number; limit: Limit }> = []
   let from = Infinity
   // A node may serve a CONNECT long after the client has given it up. Its session then replaces the client's own.
@@ -83,13 +94,13 @@ const followsFreeze = ({ history }: Run, { askedAt, node }: Visit): boolean =>
   history.wereApartBy("freeze", [node, "*"], askedAt - catchUpMillis, askedAt)
 
 /** True if the client took the message for a repetition, because another session had used its packet identifier. */
-const wasMistaken = (run: Run, client: Client, payload: string): boolean =>
+export const wasMistaken = (run: Run, client: Client, payload: string): boolean =>
   client.ignored.some((receipt) =>
     receipt.payload === payload &&
     breaksOf(run, client).some(({ from, limit }) => limit === "older session" && from <= receipt.at)
   )
 
-const checkSession = (run: Run, client: Client): ReadonlyArray<Finding> =>
+export const checkSession = (run: Run, client: Client): ReadonlyArray<Finding> =>
   accepted(client).flatMap((visit, index, all) => {
     if (index === 0 || visit.sessionPresent) return []
     // The session is on the node of the last connection, or on that of a CONNECT without an answer.
@@ -101,7 +112,17 @@ const checkSession = (run: Run, client: Client): ReadonlyArray<Finding> =>
     return [{ kind: "session", text, excuse: isExcused ? "new session" : undefined }]
   })
 
-const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
+/** Messages of one publisher that a client has to get in this order. */
+export interface Flow {
+  readonly publisher: Client
+  readonly sent: ReadonlyArray<Sent>
+}
+
+const flowsTo = ({ publishers }: Run, { topicFilter }: Client): ReadonlyArray<Flow> =>
+  publishers.filter(({ id }) => topicFilter === "data/+" || topicFilter === `data/${id}`)
+    .map((publisher) => ({ publisher, sent: publisher.sent }))
+
+export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flow>): ReadonlyArray<Finding> => {
   const { history } = run
   const findings: Array<Finding> = []
   const receipts = Map.groupBy(client.received, ({ payload }) => payload)
@@ -127,7 +148,7 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
       const { subscribedAt } = client.visits.find((one) =>
         one.askedAt >= visit.askedAt && one.subscribedAt < Infinity
       ) ?? visit
-      if (sent.acknowledgedAt >= from && sent.at <= subscribedAt + latencyMillis) return limit
+      if (sent.acknowledgedAt >= from && (sent.routedAt ?? sent.at) <= subscribedAt + latencyMillis) return limit
     }
     return undefined
   }
@@ -159,11 +180,10 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
     return isSilent || isSlow ? "silent node" : undefined
   }
 
-  for (const publisher of run.publishers) {
-    if (client.topicFilter !== "data/+" && client.topicFilter !== `data/${publisher.id}`) continue
+  for (const { publisher, sent: messages } of flows) {
     const publisherBreaks = breaksOf(run, publisher)
     const latest = new Map<number, { sent: Sent; receipt: Receipt }>()
-    for (const sent of publisher.sent) {
+    for (const sent of messages) {
       const all = receipts.get(sent.payload) ?? []
       const [receipt] = all
       if (receipt === undefined) {
@@ -192,10 +212,10 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
 }
 
 /** Some member of a shared group gets each message. */
-const checkGroup = (run: Run): ReadonlyArray<Finding> => {
-  const { history, members, publishers } = run
+export const checkGroup = (run: Run, members: ReadonlyArray<Client>, publisher: Client): ReadonlyArray<Finding> => {
+  const { history } = run
   const received = new Set(members.flatMap((member) => member.received.map(({ payload }) => payload)))
-  return publishers[0].sent.flatMap(({ acknowledgedAt, payload }) => {
+  return publisher.sent.flatMap(({ acknowledgedAt, payload }) => {
     if (acknowledgedAt === Infinity || received.has(payload)) return []
     const excuse = [...history.lost.values()].some((at) => acknowledgedAt > at - 5_000)
       ? "lost disk"

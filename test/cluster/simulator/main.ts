@@ -15,7 +15,7 @@ const numberIn = (name: string, usual: number): number => {
   return Number.isInteger(value) && value > 0 ? value : refuse(`${name} must be a whole number above 0`)
 }
 
-const { FAULTS, SABOTAGE, SEED, TRACE } = process.env
+const { FAULTS, LOADS, SABOTAGE, SEED, TRACE } = process.env
 const first = numberIn("SEED", 1)
 const seeds = numberIn("SEEDS", SEED ? 1 : 300)
 const modeName = process.env.MODE || "gossip"
@@ -33,8 +33,11 @@ if (SABOTAGE && !Object.hasOwn(sabotages, SABOTAGE)) {
 replacePlatform(sabotages[SABOTAGE])
 const { Run } = await import("./Run.ts")
 const { playAndCheck } = await import("./check.ts")
-// A module may draw random numbers when it is loaded. So all are loaded before the first run.
-await import("../../../src/app/cluster/joinCluster.ts")
+const { loads, usualLoads } = await import("./loads/loads.ts")
+const allLoads = Object.keys(loads)
+const loadNames = LOADS === "none" ? [] : LOADS === "all" ? allLoads : LOADS ? LOADS.split(",") : usualLoads
+if (loadNames.some((name) => !allLoads.includes(name))) refuse(`LOADS must be none, or some of: ${allLoads.join(",")}`)
+const chosenLoads = allLoads.filter((name) => loadNames.includes(name)).map((name) => loads[name])
 
 const totals = new Map(chosen.map((fault) => [`fault: ${fault}`, 0]))
 for (const [phase, event] of transitions) totals.set(`transition: ${phase}, ${event}`, 0)
@@ -45,7 +48,7 @@ let failed = 0
 while (played < seeds && !(SABOTAGE && failed > 0)) {
   const seed = first + played++
   simulated.isCrowded = seed % 4 === 0
-  const run = new Run(mode, seed, TRACE ? console.log : undefined)
+  const run = new Run(mode, chosenLoads, seed, TRACE ? console.log : undefined)
   const { history, publishers, subscribers, world } = run
   const findings = await playAndCheck(run)
   const violations = findings.filter(({ excuse }) => excuse === undefined)

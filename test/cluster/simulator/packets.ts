@@ -8,15 +8,16 @@ export interface ConnectTerms {
   readonly isDurable: boolean
   /** The topic of a retained will "offline" with QoS 1. */
   readonly willTopic?: string
+  readonly receiveMaximum?: number
 }
 
 export const connect = (
   clientId: string,
   keepAliveSeconds: number,
-  { cleanStart, isDurable, willTopic }: ConnectTerms
+  { cleanStart, isDurable, receiveMaximum = 65_535, willTopic }: ConnectTerms
 ) => {
   const flags = String.fromCharCode((cleanStart ? 2 : 0) | (willTopic === undefined ? 0 : 0x2c))
-  const properties = `\x05\x11\0\0${uint16(isDurable ? 3_600 : 0)}`
+  const properties = `\x08\x21${uint16(receiveMaximum)}\x11\0\0${uint16(isDurable ? 3_600 : 0)}`
   const will = willTopic === undefined ? "" : `\0${text(willTopic)}${text("offline")}`
   return packet(0x10, `${text("MQTT")}\x05${flags}${uint16(keepAliveSeconds)}${properties}${text(clientId)}${will}`)
 }

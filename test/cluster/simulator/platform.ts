@@ -14,15 +14,22 @@ const firstDate = Date.UTC(2030, 0, 1)
 export const simulated = {
   network: new Network(new World(0)),
   epochs: new Map<string, number>(),
+  files: new Map<string, string>(),
   /** New clients wait for their batches, as on a busy node with many peers. */
   isCrowded: false
+}
+
+/** Begins a run in this world. */
+export const enter = (world: World): Network => {
+  simulated.epochs.clear()
+  simulated.files.clear()
+  return simulated.network = new Network(world)
 }
 
 const imports = `import { Effect } from "effect"; import { simulated } from ${JSON.stringify(import.meta.path)};`
 
 /** The new source of each module, by its path below src. */
 const replacements: Record<string, (source: string) => string> = {
-  "otp/Scheduler.ts": (source) => source.replace(/^import .* from "node:timers"$/m, ""),
   "platform/runtimeTcp.ts": () =>
     `${imports} export const tcp = { listen: ({ address, port }, handlers) =>
       Effect.acquireRelease(Effect.sync(() => simulated.network.listen(port, handlers)), ({ stop }) => Effect.sync(stop))
@@ -36,6 +43,8 @@ const replacements: Record<string, (source: string) => string> = {
       if (simulated.isCrowded) this.clients = Infinity
       return holds.call(this, goOn, simulated.isCrowded ? 26 : peers, now)
     }`,
+  // Names of one letter keep the trace short.
+  "config/sections/node.ts": (source) => source.replace("value.length <= 255", "value.length === 1 || $&"),
   "platform/memoryLimit.ts": () => "export const memoryLimit = () => 2 ** 40",
   "platform/openFileLimit.ts": () => "export const openFileLimit = () => Infinity",
   "store/aliveFile.ts": () =>
@@ -43,40 +52,51 @@ const replacements: Record<string, (source: string) => string> = {
   "cluster/links/localSecret.ts": (source) =>
     `${source.replace("export const localSecretIn =", "const realSecretIn =")}
     export const localSecretIn = async () => ({ file: "", text: "" })`,
+  "app/settings/appliedFile.ts": (source) =>
+    `import { simulated } from ${JSON.stringify(import.meta.path)}; ${
+      source.replace(/^import .*(dataFiles.ts|node:fs)"$/gm, "")
+    }
+    const readDataFile = (file) => simulated.files.get(file), replaceDataFile = (file, text) => simulated.files.set(file, text)
+    const fs = { rmSync: (file) => simulated.files.delete(file) }`,
   "app/cluster/adoption/standInFolder.ts": () => `${imports} export const standInFolder = () => Effect.void`,
   "app/cluster/nextEpoch.ts": () =>
     `${imports} export const nextEpoch = (folder, now) =>
       Effect.sync(() => simulated.epochs.set(folder, Math.max(now, (simulated.epochs.get(folder) ?? 0) + 1)).get(folder))`
 }
 
-/** Effect waits for promises in two places. */
-const withSimulatedPromises = (source: string): string =>
-  source.replace(/(evaluate|f)\(signal\)\.then\(/g, "whenSettled($1(signal), ")
+/** A module is loaded in no time, and in a world of its own, because it may draw random numbers. */
+const importAtOnce = (load: (file: string) => unknown, file: string): Promise<unknown> => {
+  const { network } = simulated
+  simulated.network = new Network(new World(0))
+  try {
+    return Promise.resolve(load(file))
+  } finally {
+    simulated.network = network
+  }
+}
 
 /** Call this before the broker is imported. */
 export const replacePlatform = (sabotage: Sabotage | undefined): void => {
   const changes = Object.fromEntries(Object.entries(replacements).map(([file, change]) => [`src/${file}`, change]))
+  // Effect keeps the random hash of an object, so only the first run would draw it.
+  changes["node_modules/effect/dist/Hash.js"] = (source) => source.replaceAll("Math.random()", "realRandom()")
   if (sabotage !== undefined) {
     changes[sabotage.file] = (source) => {
       if (!source.includes(sabotage.text)) throw new Error(`${sabotage.file} does not have: ${sabotage.text}`)
       return source.replace(sabotage.text, sabotage.replacement)
     }
   }
+  const files = Object.keys(changes)
   plugin({
     name: "simulated platform",
-    setup: (loader) => {
-      loader.onLoad(
-        { filter: /\/effect\/dist\/internal\/effect\.js$/ },
-        ({ path }) => ({ loader: "js", contents: withSimulatedPromises(readFileSync(path, "utf8")) })
-      )
-      for (const [file, change] of Object.entries(changes)) {
-        loader.onLoad(
-          { filter: new RegExp(`/${file}$`) },
-          ({ path }) => ({ loader: "ts", contents: change(readFileSync(path, "utf8")) })
-        )
-      }
-    }
+    setup: (loader) =>
+      loader.onLoad({ filter: new RegExp(`/(${files.join("|")}|src/(app|access)/.*)$`) }, ({ path }) => {
+        const change = changes[files.find((file) => path.endsWith(file))] ?? String
+        const source = change(readFileSync(path, "utf8"))
+        return { loader: "ts", contents: source.replace(/(?<=(=>|await)\s+)import\(/g, "importAtOnce(require, ") }
+      })
   })
+  Object.assign(globalThis, { importAtOnce, realRandom: Math.random })
   const world = () => simulated.network.world
   const cancel = (event: WorldEvent | undefined) => {
     if (event !== undefined) event.run = null
@@ -84,12 +104,18 @@ export const replacePlatform = (sabotage: Sabotage | undefined): void => {
   Date.now = () => Math.floor(firstDate + world().now + world().current.clockError)
   performance.now = () => world().now
   Math.random = () => world().random()
-  Object.assign(globalThis, {
+  const timers = {
     setTimeout: (run: () => void, millis = 0) => world().after(Math.max(1, millis), run, world().current),
     setImmediate: (run: () => void) => world().after(0, run, world().current),
-    queueMicrotask: (run: () => void) => world().microtasks.push(run),
-    whenSettled: (promise, resolved, rejected) => world().whenSettled(promise, resolved, rejected),
     clearTimeout: cancel,
     clearImmediate: cancel
+  }
+  Object.assign(require("node:timers"), timers)
+  Object.assign(globalThis, timers)
+  const randomBytes = (length: number) => Buffer.from(Array.from({ length }, () => world().between(0, 256)))
+  Object.assign(require("node:crypto"), {
+    randomBytes,
+    randomInt: (one: number, other = 0) => Math.floor(world().between(Math.min(one, other), Math.max(one, other))),
+    randomUUID: () => randomBytes(16).toString("hex").replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-")
   })
 }

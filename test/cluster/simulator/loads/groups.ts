@@ -1,0 +1,55 @@
+// A shared group whose members are slow, and often all asleep. So its messages wait in the queues of several nodes.
+// Some member has to get each message, and only one member gets a message with QoS 2.
+import { breaksOf, checkGroup, checkSession, type Finding } from "../check.ts"
+import type { Run } from "../Run.ts"
+import type { Load } from "./Load.ts"
+
+export const groups = (run: Run): Load => {
+  const { history, world } = run
+  const [publisher] = run.addClients("boss", 1)
+  const members = run.addClients("worker", 2)
+  run.site.flags["shared.strategy"] = world.pick(["round_robin", "round_robin", "local", "sticky", "hash_topic"])
+  for (const member of members) {
+    member.topicFilter = "$share/workers/jobs"
+    member.terms = { ...member.terms, receiveMaximum: world.pick([1, 2, 8]) }
+    member.workMillis = world.spread(2, 100)
+  }
+  let published = 0
+  const publish = (count: number) => {
+    for (; count > 0; count--) publisher.publish("jobs", `${publisher.id}#${++published}`, world.pick([1, 2]))
+  }
+
+  const duplicates = (): ReadonlyArray<Finding> => {
+    const receipts = Map.groupBy(members.flatMap(({ received }) => received), ({ payload }) => payload)
+    const breaks = [publisher, ...members].flatMap((client) => breaksOf(run, client))
+    return publisher.sent.flatMap(({ at, payload, qos }) => {
+      const times = (receipts.get(payload) ?? []).map((receipt) => receipt.at)
+      if (qos === 1 || times.length < 2) return []
+      const broken = breaks.find(({ visit: { acceptedAt } }) => acceptedAt > at && acceptedAt <= Math.max(...times))
+      return [{ kind: "duplicate", text: `the shared group got ${payload} twice`, excuse: broken?.limit }]
+    })
+  }
+
+  return {
+    beforeFault: (millis) => {
+      const allSleep = world.chance(0.4)
+      for (const member of members) if (allSleep || world.chance(0.15)) run.sleep(member)
+      publish(20)
+      world.after(world.spread(millis, 1_000), () => {
+        for (const { sessions } of run.brokers) {
+          history.count("load", "backlog of groups", sessions.services.groups.waiting)
+        }
+        publish(6)
+      })
+    },
+    unrest: () => {
+      const busy = run.running.find(({ broker }) => broker.sessions.services.groups.waiting > 0)
+      return busy && `messages of a shared group wait on ${busy.name}`
+    },
+    check: () => [
+      ...[publisher, ...members].flatMap((client) => checkSession(run, client)),
+      ...checkGroup(run, members, publisher),
+      ...duplicates()
+    ]
+  }
+}

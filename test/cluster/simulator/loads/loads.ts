@@ -1,0 +1,11 @@
+// The loads by their names in the variable LOADS. They begin and end in this order.
+import { delayed } from "./delayed.ts"
+import { groups } from "./groups.ts"
+import { joins } from "./joins.ts"
+import { settings } from "./settings.ts"
+import { skew } from "./skew.ts"
+import { streams } from "./streams.ts"
+
+export const loads = { skew, settings, joins, groups, delayed, streams }
+
+export const usualLoads: ReadonlyArray<string> = []

@@ -1,0 +1,117 @@
+// A stream keeps the messages of two publishers. Durable readers follow it while they roam and sleep, and at the end a
+// new one reads `earliest..now`. A reader gets each message in order, or a notice if the message is really gone.
+import { removeMember } from "../../../../src/manage/cluster/removeMembers.ts"
+import { breaksOf, catchUpMillis, checkSession, type Finding, wasMistaken } from "../check.ts"
+import { Client, type Receipt, type Sent } from "../Client.ts"
+import type { Limit } from "../modes.ts"
+import type { Run } from "../Run.ts"
+import type { Load } from "./Load.ts"
+
+const noticesOf = ({ received }: Client) =>
+  received.filter(({ topic }) => topic.startsWith("$SYS/")).map(({ at, payload }) => ({ ...JSON.parse(payload), at }))
+
+export const streams = (run: Run): Load => {
+  const { history, site, world } = run
+  const publishers = run.publishers.slice(1, 3)
+  const maxAgeMillis = world.chance(0.2) ? 5_000 : 86_400_000
+  site.flags["streams.kept.filters"] = publishers.map(({ id }) => `data/${id}`)
+  site.flags["streams.kept.max_age"] = maxAgeMillis
+  const readers = run.addClients("reader", 2)
+  for (const reader of readers) reader.topicFilter = "$stream/kept@earliest"
+  const fresh = new Client("fresh0", site.network, site.names)
+  fresh.topicFilter = "$stream/kept@earliest..now"
+
+  const checkReader = (reader: Client, publisher: Client): ReadonlyArray<Finding> => {
+    const findings: Array<Finding> = []
+    const receipts = Map.groupBy(reader.received, ({ payload }) => payload)
+    const gaps = noticesOf(reader).filter(({ event, missing }) => event !== "end" || missing.length > 0)
+    const breaks = breaksOf(run, reader).filter(({ visit }) => visit.askedAt > history.rests[0] && reader !== fresh)
+    const publisherBreaks = breaksOf(run, publisher)
+
+    /** The other session of the reader has its own position and its own open exchanges, until the two are merged. */
+    const breakAround = (from: number, until: number): Limit | undefined =>
+      breaks.findLast((one) =>
+        one.from <= until && !history.rests.some((rest) => rest > one.visit.acceptedAt && rest < from)
+      )?.limit
+
+    const checkLoss = (sent: Sent): void => {
+      const isTold = gaps.some(({ at }) => at > sent.at)
+      const mayHaveExpired = world.now > sent.at + maxAgeMillis
+      // A new reader begins with the oldest message that is left.
+      if (mayHaveExpired && (isTold || reader === fresh)) return history.count("load", "expired messages of streams")
+      const isOnLostDisk = sent.visits.some(({ node }) => history.lost.has(node))
+      const beginsAnew = breaks.some(({ limit, visit }) => limit === "new session" && visit.endedAt > sent.at)
+      const excuse = isOnLostDisk && isTold
+        ? "lost disk"
+        : (mayHaveExpired || isOnLostDisk) && beginsAnew
+        ? "new session"
+        : wasMistaken(run, reader, sent.payload)
+        ? "older session"
+        : undefined
+      findings.push({
+        kind: "lost",
+        text: `${reader.id} lacks ${sent.payload}, and has ${isTold ? "a" : "no"} notice`,
+        excuse
+      })
+    }
+
+    /** A publisher that has changed its node is out of order only if its message was on its way, or a node was absent. */
+    const excuseOrder = (earlier: Sent, later: Sent, [first, second]: ReadonlyArray<Receipt>): Limit | undefined => {
+      const hasMoved = new Set([...earlier.visits, ...later.visits].map(({ node }) => node)).size > 1
+      const wasAbsent = (from: number, until: number) =>
+        earlier.visits.some(({ node }) => history.wasAbsent(node, from - catchUpMillis, until))
+      const isOnItsWay = earlier.visits.length > 1 || earlier.acknowledgedAt === Infinity
+      const wasUnseen = wasAbsent(earlier.at, later.visits.at(-1).acceptedAt)
+      const wasUnread = reader !== fresh && wasAbsent(later.at, second.at)
+      return hasMoved && (isOnItsWay || wasUnseen || wasUnread) ? "moving publisher" : breakAround(first.at, second.at)
+    }
+
+    const latest = new Map<number, { sent: Sent; receipt: Receipt }>()
+    for (const sent of publisher.sent) {
+      const all = receipts.get(sent.payload) ?? []
+      const [receipt] = all
+      if (receipt === undefined) {
+        if (sent.acknowledgedAt < Infinity) checkLoss(sent)
+        continue
+      }
+      for (let index = 1; sent.qos === 2 && index < all.length; index++) {
+        const excuse = breakAround(all[index - 1].at, all[index].at) ??
+          publisherBreaks.find(({ visit }) => sent.visits.indexOf(visit) > 0)?.limit
+        findings.push({ kind: "duplicate", text: `${reader.id} got ${sent.payload} twice`, excuse })
+      }
+      const before = latest.get(sent.qos)
+      if (before === undefined || reader.received.indexOf(before.receipt) < reader.received.indexOf(receipt)) {
+        latest.set(sent.qos, { sent, receipt })
+        continue
+      }
+      const excuse = excuseOrder(before.sent, sent, [receipt, before.receipt])
+      findings.push({ kind: "order", text: `${reader.id} got ${sent.payload} before ${before.sent.payload}`, excuse })
+    }
+    return findings
+  }
+
+  const check = () => [...readers, fresh].flatMap((reader) => publishers.flatMap((one) => checkReader(reader, one)))
+
+  return {
+    beforeFault: (millis) => {
+      for (const reader of readers) {
+        if (world.chance(0.25)) run.sleep(reader)
+        else if (reader.isConnected && world.chance(0.3)) world.after(world.between(0, millis), () => reader.connect())
+      }
+    },
+    end: async () => {
+      const machine = world.pick(run.running)
+      fresh.connect(machine.name)
+      await run.waitFor(() =>
+        noticesOf(fresh).some(({ event }) => event === "end") ? undefined : "the range does not end"
+      )
+      if (run.database !== undefined) return
+      // Until the operator removes a lost node, readers wait for its return.
+      for (const name of history.lost.keys()) {
+        machine.run(removeMember(machine.broker.clusteredNode, name), () => {})
+        await world.advance(10_000)
+      }
+    },
+    check: () => [...readers.flatMap((reader) => checkSession(run, reader)), ...check()]
+  }
+}
