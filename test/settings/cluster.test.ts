@@ -79,13 +79,15 @@ describe("stored settings in a cluster", () => {
     assert.lengthOf(a.broker.currentSettings.zones, 3)
   })
 
-  it("agree on one revision after a split, and show the other one until somebody chooses", async () => {
+  it("merge by key after a split, and show the loser of a conflict until somebody chooses", async () => {
     const heals = [await cluster.part("a@t", "c@t"), await cluster.part("b@t", "c@t")]
     await setRate(c, 3)
+    await patch(c, { set: { "queue.capacity": 77 } })
     await setRate(a, 1)
     await setRate(a, 2)
     for (const heal of heals) await heal()
     await until("one winner", () => rateOf(c) === 2 && a.broker.nodeSettings.revisions.lost.length > 0)
+    await until("the merge", () => [a, b, c].every(({ broker }) => broker.currentSettings.queue.capacity === 77))
     const lost = (await get(a, "config/history")).revisions.find(({ state }: { state: string }) => state === "lost")
     assert.deepInclude(lost, { node: "c@t", difference: [{ key: "limits.message_rate", after: 3 }] })
     assert.match((await concerns(a)).join(), new RegExp(`^revision ${lost.id}: .* differ in limits.message_rate`))

@@ -62,10 +62,18 @@ describe("values", () => {
   })
 })
 
-describe("revisions", () => {
+describe("revisions of a release that does not merge", () => {
   const journal = { putRecord: () => 0, deleteRecord: () => 0 }
-  const after = (parent: Revision, time: number, settles: ReadonlyArray<string> = []) =>
-    revisionAfter(parent, { author: "ann", node: "a", time, settles, values: new Map([["limits.message_rate", time]]) })
+  const after = (parent: Revision, time: number, settles: ReadonlyArray<string> = []) => ({
+    ...revisionAfter(parent, {
+      author: "ann",
+      node: "a",
+      time,
+      settles,
+      values: new Map([["limits.message_rate", time]])
+    }),
+    lineage: undefined
+  })
 
   it("have the same winner and the same losers, in whatever order they arrive", () => {
     const first = after(noRevision, 1)
@@ -75,9 +83,11 @@ describe("revisions", () => {
     for (const order of [all, all.toReversed(), [early, longer, first, late]]) {
       const revisions = new Revisions(journal, [])
       for (const one of order) revisions.take(one.id, recordOf(one))
-      assert.deepStrictEqual([revisions.latest, revisions.lost, revisions.unsettled], [longer, [early], [early]])
+      assert.deepStrictEqual([revisions.latest, revisions.lost, [...revisions.unsettled.keys()]], [longer, [early], [
+        early
+      ]])
       revisions.add(after(longer, 5, [early.id]))
-      assert.deepStrictEqual([revisions.lost, revisions.unsettled], [[early], []])
+      assert.deepStrictEqual([revisions.lost, [...revisions.unsettled.keys()]], [[early], []])
     }
     assert.strictEqual(new Revisions(journal, [first, late, early]).latest, early)
   })

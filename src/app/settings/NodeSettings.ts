@@ -14,7 +14,14 @@ import { writeApplied } from "./appliedFile.ts"
 import type { StoredAtStart } from "./loadStoredSettings.ts"
 import type { Revisions } from "./Revisions.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
-import { type Check, checkedSettings, insteadOfLatest, type SettingsInForce, usableSettings } from "./usableSettings.ts"
+import {
+  type Check,
+  checkedSettings,
+  insteadOfLatest,
+  mergeValidator,
+  type SettingsInForce,
+  usableSettings
+} from "./usableSettings.ts"
 
 /** The last revision that the node has tried to apply. */
 interface Attempt {
@@ -30,10 +37,18 @@ export const nothingForeseen: Foreseen = { effects: [], closes: [], disconnects:
 
 /** A missing file may appear, and a port may become free. In ms. */
 const retryMillis = 5_000
+/** The revisions of the other side of a split arrive in any order. A merge waits this long for the last one. */
+const gatherMillis = 200
 
 // Most nodes never change a setting, so this code is loaded when it is needed.
 const faultsCode = Effect.promise(() => import("./nodeFaults.ts"))
 const effectsCode = Effect.promise(() => import("./foreseeEffects.ts"))
+
+const guarded = (check: Check): Check => (settings) =>
+  Effect.catchDefect(
+    check(settings),
+    (defect) => Effect.succeed([{ key: "", message: `the check failed: ${String(defect)}` }])
+  )
 
 export class NodeSettings {
   readonly revisions: Revisions
@@ -53,7 +68,7 @@ export class NodeSettings {
     this.mode = storedSettingsMode(usable.base)
     const faults = usable.faults.map(faultLine)
     this.attempt = { revision: revisions.latest, foreseen: nothingForeseen, faults, wasUndone: false }
-    revisions.onLatest = this.wake
+    revisions.onAdded = this.wake
     host.builtIn.uploads.follow(this.wake)
   }
 
@@ -93,8 +108,9 @@ export class NodeSettings {
     )
     return Effect.gen({ self: this }, function* () {
       if (this.faults.length > 0) this.logFaults()
-      if (this.mode !== "on") return
+      if (this.mode === "off") return
       yield* this.noteApplied
+      if (this.revisions.unmerged.length > 0) this.wake()
       yield* Effect.forkScoped(Effect.forever(Effect.andThen(next, this.applyLatest())))
     })
   }
@@ -105,6 +121,7 @@ export class NodeSettings {
    */
   applyLatest({ isStarting = false } = {}): Effect.Effect<void> {
     return this.exclusively(Effect.gen({ self: this }, function* () {
+      yield* this.merge
       const { latest } = this.revisions
       const former = this.attempt
       const isOver = former.revision.id === latest.id && (former.faults.length === 0 || former.wasUndone)
@@ -121,14 +138,17 @@ export class NodeSettings {
     }))
   }
 
-  /** Applies a revision that is made on this node, and stores it if that works. Returns the batch of the journal. */
-  commit(revision: Revision): Effect.Effect<number, ReadonlyArray<KeyFault>> {
+  /**
+   * Applies a revision that is made on this node, and stores it if that works. Returns the batch of the journal, or
+   * undefined if its parent is not the latest revision any more.
+   */
+  commit(revision: Revision): Effect.Effect<number | undefined, ReadonlyArray<KeyFault>> {
     return this.exclusively(Effect.gen({ self: this }, function* () {
+      yield* this.merge
+      if (revision.parent !== this.revisions.latest.id) return undefined
       if (this.mode === "on") yield* Effect.mapError(this.apply(revision), ({ faults }) => faults)
       const batch = this.revisions.add(revision)
       yield* this.noteApplied
-      // A revision of another node may have won meanwhile.
-      this.wake()
       return batch
     }))
   }
@@ -149,7 +169,8 @@ export class NodeSettings {
 
   /** True once the node has tried the latest revision that it knows. */
   get hasTriedLatest(): boolean {
-    return this.mode !== "on" || this.attempt.revision.id === this.revisions.latest.id
+    const { latest, unmerged } = this.revisions
+    return this.mode !== "on" || (this.attempt.revision.id === latest.id && unmerged.length === 0)
   }
 
   /** The result of the last attempt. */
@@ -178,6 +199,22 @@ export class NodeSettings {
       return { ...yield* this.foresee(loaded, this.inForce.revision.values), faults }
     })
   }
+
+  /** Runs before a revision is applied, so that the node never runs without the changes of its own side. */
+  private readonly merge = Effect.gen({ self: this }, function* () {
+    const { host, revisions } = this
+    // A port that is busy for a moment must not make a change lose.
+    const check: Check = (settings) => Effect.flatMap(faultsCode, ({ nodeFaults }) => nodeFaults(settings))
+    while (this.mode !== "off" && !host.isClosing && revisions.unmerged.length > 0) {
+      yield* Effect.sleep(gatherMillis)
+      const former = revisions.latest
+      for (const one of yield* revisions.merged(mergeValidator(this.inForce.base, guarded(check)))) revisions.add(one)
+      if (revisions.latest === former) continue
+      const lost = [...revisions.unsettled.values()].flat().slice(0, 50).join(", ") || undefined
+      const fields = { revision: revisions.latest.number, lost }
+      host.services.log.answer(lost === undefined ? "info" : "warning", "stored settings merged", fields)
+    }
+  })
 
   private rebased(base: LoadedSettings): Effect.Effect<SettingsInForce, SettingsInvalid> {
     const { leftOut, revision } = this.inForce
@@ -211,13 +248,12 @@ export class NodeSettings {
     })
   }
 
-  private readonly faultsOf: Check = (settings) =>
+  private readonly faultsOf = guarded((settings) =>
     Effect.flatMap(faultsCode, ({ nodeFaults, portsOf }) => {
       const missing = this.host.builtIn.uploads.missingIn(settings)
       return missing.length > 0 ? Effect.succeed(missing) : nodeFaults(settings, portsOf(this.host))
-    }).pipe(
-      Effect.catchDefect((defect) => Effect.succeed([{ key: "", message: `the check failed: ${String(defect)}` }]))
-    )
+    })
+  )
 
   /** The effects also name the changed keys that this node takes from its own file, environment or flags. */
   private foresee(loaded: LoadedSettings, values: StoredValues): Effect.Effect<Foreseen> {

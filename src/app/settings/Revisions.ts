@@ -1,15 +1,20 @@
 // The revisions of the stored settings that this node knows. They are records of the store, and the cluster copies them
-// like users. Each node works out for itself which revision is the latest, and which ones have lost after a split.
-// Invariant: `latest` only moves on to a revision that wins over it, in whatever order the records arrive.
+// like users. Each node works out for itself which revision is the latest, and merges the others into it after a split.
+// Invariants: `latest` only moves on to a revision that wins over it, in whatever order the records arrive. A revision
+// is not deleted before it is merged.
 import { Effect } from "effect"
 import { isDeepStrictEqual } from "node:util"
+import { isMerge, type IsValid, mergeRevisions } from "../../config/stored/mergeRevisions.ts"
 import {
+  changedKeys,
+  lineageOf,
   noRevision,
   recordOf,
   type Revision,
   revisionKind,
   revisionOf,
-  winnerFirst
+  winnerFirst,
+  withLineage
 } from "../../config/stored/Revision.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
@@ -30,9 +35,11 @@ export const readLatestRevision = Effect.fnUntraced(function* (
 
 export class Revisions {
   latest = noRevision
-  /** Called when `latest` has changed. */
-  onLatest: () => void = () => {}
+  /** Called for each new revision. */
+  onAdded: () => void = () => {}
   private readonly byId = new Map<string, Revision>()
+  /** The results of `traced` for revisions whose parent has been deleted. */
+  private readonly orphans = new WeakMap<Revision, Revision>()
   private readonly journal: Pick<Journal, "deleteRecord" | "putRecord">
 
   /** `stored` are the revisions that the store has. */
@@ -55,43 +62,115 @@ export class Revisions {
     return this.get(String(name)) ?? this.line.find(({ number }) => String(number) === String(name))
   }
 
-  /** The revisions that were made beside those that led to the latest one. */
-  get lost(): ReadonlyArray<Revision> {
-    const { line } = this
-    const oldest = line.at(-1)?.number ?? 0
-    return this.all.filter((one) => one.number >= oldest && !line.includes(one))
+  /** Adds the lineage to a revision of an earlier release, as far as the history shows it. */
+  traced(revision: Revision): Revision {
+    if (revision.lineage !== undefined) return revision
+    const parent = this.get(revision.parent)
+    if (parent === undefined || parent.number >= revision.number) return this.orphans.get(revision) ?? revision
+    return withLineage(revision, this.traced(parent))
   }
 
-  /** The last revision of each side that has lost, unless it has made no difference or a later author has seen it. */
-  get unsettled(): ReadonlyArray<Revision> {
-    const { line, lost } = this
-    const isSettled = ({ id, values }: Revision) =>
-      lost.some(({ parent }) => parent === id) ||
-      line.some((one) => one.settles.includes(id) || isDeepStrictEqual(one.values, values))
-    return lost.filter((one) => !isSettled(one))
+  /** The revisions of which a change has lost after a split. */
+  get lost(): ReadonlyArray<Revision> {
+    const { all } = this
+    const losers = new Set(all.flatMap((one) => lineageOf(one).lost.map(({ id }) => id)))
+    const beside = this.beside(this.latest)
+    return all.filter((one) => losers.has(one.id) || (one.lineage === undefined && beside.includes(one)))
+  }
+
+  /** The losers that no later author has seen, with their lost keys. */
+  get unsettled(): ReadonlyMap<Revision, ReadonlyArray<string>> {
+    const { latest, line } = this
+    const found = new Map<Revision, ReadonlyArray<string>>()
+    for (const { id, key, side } of lineageOf(latest).lost) {
+      const loser = this.get(id) ?? this.get(side) ?? latest
+      found.set(loser, [...found.get(loser) ?? [], key])
+    }
+    for (const head of this.merges ? [] : this.heads(latest)) {
+      if (line.some(({ values }) => isDeepStrictEqual(values, head.values))) continue
+      found.set(head, changedKeys(latest.values, head.values))
+    }
+    return found
+  }
+
+  /** The ids for `settles` of the next change. */
+  get toSettle(): ReadonlyArray<string> {
+    const ids = (this.merges ? [] : this.heads(this.latest)).map(({ id }) => id)
+    return [...new Set([...ids, ...lineageOf(this.latest).lost.map(({ side }) => side)])]
+  }
+
+  get unmerged(): ReadonlyArray<Revision> {
+    return this.merges ? this.heads(this.latest) : []
+  }
+
+  /** Returns the revisions that merge all sides into the latest one, in their order. It stores nothing. */
+  merged(validator: (sides: readonly [Revision, Revision]) => Effect.Effect<IsValid>) {
+    return Effect.gen({ self: this }, function* () {
+      const made: Array<Revision> = []
+      const { latest, unmerged } = this
+      for (const head of unmerged) {
+        const into = made.at(-1) ?? this.traced(latest)
+        if (!this.heads(into).includes(head)) continue
+        made.push(yield* mergeRevisions(into, this.traced(head), yield* validator([into, head])))
+      }
+      return made
+    })
   }
 
   /** Stores a new revision, and deletes the oldest ones. Returns the batch of the journal. */
   add(revision: Revision): number {
-    for (const { id } of this.all.slice(mostRevisions)) this.take(id, null)
     const batch = this.journal.putRecord(revisionKind, revision.id, recordOf(revision))
     this.keep(revision)
+    this.remove(this.all.slice(mostRevisions + 1))
     return batch
   }
 
   /** Takes a record of another node. Null means that it was deleted there. Returns false if it is not taken. */
   take(id: string, record: Uint8Array | null): boolean {
     if (record === null) {
-      // A node that was away for long may hear of this deletion before it gets the later revisions.
-      if (id === this.latest.id) return false
-      if (this.byId.delete(id)) this.journal.deleteRecord(revisionKind, id)
-      return true
+      const known = this.byId.get(id)
+      if (known !== undefined) this.remove([known])
+      return !this.byId.has(id)
     }
     const revision = revisionOf(id, record)
     if (revision === undefined) return false
     this.journal.putRecord(revisionKind, id, record.slice())
     this.keep(revision)
     return true
+  }
+
+  /** A node that was away for long may hear of a deletion before it gets the later revisions. So it keeps some. */
+  private remove(revisions: ReadonlyArray<Revision>): void {
+    if (revisions.length === 0) return
+    const needed = [this.latest, ...this.unmerged, ...this.merges ? this.unsettled.keys() : []]
+    for (const { id } of revisions.filter((one) => !needed.includes(one))) {
+      for (const child of this.byId.values()) if (child.parent === id) this.orphans.set(child, this.traced(child))
+      this.byId.delete(id)
+      this.journal.deleteRecord(revisionKind, id)
+    }
+  }
+
+  /** False while all revisions are of earlier releases. An upgrade must not bring back the losers of former splits. */
+  private get merges(): boolean {
+    return [...this.byId.values()].some(({ lineage }) => lineage !== undefined)
+  }
+
+  /** The revisions with an author's change that `revision` does not include. */
+  private beside(revision: Revision): ReadonlyArray<Revision> {
+    const { horizon, includes } = lineageOf(this.traced(revision))
+    const included = new Set([noRevision.id, ...includes])
+    const isNew = (id: string) => !included.has(id) && !isMerge(id)
+    return this.all.filter(({ id, lineage, number }) =>
+      !included.has(id) && (lineage?.includes.some(isNew) ?? number >= horizon.number)
+    )
+  }
+
+  /** The last revision of each other side, unless it has lost under an earlier release and an author has seen that. */
+  private heads(revision: Revision): ReadonlyArray<Revision> {
+    const { all } = this
+    return this.beside(revision).filter(({ id, lineage }) =>
+      !all.some(({ parent, settles }) => parent === id || (lineage === undefined && settles.includes(id)))
+    )
   }
 
   /** The latest revision and those that led to it, as far as they are known. */
@@ -105,8 +184,7 @@ export class Revisions {
   private keep(revision: Revision): void {
     if (this.byId.has(revision.id)) return
     this.byId.set(revision.id, revision)
-    if (winnerFirst(revision, this.latest) >= 0) return
-    this.latest = revision
-    this.onLatest()
+    if (winnerFirst(revision, this.latest) < 0) this.latest = revision
+    this.onAdded()
   }
 }

@@ -108,7 +108,11 @@ export class SettingsPeers {
       for (const node of [this.self, ...this.others].sort()) {
         const reply = yield* this.ask(node, { asks: "claim", id, number, node: this.self })
         if (!("answer" in reply)) continue
-        return reply.answer ? yield* Effect.onError(make, () => this.ask(node, { asks: "release", id })) : undefined
+        if (!reply.answer) return undefined
+        const release = this.ask(node, { asks: "release", id })
+        const made = yield* Effect.onError(make, () => release)
+        if (made === undefined) yield* release
+        return made
       }
       return undefined
     })

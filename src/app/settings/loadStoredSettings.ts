@@ -11,8 +11,9 @@ import type { HttpListeners } from "../http/HttpListeners.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import { hasHadStored, readApplied } from "./appliedFile.ts"
+import type { OpenPorts } from "./nodeFaults.ts"
 import { Revisions } from "./Revisions.ts"
-import { type Check, type UsableSettings, usableSettings, withoutStored } from "./usableSettings.ts"
+import { type Check, mergeValidator, type UsableSettings, usableSettings, withoutStored } from "./usableSettings.ts"
 
 export interface StoredAtStart {
   readonly revisions: Revisions
@@ -40,10 +41,12 @@ export const loadStoredSettings = Effect.fnUntraced(function* (
     yield* recordState(store, { [uploadKind]: new Uploads(settings.node, store.journal, log).load }).restore
   }
   const open = { mqtt: [], http: http?.addresses.map(({ port }) => port) ?? [] }
-  const check: Check = (next) =>
-    Effect.flatMap(Effect.promise(() => import("./nodeFaults.ts")), ({ nodeFaults }) => nodeFaults(next, open))
+  const check = (ports?: OpenPorts): Check => (next) =>
+    Effect.flatMap(Effect.promise(() => import("./nodeFaults.ts")), ({ nodeFaults }) => nodeFaults(next, ports))
+  // The node may have stopped between the arrival of a revision and its merge. NodeSettings.ts stores the merge.
+  const latest = (yield* revisions.merged(mergeValidator(base, check()))).at(-1) ?? revisions.latest
   const applied = revisions.get((yield* readApplied(settings.node.dataDir)) ?? "")
-  return { revisions, state, usable: yield* usableSettings(base, [revisions.latest, applied], check) }
+  return { revisions, state, usable: yield* usableSettings(base, [latest, applied], check(open)) }
 })
 
 /** The cluster brings a new worker the revisions too, but too late for settings that apply only at a start. */

@@ -3,12 +3,14 @@
 // Invariants: stored settings never keep a node from starting. If a table that limits access is left out, the listeners
 // that it guards stay closed.
 import { Effect, Result } from "effect"
+import { changeFaults } from "../../config/guard/changeFaults.ts"
 import type { KeyFault } from "../../config/guard/tablesOf.ts"
 import { httpTable } from "../../config/httpListeners.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { isTooLarge } from "../../config/stored/changeValues.ts"
 import { tableOf } from "../../config/stored/keys.ts"
-import { noRevision, type Revision, type StoredValues } from "../../config/stored/Revision.ts"
+import { changedKeys, noRevision, type Revision, type StoredValues } from "../../config/stored/Revision.ts"
 import { faultLine, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
 
 export type Check = (settings: Settings) => Effect.Effect<ReadonlyArray<KeyFault>>
@@ -42,6 +44,28 @@ export const checkedSettings = Effect.fnUntraced(function* (base: LoadedSettings
   const faults = yield* check(loaded.settings)
   return faults.length === 0 ? loaded : yield* Effect.fail(faults)
 })
+
+/** A merge is valid unless it has an error that neither side has, or sends a secret to an address of the other side. */
+export const mergeValidator = (base: LoadedSettings, check: Check) =>
+  Effect.fnUntraced(function* ([one, other]: readonly [Revision, Revision]) {
+    const invalidKeys = (values: StoredValues) =>
+      Effect.match(checkedSettings(base, values, check), {
+        onSuccess: () => [],
+        onFailure: (errors) => errors.map(({ key }) => key)
+      })
+    const leaksSecret = (values: StoredValues, owner: Revision, rival: Revision) => {
+      const both = Result.all([withStored(base, owner.values), withStored(base, values)])
+      const own = new Set(changedKeys(rival.values, values))
+      const ofRival = [...values.keys()].filter((key) => !own.has(key))
+      return Result.isSuccess(both) &&
+        changeFaults(both.success[0].settings, both.success[1].settings, ofRival).some(({ key }) => own.has(key))
+    }
+    const known = new Set([...yield* invalidKeys(one.values), ...yield* invalidKeys(other.values)])
+    return (values: StoredValues) =>
+      isTooLarge(values) || leaksSecret(values, one, other) || leaksSecret(values, other, one)
+        ? Effect.succeed(false)
+        : Effect.map(invalidKeys(values), (keys) => keys.every((key) => known.has(key)))
+  })
 
 export const usableSettings = Effect.fnUntraced(function* (
   base: LoadedSettings,

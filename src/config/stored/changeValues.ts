@@ -30,6 +30,9 @@ const tooLarge: KeyFault = {
   message: "the stored settings may have at most 128 KiB and 4,000 keys. Move some into the settings file"
 }
 
+export const isTooLarge = (values: StoredValues): boolean =>
+  values.size > mostKeys || Buffer.byteLength(JSON.stringify([...values])) > mostBytes
+
 const isJson = Schema.is(Schema.Json)
 
 export const changeValues = (
@@ -60,8 +63,7 @@ export const changeValues = (
     values.set(key, isSentBack ? present : normalized(key, parsed(key, value)))
     if (!isSentBack) setKeys.push(key)
   }
-  const isTooLarge = values.size > mostKeys || Buffer.byteLength(JSON.stringify([...values])) > mostBytes
-  return isTooLarge ? Result.fail([tooLarge]) : Result.succeed({ values, setKeys })
+  return isTooLarge(values) ? Result.fail([tooLarge]) : Result.succeed({ values, setKeys })
 }
 
 const isWellFormed = (key: string): boolean =>

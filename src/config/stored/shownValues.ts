@@ -1,12 +1,11 @@
 // The form in which stored values leave the broker: in answers, in the history and in an export. Pure.
 // Invariant: a secret is hidden. So is each value whose key or form this release does not know.
 import { Option, Schema } from "effect"
-import { isDeepStrictEqual } from "node:util"
 import { withoutPasswords } from "../renderSettings.ts"
 import { hidden } from "../shownAddress.ts"
 import type { Setting } from "../table.ts"
 import { settingAt } from "./keys.ts"
-import type { StoredValues } from "./Revision.ts"
+import { changedKeys, type StoredValues } from "./Revision.ts"
 
 const isJson = Schema.is(Schema.Json)
 
@@ -41,14 +40,11 @@ export interface ValueDifference {
 
 /** A changed secret is listed, although it looks the same on both sides. */
 export const differenceOf = (before: StoredValues, after: StoredValues): ReadonlyArray<ValueDifference> =>
-  [...new Set([...before.keys(), ...after.keys()])]
-    .filter((key) => before.get(key) !== after.get(key) && !isDeepStrictEqual(before.get(key), after.get(key)))
-    .sort()
-    .map((key) => {
-      const [former, next] = [before.get(key), after.get(key)]
-      return {
-        key,
-        ...(former !== undefined && { before: shownValue(key, former) }),
-        ...(next !== undefined && { after: shownValue(key, next) })
-      }
-    })
+  changedKeys(before, after).map((key) => {
+    const [former, next] = [before.get(key), after.get(key)]
+    return {
+      key,
+      ...(former !== undefined && { before: shownValue(key, former) }),
+      ...(next !== undefined && { after: shownValue(key, next) })
+    }
+  })

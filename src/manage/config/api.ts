@@ -148,7 +148,7 @@ export const RevisionEntry = Schema.Struct({
   author: Schema.String,
   node: Schema.String,
   time: Schema.Finite,
-  /** "lost": the revision was made during a split, and another one has won. */
+  /** "lost": the revision was made during a split, and at least one of its changes has lost. */
   state: Schema.Literals(["current", "earlier", "lost"]),
   difference: Schema.Array(Difference)
 })

@@ -60,7 +60,7 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   const difference = differenceOf(parent.values, values)
   const dry_run = change.dry_run === true
   const answer = { revision: parent.number, dry_run, difference, warnings: yield* warningsOf(node, draft) }
-  const settles = revisions.unsettled.map(({ id }) => id)
+  const settles = revisions.toSettle
   if (dry_run) return { ...answer, nodes: yield* settingsPeers.previews(values) }
   if (difference.length === 0 && (restored === undefined || settles.length === 0)) return { ...answer, nodes: [] }
   if (node.isClosing) return yield* new Refused({ message: "the node is shutting down", code: "cannot_apply" })
@@ -72,13 +72,20 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   }
 
   const time = yield* Clock.currentTimeMillis
-  const revision = revisionAfter(parent, { author: caller.name, node: nodeName(node), time, settles, values })
+  const revision = revisionAfter(revisions.traced(parent), {
+    author: caller.name,
+    node: nodeName(node),
+    time,
+    settles,
+    values
+  })
   const commit = Effect.tap(
     Effect.mapError(nodeSettings.commit(revision), (faults) => refused("cannot_apply", faults)),
-    logChange(node, "stored settings changed", {
-      revision: revision.number,
-      keys: difference.slice(0, 50).map(({ key }) => key).join(", ")
-    })
+    (batch) =>
+      batch === undefined ? Effect.void : logChange(node, "stored settings changed", {
+        revision: revision.number,
+        keys: difference.slice(0, 50).map(({ key }) => key).join(", ")
+      })
   )
   // The caller may hang up, but the claim has to be used or given back.
   const batch = yield* Effect.uninterruptible(settingsPeers.withClaim(revision, commit))

@@ -52,7 +52,7 @@ const configOf = (node: ManagedNode): Omit<Config, "nodes"> => {
 
 const historyOf = ({ nodeSettings: { revisions } }: ManagedNode): ReadonlyArray<RevisionEntry> => {
   const { all, latest, lost } = revisions
-  return all.slice(0, mostRevisions).map((one) => ({
+  return all.filter((one, index) => index < mostRevisions || lost.includes(one)).map((one) => ({
     revision: one.number,
     id: one.id,
     author: one.author,

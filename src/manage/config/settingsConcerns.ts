@@ -1,7 +1,6 @@
 // Finds what needs a look in the stored settings of this node. overview/findConcerns.ts lists it.
 import { insteadOfLatest } from "../../app/settings/usableSettings.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
-import { differenceOf } from "../../config/stored/shownValues.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 
 interface SettingsConcern {
@@ -33,10 +32,11 @@ export function* settingsConcerns(node: ManagedNode): Iterable<SettingsConcern> 
   for (const subject of latest.values.size === 0 ? [] : ofEarlierReleases(node)) {
     yield { kind, subject, message: "Its release has no stored settings, so it may let other clients in. Upgrade it." }
   }
-  for (const { author, id, node: maker, time, values } of revisions.unsettled) {
-    const keys = someOf(differenceOf(latest.values, values).map(({ key }) => key))
-    const message = `${author} made it on ${maker} while the cluster was split, and another revision has won. ` +
-      `They differ in ${keys}. Choose one with: emqttd ctl config restore ${id} (or ${latest.number})`
+  for (const [{ author, id, node: maker, time }, keys] of revisions.unsettled) {
+    const message =
+      `${author} made it on ${maker} while the cluster was split, and it conflicts with another revision. ` +
+      `The settings now differ in ${someOf(keys)}. Compare them with: emqttd ctl config diff ${id}. ` +
+      `Set these keys again, or accept the result with: emqttd ctl config restore ${latest.number}`
     yield { kind, subject: `revision ${id}`, message, since: time }
   }
   if (need_restart.length > 0) {
