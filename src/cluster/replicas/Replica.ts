@@ -58,6 +58,8 @@ const stampBytes = 9
 export class Replica<A> implements BusPart {
   readonly kinds: ReadonlyArray<FrameKind>
   readonly stamps = new ReplicaStamps()
+  /** They get the stamps of one bucket whenever a peer sends them. */
+  readonly stampListeners = new Set<(peer: string, bucket: number, stamps: ReadonlyMap<string, Stamp>) => void>()
   private readonly options: ReplicaOptions<A>
   private readonly fresh = new Map<string, Change<A>>()
   private readonly pending = new Map<string, Set<string>>()
@@ -151,6 +153,7 @@ export class Replica<A> implements BusPart {
     } else {
       const { bucket, stamps } = readBucket(bytes)
       this.addNewer(name, bucket, stamps)
+      for (const listener of this.stampListeners) listener(name, bucket, stamps)
     }
   }
 
@@ -221,6 +224,12 @@ export class Replica<A> implements BusPart {
       }
       if (!this.sendChanges(name, changes)) return
     }
+  }
+
+  /** Makes a peer of any release send its stamps of these buckets, by a digest that differs in them. */
+  requestStamps(peer: string, buckets: ReadonlySet<number>): void {
+    const digest = this.stamps.digest.map((sum, at) => buckets.has(at >> 1) ? ~sum : sum)
+    this.options.bus.send(peer, this.options.frames.digest, writeDigest(digest))
   }
 
   private sendDigest(peers: Iterable<string>): void {
