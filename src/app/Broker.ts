@@ -224,7 +224,8 @@ export class Broker {
       const access = yield* startAccess(foundation, rules, store, stored.state)
       access.builtIn.keys.useFile(keysInFile)
       if (http !== undefined) http.bans = access.bans
-      const clusteredNode = yield* prepareCluster(foundation, store)
+      const replicated = { ...access.builtIn, revisions: stored.revisions }
+      const clusteredNode = yield* prepareCluster(foundation, store, replicated)
       const coreParts = { foundation, store, access, clusteredNode }
       const core = yield* startCore(coreParts)
       const extensions = yield* listExtensions(coreParts, core, (...state): void => sys.bridgeChanged(...state))
@@ -235,7 +236,6 @@ export class Broker {
 
       // 4. Cluster
       const sys = startSystemTopics(core, clusteredNode)
-      const replicated = { ...access.builtIn, revisions: stored.revisions }
       const outboxes = yield* startCluster(clusteredNode, core, replicated, store)
       const state: NodeState = { ...recovery.state, outboxes, settings: stored.state, access: access.builtIn.state }
       store.budget.users = Object.values(state).flatMap(({ expendable }) => expendable ?? [])

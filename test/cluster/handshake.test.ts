@@ -31,6 +31,7 @@ const identity = (name: string, given: Partial<Identity> = {}): Identity => ({
   isProtected: false,
   secretFile: "",
   database: "",
+  standing: "",
   ...given
 })
 
@@ -44,7 +45,11 @@ describe("the handshake", () => {
     const two = [proof, randomBytes(32)]
     assert.deepStrictEqual(readChallenge(challengeBody(said, two)).proofs, two)
     assert.deepStrictEqual(readChallenge(challengeBody(said, [...two, randomBytes(32)])).proofs, two)
-    assert.deepStrictEqual(readRefused(refusedBody(Refusal.Name, "é")), { code: 4, detail: "é" })
+    assert.deepStrictEqual(readRefused(refusedBody(Refusal.Name, "é")), {
+      code: 4,
+      detail: "é",
+      proof: Buffer.alloc(0)
+    })
   })
 
   it("ignores additional fields of a later version", () => {

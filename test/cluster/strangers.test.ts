@@ -30,7 +30,8 @@ const hello = (node: ClusterNode, lowest: number, highest: number): Promise<Buff
       program: "a later one",
       isProtected: false,
       secretFile: "",
-      database: ""
+      database: "",
+      standing: ""
     })
     const header = Buffer.alloc(5)
     header.writeUInt32BE(body.length + 1, 0)

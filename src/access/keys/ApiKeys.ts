@@ -36,6 +36,10 @@ export class ApiKeys {
     this.fromFile = new Map(keys.map((key) => [key.name, key]))
   }
 
+  get storedCount(): number {
+    return this.stored.size
+  }
+
   get isFull(): boolean {
     return this.stored.size >= maximumKeys
   }

@@ -3,6 +3,7 @@
 // Invariants: a rule never changes its number. The order in memory is the order of the keys. Rules with a fault are not
 // added.
 import { Result, Schema } from "effect"
+import type { RecordRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
 import type { Rule, RuleFile } from "./Rule.ts"
@@ -48,6 +49,14 @@ export const keptRuleOf = (key: string, value: Uint8Array): Ranked | undefined =
   const { faults, rule } = readRuleTable(table, number)
   return faults.length > 0 ? undefined : { number, table, rule, rank: Number(key) }
 }
+
+/** Gives the stored rules of a joining node ranks and numbers after those of its cluster. `time` is in ms since 1970. */
+export const rankedLast = (rows: ReadonlyArray<RecordRow>, time: number): ReadonlyArray<RecordRow> =>
+  rows.flatMap(({ key, value }) => keptRuleOf(key, value) ?? []).map((rule, index) => ({
+    kind: ruleKind,
+    key: keyOf(time * 1_000 + index * stepInRow),
+    value: stored({ ...rule, number: 1_000_001 + index })
+  }))
 
 /** `rules` are in their order. */
 export const ruleFileOf = (rules: ReadonlyArray<KeptRule>): RuleFile => ({

@@ -15,6 +15,7 @@ import type { Links } from "../../cluster/links/Links.ts"
 import type { RecordReplica } from "../../cluster/replicas/RecordReplica.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
+import type { JoinGuard } from "../../cluster/membership/JoinGuard.ts"
 import type { Membership } from "../../cluster/membership/Membership.ts"
 import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -25,6 +26,8 @@ import type { OtherNodes } from "../../manage/server/OtherNodes.ts"
 export interface ClusteredNode {
   readonly cluster: Cluster
   readonly links: Links
+  /** Undefined if the cluster consists of the workers of one node. */
+  readonly guard: JoinGuard | undefined
   readonly membership: Membership
   readonly transport: ClusterTransport
   /** The router asks this for subscriptions on other nodes. */

@@ -10,6 +10,7 @@ import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
 import { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import { Refusal, versionsSpoken } from "../../cluster/links/handshake.ts"
 import { Links } from "../../cluster/links/Links.ts"
+import { JoinGuard, type OwnData } from "../../cluster/membership/JoinGuard.ts"
 import { Membership } from "../../cluster/membership/Membership.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { formatDuration } from "../../config/Quantity.ts"
@@ -34,7 +35,8 @@ import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
 /** The node does not listen or connect yet, so parts can still be added to `cluster`. */
 export const makeClusteredNode = Effect.fnUntraced(function* (
   needs: ClusterRoutesNeeds,
-  lease: HeldLease | undefined
+  lease: HeldLease | undefined,
+  data: OwnData | undefined
 ): Effect.fn.Return<ClusteredNode, ClusterFailed> {
   const { counters, log, scheduler, settings } = needs
   const secrets = yield* readSecrets(settings.cluster)
@@ -54,6 +56,10 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     tls: transport.tls
   })
   const cluster = new Cluster(scheduler, links)
+  const guard = data && new JoinGuard(links, needs.journal, () => scheduler.now, data)
+  links.guard = guard
+  // The first part sends the first frame on a link.
+  if (guard !== undefined) cluster.add(guard)
   const membership = new Membership({
     ...settings.cluster,
     bus: links,
@@ -127,6 +133,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   const clustered: Omit<ClusteredNode, "otherNodes"> = {
     cluster,
     links,
+    guard,
     membership,
     introductions,
     bridges,

@@ -20,15 +20,19 @@ import type { ReplicatedParts } from "./startReplication.ts"
  */
 export const prepareCluster = Effect.fnUntraced(function* (
   foundation: Foundation,
-  { engine, journal }: DurableStore
+  store: DurableStore,
+  replicated: ReplicatedParts
 ): Effect.fn.Return<ClusteredNode | undefined, ClusterFailed | StoreFailure> {
   const { cluster, node } = foundation.settings
   if (!isClustered(cluster)) return undefined
   const { makeClusteredNode } = yield* Effect.promise(() => import("./makeClusteredNode.ts"))
+  const { readOwnData } = yield* Effect.promise(() => import("./readOwnData.ts"))
+  const { engine, journal } = store
+  const data = yield* readOwnData(foundation.settings, store, replicated)
   // A restored store may come from a machine whose clock was ahead. With a lower epoch, new messages would count as old.
   const former = engine === undefined ? undefined : yield* readStoredMember(engine)
   if (former !== undefined && former.epoch >= Date.now()) yield* nextEpoch(node.dataDir, former.epoch)
-  const clusteredNode = yield* makeClusteredNode({ ...foundation, journal }, leaseOf(engine))
+  const clusteredNode = yield* makeClusteredNode({ ...foundation, journal }, leaseOf(engine), data)
   const { key, kind, value } = storedMemberRecord(clusteredNode.links.self)
   journal.putRecord(kind, key, value)
   return clusteredNode

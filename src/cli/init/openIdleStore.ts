@@ -30,6 +30,11 @@ const keyAgainstStoring = ({ settings }: LoadedSettings): string | undefined => 
   return settings.admin.storedSettings === "on" ? undefined : "admin.stored_settings"
 }
 
+export const isBrokerRunning = Effect.fnUntraced(function* (settings: LoadedSettings["settings"]) {
+  const socket = adminSocketPath(settings)
+  return socket !== undefined && (yield* Effect.orElseSucceed(probeSocket(socket), () => "nothing")) === "alive"
+})
+
 export const openIdleStore = Effect.fnUntraced(function* (base: LoadedSettings) {
   const { settings } = base
   const key = keyAgainstStoring(base)
@@ -38,8 +43,7 @@ export const openIdleStore = Effect.fnUntraced(function* (base: LoadedSettings) 
       `${fixedAt(base, key)}: ${key}: emqttd init needs stored settings, and with this value the broker has none`
     ])
   }
-  const socket = adminSocketPath(settings)
-  if (socket !== undefined && (yield* Effect.orElseSucceed(probeSocket(socket), () => "nothing")) === "alive") {
+  if (yield* isBrokerRunning(settings)) {
     return yield* refuse(`a broker runs with the data directory ${settings.node.dataDir}. Stop it first.`)
   }
   yield* prepareDataDirectory(settings.node.dataDir)

@@ -104,8 +104,21 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
     Command.withShortDescription("Fill an empty store from an export")
   )
 
+  const prepareJoin = Command.make("prepare-join", {
+    merge: switchFlag("merge", "Add them to the cluster instead. The cluster's values win conflicts"),
+    dryRun: switchFlag("dry-run", "List them, and change nothing")
+  }, (flags) =>
+    Effect.gen(function* () {
+      yield* (yield* jobs).prepareForJoin(yield* storeSettings, flags)
+    })).pipe(
+      Command.withDescription(
+        "Archive the stored settings, users, access rules, API keys, bans and CA of this node, so that a cluster accepts it. Sessions and messages stay. Stop the broker first."
+      ),
+      Command.withShortDescription("Archive settings and users to join a cluster")
+    )
+
   return Command.make("store").pipe(
     Command.withDescription("Check, copy and move the stored data of a node and all its workers"),
-    Command.withSubcommands([check, repair, stats, backup, restore, exportTo, importFrom])
+    Command.withSubcommands([check, repair, stats, backup, restore, exportTo, importFrom, prepareJoin])
   )
 }

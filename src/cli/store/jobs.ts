@@ -2,6 +2,7 @@
 // result.
 import { Clock, Console, Effect, Exit } from "effect"
 import * as fs from "node:fs"
+import * as path from "node:path"
 import { NewerContent } from "../../app/store/NewerContent.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
@@ -19,8 +20,10 @@ import { findStores, keepsNothing, openAllReaders, openReader } from "../../stor
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
+import { isBrokerRunning } from "../init/openIdleStore.ts"
 import { importNode } from "./importNode.ts"
 import { linesOf } from "./linesOf.ts"
+import { type JoinFlags, prepareJoin } from "./prepareJoin.ts"
 import { repairStore } from "./repairStore.ts"
 import { megabytes, statsJson, statsLines } from "./statsText.ts"
 
@@ -116,6 +119,18 @@ export const restore = Effect.fnUntraced(function* (settings: Settings, from: st
     const replaced = kept === undefined ? "" : `. The replaced database is now ${kept}`
     yield* Console.log(`${file}: ${isInBackup ? "restored" : "not in the backup"}${replaced}`)
   }
+})
+
+export const prepareForJoin = Effect.fnUntraced(function* (settings: Settings, flags: JoinFlags) {
+  if (keepsNothing(settings)) return yield* nothingKept
+  if (!flags.dryRun && (yield* isBrokerRunning(settings))) {
+    return yield* exitWith(ExitCode.Refused, [
+      `emqttd: a broker runs with the data directory ${settings.node.dataDir}. Stop it first. Nothing was changed.`
+    ])
+  }
+  if (!flags.dryRun) yield* prepared(settings)
+  const archive = path.join(settings.node.dataDir, `before-join-${yield* stamp}.ndjson`)
+  yield* Console.log((yield* orExit(prepareJoin(settings, flags, archive, log))).join("\n"))
 })
 
 const prepared = (settings: Settings) =>

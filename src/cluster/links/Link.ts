@@ -25,6 +25,7 @@ import {
   readHello,
   readRefused,
   Refusal,
+  refusalProofOf,
   refusedBody,
   type Role,
   sealingKeyOf,
@@ -43,7 +44,21 @@ export const lastBytesMillis = 1_000
 const upgradeHint =
   "cluster.allow_protocol_1 = true on this node lets nodes of release 0.1.0 take part during an upgrade"
 
+export interface Objection {
+  readonly code: Refusal
+  readonly detail: string
+}
+
+/** Decides whether the data of two authenticated nodes belongs together. */
+export interface LinkGuard {
+  readonly standing: string
+  objection(name: string, standing: string): Objection | undefined
+  /** Called on both nodes when one has refused the other as foreign. */
+  refused(name: string, detail: string): void
+}
+
 export interface LinkOwner {
+  readonly guard: LinkGuard | undefined
   /** Returns the identity of this node for a new link, with a new nonce. */
   identify(role: Role, socket: TcpSocket): Identity
   /**
@@ -243,7 +258,11 @@ export class Link {
 
   refuse(code: Refusal, now: number, detail = detailOf(code)): void {
     if (this.phase === "closed") return
-    this.say(FrameKind.Refused, refusedBody(code, detail))
+    const { secret } = this
+    const isProved = code === Refusal.Foreign && secret !== undefined
+    const proof = isProved ? refusalProofOf(secret, detail, ...this.transcript) : undefined
+    this.say(FrameKind.Refused, refusedBody(code, detail, proof))
+    if (isProved) this.refusedAsForeign(detail)
     this.owner.refused(this, true, code, detail)
     this.close("refused", now)
   }
@@ -272,7 +291,10 @@ export class Link {
       if (this.phase === "challenged" && kind === FrameKind.Proof) return this.proven(parts, body)
     } else {
       if (this.phase === "greeting" && kind === FrameKind.Challenge) return this.challenged(body)
-      if (this.phase === "proving" && kind === FrameKind.Welcome) return this.open(parts)
+      // This node may have got data over another link since its proof.
+      if (this.phase === "proving" && kind === FrameKind.Welcome) {
+        return this.passesGuard() ? this.open(parts) : undefined
+      }
     }
     throw new RangeError(`a frame of kind ${kind} out of turn`)
   }
@@ -350,8 +372,20 @@ export class Link {
     }
     const refusal = this.owner.judge(this, identity)
     if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
+    if (!this.passesGuard()) return
     this.phase = "proving"
     this.say(FrameKind.Proof, proofOf(this.secret, "initiator", hello, answer))
+  }
+
+  /** Refuses the other node if it returns false. */
+  private passesGuard(): boolean {
+    const objection = this.theirs && this.owner.guard?.objection(this.theirs.name, this.theirs.standing)
+    if (objection !== undefined) this.refuse(objection.code, this.lastHeard, objection.detail)
+    return objection === undefined
+  }
+
+  private refusedAsForeign(detail: string): void {
+    if (this.theirs !== undefined) this.owner.guard?.refused(this.theirs.name, detail)
   }
 
   private refuseSecret(hint: string): void {
@@ -365,6 +399,7 @@ export class Link {
     this.secret = this.expected.find(({ proof }) => isProof(body, proof))?.secret
     const refusal = this.secret === undefined ? Refusal.Secret : this.owner.judge(this, theirs)
     if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
+    if (!this.passesGuard()) return
     this.say(FrameKind.Welcome, Buffer.alloc(0))
     this.open(parts)
   }
@@ -396,7 +431,15 @@ export class Link {
   }
 
   private refusedBy(body: Buffer): void {
-    const { code, detail } = readRefused(body)
+    const { code, detail, proof } = readRefused(body)
+    if (code === Refusal.Foreign) {
+      const secrets = this.secret === undefined ? this.expected.map(({ secret }) => secret) : [this.secret]
+      // The detail tells the operator to archive data, so it must come from a node that knows the secret.
+      if (!secrets.some((secret) => isProof(proof, refusalProofOf(secret, detail, ...this.transcript)))) {
+        throw new RangeError("a refusal without a proof")
+      }
+      this.refusedAsForeign(detail)
+    }
     if (code === Refusal.Version && this.ours.versions.lowest > 1) this.hint = upgradeHint
     this.owner.refused(this, false, code, detail)
     this.close("refused by the other node", this.lastHeard)

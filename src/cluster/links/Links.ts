@@ -14,7 +14,7 @@ import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
 import type { Carrier } from "../Cluster.ts"
 import { Dialer, keyOf, type Target } from "./Dialer.ts"
 import { type Identity, nonceBytes, reasonOf, Refusal, type Role, type Versions, versionsSpoken } from "./handshake.ts"
-import { lastBytesMillis, Link, type LinkOwner } from "./Link.ts"
+import { lastBytesMillis, Link, type LinkGuard, type LinkOwner } from "./Link.ts"
 import { type LocalSecret, readLocalSecret } from "./localSecret.ts"
 import { Newcomers } from "./Newcomers.ts"
 import { RepeatedLines } from "./RepeatedLines.ts"
@@ -69,7 +69,7 @@ export interface LinksOptions {
 export class Links implements Bus, Carrier, LinkOwner, Task {
   readonly self: Peer
   readonly peers = new Map<string, Peer>()
-  identity: Omit<Identity, "nonce" | "isProtected" | "secretFile">
+  identity: Omit<Identity, "nonce" | "isProtected" | "secretFile" | "standing">
   readonly maxFrameBytes: number
   readonly maxSendQueueBytes: number
   readonly dialer: Dialer
@@ -77,6 +77,8 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   readonly localSecret: string
   /** The certificate for outgoing connections. Undefined = no TLS. A change applies to new links. */
   tls: ClientTls | undefined
+  /** Undefined if the cluster consists of the workers of one node. */
+  guard: LinkGuard | undefined
   /** Decides whether an authenticated node may join. Set by membership. */
   admits: (name: string, epoch: number) => Refusal | undefined = () => undefined
   /** Tells whether nodes without a lease in the shared database are refused. */
@@ -137,6 +139,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     return {
       ...this.identity,
       nonce: randomBytes(nonceBytes),
+      standing: this.guard?.standing ?? "",
       isProtected: this.tls !== undefined || remotePort === 0,
       secretFile: isNamed ? this.options.localSecret.file : ""
     }

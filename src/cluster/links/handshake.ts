@@ -50,6 +50,8 @@ export interface Identity {
   readonly secretFile: string
   /** The id of the shared database in which the node has its lease. "" without one. */
   readonly database: string
+  /** Says where the data of the node comes from (JoinGuard.ts). "" from earlier releases. */
+  readonly standing: string
 }
 
 /** Why a node is rejected. The number is sent to the node, and the log shows a text. */
@@ -66,7 +68,8 @@ export const Refusal = {
   Leaving: 9,
   Adopted: 10,
   Ownership: 11,
-  Database: 12
+  Database: 12,
+  Foreign: 13
 } as const
 export type Refusal = (typeof Refusal)[keyof typeof Refusal]
 
@@ -82,7 +85,8 @@ const reasons: { readonly [code: number]: string } = {
   [Refusal.Leaving]: "the node is leaving the cluster",
   [Refusal.Adopted]: "another member has adopted the sessions of the node, so it has to be restarted",
   [Refusal.Ownership]: "different cluster.ownership",
-  [Refusal.Database]: "store.url names another database"
+  [Refusal.Database]: "store.url names another database",
+  [Refusal.Foreign]: "foreign node"
 }
 
 export const reasonOf = (code: number): string => reasons[code] ?? `reason ${code}`
@@ -99,7 +103,7 @@ export const identityBody = (identity: Identity): Buffer => {
   const writer = new BodyWriter(256).raw(Buffer.from(magic)).uint16(versions.lowest).uint16(versions.highest)
   writer.text(cluster).text(name).uint64(epoch).raw(instance).raw(nonce).uint32(window).text(program)
   // Nodes that only support version 1 ignore the following fields.
-  writer.uint8(isProtected ? 1 : 0).text(secretFile).text(identity.database)
+  writer.uint8(isProtected ? 1 : 0).text(secretFile).text(identity.database).text(identity.standing)
   return Buffer.from(writer.written())
 }
 
@@ -123,7 +127,8 @@ const readIdentity = (reader: BodyReader): Identity => {
     program: reader.atEnd ? "" : reader.text().slice(0, 64),
     isProtected: reader.atEnd ? false : reader.uint8() === 1,
     secretFile: reader.atEnd ? "" : reader.text(),
-    database: reader.atEnd ? "" : reader.text()
+    database: reader.atEnd ? "" : reader.text(),
+    standing: reader.atEnd ? "" : reader.text()
   }
 }
 
@@ -200,10 +205,16 @@ export const peerOf = (ours: Identity, theirs: Identity): Peer => ({
   version: agreedVersion(ours.versions, theirs.versions) ?? ours.versions.highest
 })
 
-export const refusedBody = (code: Refusal, detail: string): Buffer =>
-  Buffer.from(new BodyWriter(64).uint8(code).text(detail).written())
+/** A node that refuses another one sends no Proof. This shows that it knows the secret, but opens no link. */
+export const refusalProofOf = (secret: string, detail: string, hello: Buffer, answer: Buffer): Buffer =>
+  digestOf(secret, `refusal ${detail}`, hello, answer)
 
-export const readRefused = (body: Buffer): { readonly code: number; readonly detail: string } => {
+export const refusedBody = (code: Refusal, detail: string, proof: Buffer = Buffer.alloc(0)): Buffer =>
+  Buffer.from(new BodyWriter(64).uint8(code).text(detail).raw(proof).written())
+
+export const readRefused = (
+  body: Buffer
+): { readonly code: number; readonly detail: string; readonly proof: Buffer } => {
   const reader = new BodyReader(body)
-  return { code: reader.uint8(), detail: reader.text() }
+  return { code: reader.uint8(), detail: reader.text(), proof: reader.take(reader.left) }
 }

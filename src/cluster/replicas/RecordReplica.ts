@@ -1,8 +1,10 @@
 // Keeps records equal on all nodes: users, access rules and bans. It is a Replica with the kind and key of a record as
 // its key. The values stay in memory, because the parts that own the records do not keep the bytes.
 // Invariant: a change from another node does not count as a change of this one.
+import type { RecordRow } from "../../store/Engine.ts"
 import { FrameKind } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
+import { stampBytes } from "./ReplicaStamps.ts"
 
 /** The kind of the stored stamps. Each record has one. */
 export const recordStampKind = "cluster_record"
@@ -15,6 +17,14 @@ export type RecordReplicaOptions =
   & { readonly kept: ReadonlyMap<string, TakeRecord> }
 
 const separator = "\u0000"
+
+/** The record of a stamp that loses against all others, also against those that this function has made before `time`. */
+export const losingStampOf = ({ key, kind }: RecordRow, time: number): RecordRow => ({
+  kind: recordStampKind,
+  key: `${kind}${separator}${key}`,
+  // Among equal stamps the greater name wins, and a space sorts before the name of any node.
+  value: Buffer.concat([Buffer.alloc(stampBytes), Buffer.from(` ${Number.MAX_SAFE_INTEGER - time}`)])
+})
 
 export class RecordReplica extends Replica<Uint8Array> {
   private readonly values: Map<string, Uint8Array>

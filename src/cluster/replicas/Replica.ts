@@ -20,7 +20,7 @@ import {
   writeChange,
   writeDigest
 } from "./replicaFrames.ts"
-import { bucketCount, ReplicaStamps, type Stamp } from "./ReplicaStamps.ts"
+import { bucketCount, ReplicaStamps, type Stamp, stampOf } from "./ReplicaStamps.ts"
 
 export interface ReplicaOptions<A> {
   readonly bus: Bus
@@ -52,8 +52,6 @@ const maxFresh = 100_000
 const maxPending = 1_000_000
 /** Number of keys that one tick checks for old deletions. */
 const sweptPerTick = 2_000
-/** The stamp (8 bytes) and a flag for deletions. The node's name follows. */
-const stampBytes = 9
 
 export class Replica<A> implements BusPart {
   readonly kinds: ReadonlyArray<FrameKind>
@@ -105,12 +103,10 @@ export class Replica<A> implements BusPart {
 
   /** Loads a stored stamp, before the first link is up. Returns false if it is unreadable. */
   restore(key: string, value: Uint8Array): boolean {
-    if (value.length < stampBytes) return false
-    const bytes = Buffer.from(value)
-    const stamp = bytes.readUInt32BE(0) * 0x1_0000_0000 + bytes.readUInt32BE(4)
-    if (!Number.isSafeInteger(stamp)) return false
-    this.options.clock.observe(stamp)
-    this.stamps.set(key, { stamp, node: bytes.toString("utf8", stampBytes) }, bytes[8] !== 0)
+    const held = stampOf(value)
+    if (held === undefined) return false
+    this.options.clock.observe(held.stamp)
+    this.stamps.set(key, held, held.deleted)
     return true
   }
 

@@ -77,3 +77,15 @@ export class ReplicaStamps {
 export const bucketOf = (key: string): number => hash(key, 0x2f0b4a37) & (bucketCount - 1)
 
 const hash = (text: string, seed: number): number => mixed(fnv1a(text, seed))
+
+/** A stored stamp has 8 bytes and a flag for deletions. The node's name follows. */
+export const stampBytes = 9
+
+/** Returns undefined if the stored stamp is unreadable. */
+export const stampOf = (value: Uint8Array): Held | undefined => {
+  if (value.length < stampBytes) return undefined
+  const bytes = Buffer.from(value)
+  const stamp = bytes.readUInt32BE(0) * 0x1_0000_0000 + bytes.readUInt32BE(4)
+  if (!Number.isSafeInteger(stamp)) return undefined
+  return { stamp, node: bytes.toString("utf8", stampBytes), deleted: bytes[8] !== 0 }
+}

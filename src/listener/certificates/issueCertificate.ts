@@ -9,9 +9,11 @@ import { type CertifiedKey, isOwnAuthority, makeAuthority, makeCertificate } fro
 
 const authorityName = "emqttd-authority"
 
+export const isAuthorityName = (upload: string): boolean => upload.startsWith(`${authorityName}-`)
+
 /** Both sides of a split may have made an authority. Then all nodes choose the same one. */
 export const findAuthority = (uploads: ReadonlyArray<Upload>): CertifiedKey | undefined =>
-  uploads.filter(({ name }) => name.startsWith(`${authorityName}-`))
+  uploads.filter(({ name }) => isAuthorityName(name))
     .toSorted((one, other) => one.name < other.name ? -1 : 1)
     .flatMap(({ text }) => {
       const [[certificate], key] = [pemBlocks(text, "CERTIFICATE"), privateKeyIn(text)]

@@ -16,6 +16,13 @@ import {
 
 const pageSize = 500
 
+/** The first line of each store in an export. */
+export const headerLine = ({ highest }: Pick<ReadableStore, "highest">, workers: ReadonlyArray<number>): Line => {
+  const { committedAt, message, session } = highest
+  const format = workers.length > 1 ? { version: versionWithWorkers, workers } : { version: exportVersion }
+  return { emqttd_store: { ...format, session, message, committed_at: committedAt } }
+}
+
 /** Calls `write` with the lines of each page. `workers` lists all workers whose stores are in the export. */
 export const exportStore = <E>(
   reader: ReadableStore,
@@ -23,9 +30,7 @@ export const exportStore = <E>(
   workers: ReadonlyArray<number> = [1]
 ): Effect.Effect<void, E | StoreFailure> =>
   Effect.gen(function* () {
-    const { committedAt, message, session } = reader.highest
-    const format = workers.length > 1 ? { version: versionWithWorkers, workers } : { version: exportVersion }
-    yield* write([{ emqttd_store: { ...format, session, message, committed_at: committedAt } }])
+    yield* write([headerLine(reader, workers)])
     let after = 0
     while (true) {
       const sessions = yield* reader.readSessions(after, pageSize)

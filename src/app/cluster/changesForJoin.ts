@@ -1,0 +1,50 @@
+// Works out the commit after which a foreign node may join: it removes the records that a cluster shares, or lets them
+// lose against those of the cluster. Sessions and messages stay.
+// Invariant: no tombstone remains, so the node deletes nothing in the cluster.
+import { Effect } from "effect"
+import { banRecords } from "../../access/bans/Bans.ts"
+import { keyKind } from "../../access/keys/ApiKey.ts"
+import { rankedLast, ruleKind } from "../../access/rules/RuleDatabase.ts"
+import { scramKind } from "../../access/scram/Scram.ts"
+import { userKind } from "../../access/users/User.ts"
+import { noProvenance, provenanceKind, provenanceRecord } from "../../cluster/membership/Provenance.ts"
+import { losingStampOf, recordStampKind } from "../../cluster/replicas/RecordReplica.ts"
+import { stampOf } from "../../cluster/replicas/ReplicaStamps.ts"
+import { retainedStampKind } from "../../cluster/replicas/RetainedReplica.ts"
+import { uploadKind } from "../../config/guard/filesFolder.ts"
+import { noRevision, recordOf, revisionAfter, revisionKind, withLineage } from "../../config/stored/Revision.ts"
+import { isAuthorityName } from "../../listener/certificates/issueCertificate.ts"
+import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import { type Changes, type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
+import { readLatestRevision } from "../settings/Revisions.ts"
+
+const mergedByKey = [userKind, keyKind, scramKind, uploadKind, banRecords]
+export const archivedKinds = [...mergedByKey, ruleKind, revisionKind, bridgeRecords, recordStampKind, provenanceKind]
+
+export const isAuthority = ({ key, kind }: Pick<RecordRow, "key" | "kind">): boolean =>
+  kind === uploadKind && isAuthorityName(key)
+
+/** `merge` has the name of the node and the time, in ms since 1970. Without it, nothing is kept. */
+export const changesForJoin = Effect.fnUntraced(function* (
+  store: Pick<Engine, "readRecords">,
+  merge?: { readonly node: string; readonly time: number }
+): Effect.fn.Return<Changes, StoreFailure> {
+  const rows: Array<RecordRow> = []
+  for (const kind of archivedKinds) yield* eachRecord(store, kind, (row) => rows.push(row))
+  yield* eachRecord(store, retainedStampKind, (row) => stampOf(row.value)?.deleted && rows.push(row))
+  const written = [provenanceRecord(merge === undefined ? noProvenance : { ...noProvenance, accepts: "all" })]
+  if (merge !== undefined) {
+    // With a second CA, the cluster might sign its next certificate with one that its clients do not trust.
+    const kept = rows.filter((row) => mergedByKey.includes(row.kind) && !isAuthority(row))
+    const rules = rankedLast(rows.filter(({ kind }) => kind === ruleKind), merge.time)
+    for (const row of [...kept, ...rules]) written.push(row, losingStampOf(row, merge.time))
+    const { values } = yield* readLatestRevision(store)
+    const made = revisionAfter(noRevision, { ...merge, author: "emqttd store prepare-join", settles: [], values })
+    // Edits with the number 0 lose against each edit of the cluster.
+    const revision = { ...withLineage({ ...made, number: 0 }, noRevision), number: 1 }
+    if (values.size > 0) written.push({ kind: revisionKind, key: revision.id, value: recordOf(revision) })
+  }
+  const changes = [...rows.map((row) => ({ ...row, value: null })), ...written]
+  return { ...noChanges, records: [...new Map(changes.map((row) => [`${row.kind}\n${row.key}`, row])).values()] }
+})
