@@ -1,6 +1,6 @@
 // One stream on this node. It is a subscriber of the router with `$local/` filters, so it gets the messages that are
 // published here, in the turn of their publisher. It appends them to its own log, and deletes what exceeds its limits.
-// It may also have the closed logs of former workers and adopted members.
+// It may also have the closed logs that other members have handed over, and tombstones of lost logs.
 // Invariant: the acknowledgement of a message with QoS 1 or 2 waits for the batch that has it.
 import { randomBytes } from "node:crypto"
 import type { StreamSettings } from "../config/Settings.ts"
@@ -9,7 +9,7 @@ import type { Message } from "../mqtt/Message.ts"
 import { overlaps } from "../mqtt/topicRelations.ts"
 import type { Subscriber } from "../router/Subscriber.ts"
 import { TopicTrie } from "../router/TopicTrie.ts"
-import { newLogRow } from "./log/records.ts"
+import { newLogRow, tombstoneOf } from "./log/records.ts"
 import { keptAt, type LogParts, StreamLog } from "./log/StreamLog.ts"
 
 /** The head stays within a buffer of 4 MiB. */
@@ -23,6 +23,8 @@ const deletionsAtOnce = 16
 
 /** A log without messages stays, so that a reader that was behind in it is told. */
 const mostSpentLogs = 64
+/** A tombstone covers all earlier times, so the oldest one can go. */
+const mostTombstones = 64
 
 export interface StreamParts extends LogParts {
   readonly log: EventLog
@@ -58,11 +60,19 @@ export class Stream implements Subscriber {
   readonly logs = new Map<string, StreamLog>()
   /** The cursors on this node. */
   readers = 0
-  /** Nothing is deleted while the logs are copied to another store. */
-  isMoving = false
+  /** The log that is being handed over. No limit deletes messages meanwhile. */
+  moving: StreamLog | undefined = undefined
+  /** True if a hand-over has begun the own log. While that is empty, the node may leave without it. */
+  hasSpareLog = false
+  /** Grows when messages are in other logs or on other nodes than before. Readers then list all logs again. */
+  revision = 0
+  /** The size of the stream on the other workers of this node. */
+  readonly bytesOfWorkers = new Map<string, number>()
+  /** The part of `max_bytes` that this worker keeps, however much the others have. */
+  share = Infinity
   private readonly parts: StreamParts
   private own: StreamLog | undefined = undefined
-  private limits = { maxAgeMillis: Infinity, maxBytes: Infinity }
+  private limits = { maxAgeMillis: Infinity, maxBytes: Infinity, graceBytes: 0 }
   private segmentBytes = mostSegmentBytes
   private readonly watchers = new TopicTrie<Set<Watcher>>()
 
@@ -87,35 +97,73 @@ export class Stream implements Subscriber {
     return this.settings?.filters.some((one) => overlaps(one, filter)) === true
   }
 
-  /** `maxBytes` is the part of this worker. */
-  declare(settings: StreamSettings, maxBytes: number): void {
-    const { maxAgeMillis } = settings
+  declare(settings: StreamSettings, workers: number): void {
+    const { maxAgeMillis, maxBytes } = settings
     this.settings = settings
-    this.limits = { maxAgeMillis, maxBytes }
+    this.share = Math.floor(maxBytes / workers)
+    this.limit({ maxAgeMillis, maxBytes, ...(maxBytes < this.limits.maxBytes && { graceBytes: 0 }) })
     this.sizeSegments()
     this.ownLog()
+  }
+
+  private limit(changed: Partial<typeof this.limits>): void {
+    const { graceBytes, maxAgeMillis, maxBytes } = this.limits = { ...this.limits, ...changed }
     for (const log of this.logs.values()) {
-      if (log.row.maxAgeMillis !== maxAgeMillis || log.row.maxBytes !== maxBytes) log.change(this.limits)
+      const { row } = log
+      const isSame = row.maxAgeMillis === maxAgeMillis && row.maxBytes === maxBytes && row.graceBytes === graceBytes
+      if (!isSame) log.change(this.limits)
     }
   }
 
   add(log: StreamLog): void {
+    const { graceBytes, maxAgeMillis, maxBytes, state } = log.row
     this.logs.set(log.id, log)
-    if (log.row.state === "open") this.own = log
-    if (this.settings === undefined) this.limits = { maxAgeMillis: log.row.maxAgeMillis, maxBytes: log.row.maxBytes }
+    if (state === "open") this.own = log
+    if (this.settings === undefined) this.limits = { maxAgeMillis, maxBytes, graceBytes }
   }
 
-  /** The own log gets no more messages. A later one begins a new log. */
+  /** Takes the complete copy of another member's log. No message is deleted to make room for it. */
+  inherit(log: StreamLog): void {
+    log.change({ state: "closed" })
+    log.recordName()
+    log.begin()
+    this.add(log)
+    if (!log.row.isTombstone) this.delete(tombstoneOf(log.id))
+    this.sizeSegments()
+    this.limit(log.messages > 0 ? { graceBytes: this.bytesWithRoom } : {})
+  }
+
+  /** Records that a log is lost with its member. The epoch is the gap's offset, so a further loss is told again. */
+  addTombstone(lost: string, origin: string, epoch: number): void {
+    const { parts } = this
+    const all = [...this.logs.values()].filter(({ row }) => row.isTombstone)
+    for (const { id } of all.slice(0, 1 - mostTombstones)) this.delete(id)
+    const row = newLogRow({ ...this.limits, stream: this.name, state: "closed", origin, isTombstone: true })
+    const [log, now] = [new StreamLog(tombstoneOf(lost), row, parts), parts.now()]
+    log.putDamage(epoch, { behind: now - parts.steadyNow(), isDated: true, firstTime: now })
+    this.inherit(log)
+  }
+
+  delete(id: string): void {
+    this.logs.get(id)?.delete()
+    this.logs.delete(id)
+  }
+
+  /** The next log begins at once, so that readers can wait for its messages. */
   closeOwnLog(): void {
-    this.own?.extendGap()
-    this.own?.seal()
-    this.own?.change({ state: "closed" })
-    this.own = undefined
+    if (this.own === undefined) return
+    this.own.close()
+    this.own = this.settings === undefined ? undefined : this.newLog()
+    this.revision++
+  }
+
+  isSpare(log: StreamLog): boolean {
+    return this.hasSpareLog && log === this.own && log.bytes === 0
   }
 
   private sizeSegments(): void {
     const grown = Math.max(leastSegmentBytes, this.bytes / 8)
-    this.segmentBytes = Math.min(mostSegmentBytes, this.limits.maxBytes / segmentsAtLeast, grown)
+    this.segmentBytes = Math.min(mostSegmentBytes, this.share / segmentsAtLeast, grown)
   }
 
   ownLog(): StreamLog {
@@ -185,7 +233,7 @@ export class Stream implements Subscriber {
 
   /** Called every second. */
   expire(): void {
-    if (this.isMoving) return
+    if (this.moving !== undefined) return
     const { oldestAllowed, own } = this
     if (own !== undefined) {
       own.extendGap()
@@ -208,17 +256,14 @@ export class Stream implements Subscriber {
     if (this.settings === undefined) this.closeOwnLog()
     const spent = [...this.logs.values()].filter(({ isSpent }) => isSpent)
     const isGone = this.settings === undefined && spent.length === this.logs.size
-    for (const log of isGone ? spent : spent.slice(0, -mostSpentLogs)) {
-      log.delete()
-      this.logs.delete(log.id)
-    }
+    for (const { id } of isGone ? spent : spent.slice(0, -mostSpentLogs)) this.delete(id)
     this.deleteExcess()
   }
 
   /** Deletes the oldest segment for the budget of the store, if `mayGo` accepts its size. */
   giveWay(mayGo: (bytes: number) => boolean): boolean {
     const log = this.oldestLog(({ bytes }) => bytes > 0)
-    if (this.isMoving || log === undefined || !mayGo(log.oldest.bytes)) return false
+    if (this.moving !== undefined || log === undefined || !mayGo(log.oldest.bytes)) return false
     if (log.segments.length === 0) log.seal()
     log.change({ droppedUntil: Math.min(this.parts.now(), Math.max(log.row.droppedUntil, log.oldest.lastTime)) })
     this.totals.deletedForSpace += log.deleteOldest()
@@ -238,17 +283,32 @@ export class Stream implements Subscriber {
 
   /** The newest segment of the own log stays, even if one large message exceeds the limit. */
   private deleteExcess(): void {
-    if (this.isMoving) return
+    if (this.moving !== undefined) return
     this.sizeSegments()
-    for (let left = deletionsAtOnce; left > 0 && this.bytes + this.headRoom > this.limits.maxBytes; left--) {
+    const { graceBytes, maxBytes } = this.limits
+    if (graceBytes > this.bytesWithRoom) this.lowerGrace(this.bytesWithRoom)
+    const unused = [...this.bytesOfWorkers.values()].reduce((left, bytes) => left - bytes, maxBytes)
+    const isOver = () => this.bytes + this.headRoom > Math.max(this.share, unused, this.limits.graceBytes)
+    for (let left = deletionsAtOnce; left > 0 && isOver(); left--) {
       const oldest = this.oldestLog((log) => log.segments.length > (log === this.own ? 1 : 0))
       if (oldest === undefined) return
       if (this.totals.deletedBySize === 0) {
         const limit = `streams.${this.name}.max_bytes`
         this.parts.log.info("stream: full, the oldest messages are deleted from now on", { stream: this.name, limit })
       }
+      // So each new byte displaces two old ones, until the stream is within its limit again.
+      if (graceBytes > 0) this.lowerGrace(this.limits.graceBytes - oldest.oldest.bytes / 2)
       this.totals.deletedBySize += oldest.deleteOldest()
     }
+  }
+
+  private lowerGrace(bytes: number): void {
+    this.limit({ graceBytes: bytes > Math.min(this.share, this.limits.maxBytes) ? bytes : 0 })
+  }
+
+  /** The present size, with room for the head and one further segment. */
+  private get bytesWithRoom(): number {
+    return this.bytes + 2 * this.segmentBytes
   }
 
   /** The bytes that the head may get before the next check. */

@@ -42,7 +42,8 @@ export interface StreamsOptions extends Pick<StreamParts, "now" | "steadyNow"> {
 export class Streams {
   /** The streams of the settings, in their order. */
   declared: ReadonlyArray<StreamSettings> = []
-  readonly parts: StreamParts
+  /** A cluster sets `now` to its own time. */
+  readonly parts: StreamParts & { now: () => number }
   readonly local: LocalSource
   readonly sources: Sources
   readonly readers: ReaderCounts
@@ -61,7 +62,12 @@ export class Streams {
     this.options = options
     this.parts = { journal, blocks, log, now, steadyNow }
     const segments = new SegmentReader(journal, blocks)
-    this.local = new LocalSource({ ...this.parts, segments, streamOf: (name) => this.byName.get(name) })
+    this.local = new LocalSource({
+      ...this.parts,
+      now: () => this.parts.now(),
+      segments,
+      streamOf: (name) => this.byName.get(name)
+    })
     this.sources = new Sources(node, this.local, fork, options.memoryLimit)
     this.readers = new ReaderCounts(options.ledger.held.stream_readers)
     journal.beforeBatch = (needsAll) => {
@@ -133,7 +139,7 @@ export class Streams {
   readonly apply = Effect.fnUntraced({ self: this }, function* (this: Streams, { node, streams }: Settings) {
     this.declared = streams
     for (const settings of streams) {
-      this.streamOf(settings.name).declare(settings, Math.floor(settings.maxBytes / Math.max(1, node.workers)))
+      this.streamOf(settings.name).declare(settings, Math.max(1, node.workers))
     }
     this.markLosses?.()
     this.markLosses = undefined
@@ -173,6 +179,7 @@ export class Streams {
       stream.expire()
       if (stream.settings === undefined && stream.logs.size + stream.readers === 0) this.byName.delete(stream.name)
     }
+    this.sources.remote?.onSecond()
     for (const cursor of this.cursors) cursor.onSecond()
     const { engine, fork, journal, log } = this.options
     if (!this.mayHaveOrphans || engine === undefined || journal.failing !== null) return
@@ -215,6 +222,11 @@ export class Streams {
       position.move(log.id, log.head.end)
     }
     return position
+  }
+
+  /** Lets the readers list the logs again before they go on. They ask `returned` even if it was absent. */
+  relist(returned?: string): void {
+    for (const cursor of this.cursors) cursor.relist(returned)
   }
 
   /** Says whether the owner may have a further subscription. */

@@ -40,7 +40,7 @@ export const freeOrphans = Effect.fnUntraced(function* (streams: Streams, engine
     const hasGap = [...stream?.logs.values() ?? []].some(({ segments }) =>
       segments.some(({ gap }) => gap === "damaged")
     )
-    if (!hasGap && stream?.isMoving === false) stream.ownLog().appendDamage(0)
+    if (!hasGap && stream?.moving === undefined) stream?.ownLog().appendDamage(0)
   }
   if (bytes === 0) return
   yield* awaitBatch(journal, journal.barrier())

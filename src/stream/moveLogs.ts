@@ -14,14 +14,15 @@ const committed = ({ journal }: StreamParts) => Effect.suspend(() => awaitBatch(
 export const moveLogs = (from: Streams, heir: Streams) =>
   Effect.forEach(from.all(), (stream) =>
     Effect.acquireUseRelease(
-      Effect.sync(() => stream.isMoving = true),
+      Effect.sync(() => stream.moving = stream.ownLog()),
       () => moveStream(stream, from.parts, heir),
-      () => Effect.sync(() => stream.isMoving = false)
+      () => Effect.sync(() => stream.moving = undefined)
     ), { discard: true })
 
 const moveStream = Effect.fnUntraced(function* (stream: Stream, from: StreamParts, heir: Streams) {
   stream.closeOwnLog()
-  const logs = [...stream.logs.values()]
+  stream.hasSpareLog = true
+  const logs = [...stream.logs.values()].filter((log) => !stream.isSpare(log))
   yield* committed(from)
   for (const log of logs) {
     if (heir.find(stream.name)?.logs.has(log.id) !== true) {

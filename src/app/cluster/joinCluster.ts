@@ -40,7 +40,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   const { root, services, sessions } = core
   const { log, scheduler, settings, wheel } = services
   yield* startTakeover(clusteredNode, core, leaseOf(engine))
-  shareStreams(clusteredNode, services)
+  yield* shareStreams(clusteredNode, services, store)
   routes.sessions = sessionKnowledge(core)
   yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, store)
   yield* startDelayedHandOver(clusteredNode, services, engine)

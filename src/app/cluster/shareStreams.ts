@@ -1,7 +1,13 @@
 // Lets readers on this node read the streams of the other members, and the other members read those of this node.
+// Returns the hand-over of the streams.
 import { Effect } from "effect"
+import { LogCatalog } from "../../cluster/streams/LogCatalog.ts"
+import { LogHandOver } from "../../cluster/streams/LogHandOver.ts"
 import { StreamRequests } from "../../cluster/streams/StreamRequests.ts"
+import { isOnNetwork } from "../../config/workerSettings.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
+import { type RecordSource, recordState } from "../../store/StoredState.ts"
+import { holderKind } from "../../stream/log/records.ts"
 import type { LogSource } from "../../stream/reading/LogSource.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 
@@ -15,11 +21,30 @@ const lookMillis = 50
 /** A former release ignores the questions. Without this, each reader would wait for their time limit. */
 const formerRelease: LogSource = { ask: () => Effect.fail({ reason: "its version has no streams" }) }
 
-export const shareStreams = (
+/** Reads the cluster's time once in a millisecond, so a message costs one look at a clock. */
+const timeOf = ({ tokens }: ClusteredNode, system: () => number) => {
+  let [readAt, time] = [0, 0]
+  return () => {
+    const now = system()
+    if (now === readAt) return time
+    readAt = now
+    const { millis } = tokens
+    // A lead of 1 ms comes from rounding.
+    return time = millis > now + 1 ? Math.floor(millis) : now
+  }
+}
+
+export const shareStreams = Effect.fnUntraced(function* (
   node: ClusteredNode,
-  { scheduler, streams }: Pick<SessionServices, "scheduler" | "streams">
-): void => {
-  const { introductions, links, otherNodes, routes } = node
+  { scheduler, settings, streams }: Pick<SessionServices, "scheduler" | "settings" | "streams">,
+  store: RecordSource
+) {
+  const { cluster, introductions, links, membership, otherNodes, routes } = node
+  // The workers of a single node share the system clock, and follow it back.
+  if (isOnNetwork(settings.cluster)) {
+    streams.parts.now = timeOf(node, streams.parts.now)
+    streams.local.hasClusterTime = true
+  }
   const requests = new StreamRequests(node.requests)
   requests.serve(streams.local)
 
@@ -35,11 +60,24 @@ export const shareStreams = (
     const isFormer = settings !== undefined && settings.size > 0 && !settings.has("streams")
     return isFormer ? formerRelease : requests.sourceOf(member)
   }
+  const { workers } = otherNodes
+  const handOver = new LogHandOver({ streams, node, engine: store.engine })
+  const catalog = new LogCatalog({ streams, node, workers, sourceOf, handOver })
+  yield* recordState(store, { [holderKind]: (row) => catalog.restore(row) }).restore
+  cluster.add(handOver, catalog)
+  membership.listen(catalog)
   streams.sources.remote = {
+    streamsOf: (member) => catalog.streamsOf(member),
+    settled: catalog.settled,
+    onSecond: () => {
+      handOver.onSecond()
+      catalog.onSecond()
+    },
     // The store remembers members that this node has not met since its start.
-    names: () => node.state === "left" ? [] : [...new Set([...otherNodes.members(), ...routes.others()])],
+    names: () => node.state === "left" ? [] : [...new Set([...otherNodes.members(), ...routes.others(), ...workers])],
     of: (member) => ({
       ask: (kind, question) => Effect.flatMap(whenLinked(member), () => sourceOf(member).ask(kind, question))
     })
   }
-}
+  return handOver
+})

@@ -13,7 +13,7 @@ import { requestKind } from "../requests/RequestKind.ts"
 interface Asked {
   readonly kind: Question
   readonly question: Questions[Question]
-  /** The system time of the node that asks. */
+  /** The time of the node that asks. */
   readonly now?: number | undefined
 }
 

@@ -49,7 +49,7 @@ export const KeptMessage = Schema.Struct({
 })
 
 const gaps = {
-  /** Messages of these nodes have expired before they were read, or the store has lost them. The cause "not_kept": it was full. */
+  /** Messages of these nodes have expired before they were read, or the store has lost them. The cause "not_kept": it was full; "gone": the node was removed, or has lost its disk. */
   lost: Schema.Array(
     Schema.Struct({
       node: Schema.String,

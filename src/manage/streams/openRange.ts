@@ -30,7 +30,7 @@ const invalid = (parameter: string, value: string | undefined, expected: string)
 const rangeOf = Effect.fnUntraced(
   function* ({ services: { streams } }: ManagedNode, name: string, query: MessagesQuery) {
     const { cursor, since = "earliest", until: end = "now" } = query
-    const now = Date.now()
+    const now = streams.parts.now()
     const [start, until] = [parseStart(since, now), parseTime(end, now)]
     if (start === undefined) return yield* invalid("since", since, startForms)
     if (until === undefined) return yield* invalid("until", end, "now, an age such as 1h, an ISO time, or a Unix time")

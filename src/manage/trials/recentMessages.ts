@@ -64,7 +64,12 @@ const streamMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, f
   const stream = streams.candidatesFor(filter)[0]?.name
   if (stream === undefined) return []
   const position = streams.positionAt(stream, { _tag: "Last", count: mostTriedMessages })
-  const options = { subject: { stream, filter }, position, until: Date.now(), owner: parseOwner(yield* Author) }
+  const options = {
+    subject: { stream, filter },
+    position,
+    until: streams.parts.now(),
+    owner: parseOwner(yield* Author)
+  }
   const messages = yield* Effect.acquireUseRelease(
     Effect.sync(() => streams.open(options)),
     (cursor) => Effect.map(cursor.next(mostTriedMessages), (page) => page.messages),

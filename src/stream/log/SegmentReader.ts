@@ -94,7 +94,7 @@ export class SegmentReader {
       }
       const selection = found.inOrder(range.count)
       // One page usually has all of a small selection, so nobody would ask for it again.
-      if (range.count > 2) this.selections.set(key, selection, found.bytes)
+      if (range.count > 2 && log.row.state !== "partial") this.selections.set(key, selection, found.bytes)
       return selection
     }
   )

@@ -41,7 +41,7 @@ const lostOffsets = 2 ** 24
 export interface LogParts {
   readonly journal: Journal
   readonly blocks: BlockStore
-  /** The system's time in ms since 1970, for timestamps. */
+  /** The time for timestamps, in ms since 1970: the system's, or that of the cluster. */
   readonly now: () => number
   /** The broker's clock, for retention and expiry. */
   readonly steadyNow: () => number
@@ -68,7 +68,7 @@ export class StreamLog {
   formerHead: Head | undefined = undefined
   /** The batch that has the newest segment. */
   sealedIn = 0
-  /** Called with the last offset of a new gap. */
+  /** Called with the last offset of a new gap, and when the log is closed. */
   readonly gapWatchers = new Set<(offset: number) => void>()
   private readonly parts: LogParts
   private readonly journal: Journal
@@ -209,7 +209,8 @@ export class StreamLog {
     }
     this.formerHead = undefined
     this.pending.length = 0
-    this.head = new Head(Math.max(this.head.end, Math.min(highestStart, Math.max(now(), steadyNow()) * 1000)))
+    const start = row.state === "open" ? Math.min(highestStart, Math.max(now(), steadyNow()) * 1000) : 0
+    this.head = new Head(Math.max(this.head.end, start))
     this.runFrom = this.committedEnd = this.head.first
   }
 
@@ -331,6 +332,13 @@ export class StreamLog {
   }
 
   // --- the end -----------------------------------------------------------------------------------------------------
+
+  close(): void {
+    this.extendGap()
+    this.seal()
+    this.change({ state: "closed" })
+    for (const watcher of this.gapWatchers) watcher(this.head.end)
+  }
 
   /** Deletes the oldest segment. Returns the number of its messages. */
   deleteOldest(): number {

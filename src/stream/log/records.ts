@@ -6,6 +6,7 @@
 //   stream_block     LOG/FIRST/NUMBER     0: the last topic of each block. From 1 on: items, sorted by topic
 //   stream_name      LOG                  the stream again, so that a damaged stream_log costs no message
 //   stream_loss      LOSS                 nothing. The logs have their gaps for this loss of the store
+//   stream_holder    STREAM/MEMBER        the logs that another member had (cluster/streams/LogCatalog.ts)
 //
 // FIRST is the offset of the first message of a segment. The numbers have a fixed width, so keys sort like them.
 // Earlier releases ignore the last fields of a log and of a segment, and write these records without them.
@@ -18,6 +19,7 @@ export const segmentKind = "stream_segment"
 export const blockKind = "stream_block"
 export const nameKind = "stream_name"
 export const seenLossKind = "stream_loss"
+export const holderKind = "stream_holder"
 
 /** Only an open log gets messages. A partial one is on its way to another store or from one, and a start deletes it. */
 const states = ["open", "closed", "partial"] as const
@@ -47,15 +49,26 @@ export interface LogRow extends Timing {
   /** The end of the newest segment, and an offset that the runs reach. With these a start detects a missing record. */
   readonly segmentsEnd: number
   readonly runsEnd: number
+  /** The size that the stream may keep after a hand-over, even above `maxBytes`. */
+  readonly graceBytes: number
+  /** The member that has written the log. "" if it has never left this store. */
+  readonly origin: string
+  /** A tombstone is only a gap. It stands for the logs that were lost with `origin`. */
+  readonly isTombstone: boolean
 }
 
+/** The id of a log's tombstone. All nodes choose the same one, so a reader is told once. */
+export const tombstoneOf = (log: string): string => hex(2 ** 48 - 1 - parseInt(log, 16), 12)
+
 const laterFields = { behind: NaN, isDated: true, droppedUntil: 0, segmentsEnd: 0, runsEnd: 0 }
+const clusterFields = { graceBytes: 0, origin: "", isTombstone: false }
 
 export const newLogRow = (given: Pick<LogRow, "stream" | "state"> & Partial<LogRow>): LogRow => ({
   maxAgeMillis: Infinity,
   maxBytes: Infinity,
   expiredBefore: 0,
   ...laterFields,
+  ...clusterFields,
   ...given
 })
 
@@ -92,6 +105,10 @@ export const writeLog = (row: LogRow): Uint8Array => {
   for (const value of [row.maxAgeMillis, row.maxBytes, row.expiredBefore]) to.float64(value)
   for (const value of [row.behind, row.droppedUntil, row.segmentsEnd, row.runsEnd]) to.float64(value)
   to.uint8(Number(row.isDated))
+  if (row.graceBytes === 0 && row.origin === "") return to.written()
+  to.float64(row.graceBytes)
+  to.text(row.origin)
+  to.uint8(Number(row.isTombstone))
   return to.written()
 }
 
@@ -109,7 +126,10 @@ export const readLog = (value: Uint8Array): LogRow => {
       segmentsEnd: from.float64(),
       runsEnd: from.float64(),
       isDated: from.uint8() === 1
-    })
+    }),
+    ...(from.atEnd
+      ? clusterFields
+      : { graceBytes: from.float64(), origin: from.text(), isTombstone: from.uint8() === 1 })
   }
 }
 

@@ -9,13 +9,13 @@ import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import type { Head } from "../log/Head.ts"
 import type { Selection } from "../log/items.ts"
-import type { Segment } from "../log/records.ts"
+import { type Segment, tombstoneOf } from "../log/records.ts"
 import type { BlockRange, SegmentReader } from "../log/SegmentReader.ts"
 import { clockStepMillis, keptAt, type Span, type StreamLog } from "../log/StreamLog.ts"
 import { TopicChoice } from "../log/TopicChoice.ts"
 import type { Stream } from "../Stream.ts"
 import { forever } from "../streamFilter.ts"
-import type { Absence, Answers, LogSource, Question, Questions, Subject } from "./LogSource.ts"
+import type { Absence, Answers, ListedLog, LogSource, Question, Questions, Subject } from "./LogSource.ts"
 import { Pacer } from "./Pacer.ts"
 import { TimeRange } from "./TimeRange.ts"
 
@@ -44,12 +44,14 @@ interface Part {
   readonly gap: Segment["gap"]
 }
 
-type PageLoss = Pick<Answers["read"], "loss" | "cause">
+type PageLoss = Pick<Answers["read"], "loss" | "cause" | "origin">
 
 type Answering = { readonly [Kind in Question]: (asked: Questions[Kind]) => Effect.Effect<Answers[Kind], Failure> }
 type Failure = Absence | StoreFailure
 
 export class LocalSource implements LogSource {
+  /** See `RangeOptions`. */
+  hasClusterTime = false
   private readonly parts: LocalSourceParts
   private readonly pacer = new Pacer()
   private readonly answering: Answering = {
@@ -68,7 +70,16 @@ export class LocalSource implements LogSource {
   }
 
   ask<Kind extends Question>(kind: Kind, question: Questions[Kind]): Effect.Effect<Answers[Kind], Absence> {
-    return Effect.andThen(this.pacer.turn, this.answering[kind](question)).pipe(
+    const revision = () => this.parts.streamOf(question.stream)?.revision
+    // A log that is handed over during a read loses its blocks here, which would look like a gap.
+    const consistent: Effect.Effect<Answers[Kind], Failure> = Effect.suspend(() => {
+      const before = revision()
+      return Effect.flatMap(
+        this.answering[kind](question),
+        (response) => kind === "watch" || revision() === before ? Effect.succeed(response) : consistent
+      )
+    })
+    return Effect.andThen(this.pacer.turn, consistent).pipe(
       Effect.catchDefect((defect) => Effect.fail(storeFailure("other", String(defect)))),
       Effect.mapError((failure) => {
         if ("reason" in failure) return failure
@@ -82,7 +93,8 @@ export class LocalSource implements LogSource {
     log: StreamLog,
     { since = 0, skew = 0, until = forever }: Subject & { since?: number; until?: number }
   ) {
-    return new TimeRange(log, { since, until, skew, now: this.parts.now() + skew, steadyNow: this.parts.steadyNow() })
+    const { hasClusterTime, parts: { now, steadyNow } } = this
+    return new TimeRange(log, { since, until, skew, hasClusterTime, now: now() + skew, steadyNow: steadyNow() })
   }
 
   private *seek(asked: Questions["seek"]) {
@@ -90,23 +102,25 @@ export class LocalSource implements LogSource {
     const stream = this.parts.streamOf(asked.stream)
     if (stream === undefined) return { logs: [], isKept: false }
     const isKept = stream.keeps(filter)
+    const isKnown = ({ id, row }: StreamLog) =>
+      known.includes(id) || (row.isTombstone && known.includes(tombstoneOf(id)))
     // An empty closed log concerns only its former readers. They learn from it whether they have missed messages.
-    const all = [...stream.logs.values()].filter((log) =>
-      !log.isSpent || known.includes(log.id) || isCutShort(log, asked)
-    )
+    const all = [...stream.logs.values()].filter((log) => !log.isSpent || isKnown(log) || isCutShort(log, asked))
     // A new reader gets everything that was published before it, also with QoS 0.
     for (const log of all) {
       if (!known.includes(log.id)) log.extendGap()
       if (log.readableEnd < log.head.end) yield* this.committed(log)
     }
-    const logs: Array<Answers["seek"]["logs"][number]> = []
+    const logs: Array<ListedLog> = []
     for (const log of all) {
       logs.push({
         log: log.id,
-        start: known.includes(log.id) ? 0 : yield* this.startOf(log, asked, stream.oldestAllowed)
+        start: isKnown(log) ? 0 : yield* this.startOf(log, asked, stream.oldestAllowed),
+        origin: log.row.origin,
+        isExpendable: log.row.isTombstone || stream.isSpare(log)
       })
     }
-    return { logs, isKept }
+    return { logs, isKept, revision: stream.revision, bytes: stream.bytes }
   }
 
   /** No matching message below the result is in the range and within `max_age`. */
@@ -135,7 +149,7 @@ export class LocalSource implements LogSource {
   }
 
   private *read(asked: Questions["read"]): Effect.fn.Return<Answers["read"], Failure> {
-    const { log } = yield* this.find(asked)
+    const { log, stream: { revision } } = yield* this.find(asked)
     const { bytes, skew = 0, until } = asked
     const { headSpan, readableEnd } = log
     const range = this.rangeOf(log, asked)
@@ -164,7 +178,7 @@ export class LocalSource implements LogSource {
     const page = (isAtEnd: boolean, isFinal: boolean) => {
       // A store that fails cannot commit its gap, but the range must not look complete.
       if (isAtEnd && hasLateGap && until !== forever) lost = notKept
-      return { items: to.written(), next, isAtEnd, isFinal, ...lost, ...clock }
+      return { items: to.written(), next, isAtEnd, isFinal, revision, ...lost, ...clock }
     }
     for (const part of parts) {
       const { end, selection } = part
@@ -260,7 +274,7 @@ export class LocalSource implements LogSource {
         log.gapWatchers.delete(end)
       }
       // The reader has to search a segment itself.
-      if (from < log.head.first) end(from)
+      if (from < log.head.first || log.row.state !== "open") end(from)
       else if (there.count > 0) end(there.offset(0))
       return Effect.sync(stop)
     })
@@ -296,6 +310,7 @@ export class LocalSource implements LogSource {
 
   private lossOf(log: StreamLog, { gap, span: { first } }: Part): PageLoss {
     if (first < log.row.expiredBefore) return { loss: "expired" }
+    if (log.row.isTombstone) return { loss: "damaged", cause: "gone", origin: log.row.origin }
     if (gap === "not_kept") return notKept
     this.parts.log.warning("stream: a block is damaged, and readers go on without its messages", {
       stream: log.row.stream,
@@ -308,7 +323,7 @@ export class LocalSource implements LogSource {
     const stream = this.parts.streamOf(asked.stream)
     const log = stream?.logs.get(asked.log)
     return stream === undefined || log === undefined
-      ? Effect.fail<Absence>({ reason: "its messages have moved or are deleted" })
+      ? Effect.fail<Absence>({ reason: "its messages have moved or are deleted", lacksLog: true })
       : Effect.succeed({ stream, log })
   }
 

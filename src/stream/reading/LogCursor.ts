@@ -92,7 +92,7 @@ export class LogCursor implements HeldPage {
     const askedAt = reader.tick()
     const question = { ...subject, log, from: this.next, since: reader.position.floor, until, bytes: sources.pageBytes }
     this.cancelRead = reader.ask(node, "read", question, (response) => {
-      const { cause, isAtEnd, isFinal, items, loss, next } = response
+      const { cause, isAtEnd, isFinal, items, loss, next, origin = node } = response
       this.clock = clockOfPage(response, reader.clocks)
       this.cancelRead = undefined
       this.droppedTime = Infinity
@@ -100,7 +100,7 @@ export class LogCursor implements HeldPage {
       this.endedAt = isAtEnd ? askedAt : 0
       this.isFinal = isFinal
       this.next = Math.max(this.next, next)
-      if (loss !== undefined) reader.lost(node, loss, cause)
+      if (loss !== undefined) reader.lost(origin, loss, cause)
       if (items.length > 0) {
         sources.hold(this, items.length)
         this.page = new Items(items)

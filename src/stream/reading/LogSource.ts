@@ -6,7 +6,7 @@ import type { Effect } from "effect"
 export interface Subject {
   readonly stream: string
   readonly filter: string
-  /** How far the system clock of the reader's node is ahead. The cluster adds it if the clocks clearly differ. */
+  /** How far the clock of the reader's node is ahead. The cluster adds it if the clocks clearly differ. */
   readonly skew?: number
 }
 
@@ -35,12 +35,24 @@ export interface Questions {
 
 export type LossReason = "expired" | "damaged"
 
-/** A detail of "damaged": the store was full or failed when messages with QoS 0 came. */
-export type LossCause = "not_kept"
+/** Details of "damaged": the store was full or failed when messages with QoS 0 came; a member's store is gone. */
+export type LossCause = "not_kept" | "gone"
+
+export interface ListedLog {
+  readonly log: string
+  readonly start: number
+  /** See `LogRow`. */
+  readonly origin?: string
+  /** True if no message would be lost with it: a tombstone, or the spare log of a node that leaves. */
+  readonly isExpendable?: boolean
+}
 
 export interface Answers {
   readonly seek: {
-    readonly logs: ReadonlyArray<{ readonly log: string; readonly start: number }>
+    readonly logs: ReadonlyArray<ListedLog>
+    /** See `Stream`. */
+    readonly revision?: number
+    readonly bytes?: number
     /** False if the stream gets no new messages of the filter on this node. */
     readonly isKept?: boolean
   }
@@ -54,6 +66,9 @@ export interface Answers {
     /** Messages before or between those of this page are lost. */
     readonly loss: LossReason | undefined
     readonly cause?: LossCause | undefined
+    /** The member whose store is gone. */
+    readonly origin?: string
+    readonly revision?: number
     /** The present time on the clock that has stamped this page. It gives the age of the messages. */
     readonly now?: number
     /** See `SpanRange`. */
@@ -76,6 +91,8 @@ export type Question = keyof Questions
 /** Why a node does not answer, in a few words for people. */
 export interface Absence {
   readonly reason: string
+  /** The node responds, but does not have this log any more. */
+  readonly lacksLog?: boolean
 }
 
 export interface LogSource {
@@ -86,4 +103,9 @@ export interface LogSource {
 export interface RemoteSources {
   readonly names: () => ReadonlyArray<string>
   readonly of: (node: string) => LogSource
+  /** The streams of which a member had logs when it last responded. */
+  readonly streamsOf: (node: string) => ReadonlyArray<string>
+  /** Waits until the logs that were lost with the last change of the members have their tombstones. */
+  readonly settled: Effect.Effect<void>
+  readonly onSecond: () => void
 }

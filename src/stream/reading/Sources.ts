@@ -1,7 +1,7 @@
 // The nodes that readers ask, and the turns in which they ask them. All cursors of a node share this.
 // Invariants: each owner has a bounded share of the questions under way. So a long replay delays others by a few pages
 // at most. The pages that wait for slow readers take a bounded amount of memory.
-import type { Effect } from "effect"
+import { Effect } from "effect"
 import type { Owner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import type { Absence, Answers, LogSource, Question, Questions, RemoteSources } from "./LogSource.ts"
@@ -59,7 +59,9 @@ export class Sources {
     question: Questions[Kind]
   ): Effect.Effect<Answers[Kind], Absence> {
     const asking = (node === this.self || this.remote === null ? this.local : this.remote.of(node)).ask(kind, question)
-    return kind === "watch" ? asking : this.ofOwners.take(`${node}\0${owner}`, this.ofNodes.take(node, asking))
+    if (kind === "watch") return asking
+    const inTurn = this.ofOwners.take(`${node}\0${owner}`, this.ofNodes.take(node, asking))
+    return kind === "seek" && node === this.self ? Effect.andThen(this.remote?.settled ?? Effect.void, inTurn) : inTurn
   }
 
   search(owner: Owner, work: Effect.Effect<void>): Effect.Effect<void> {

@@ -51,8 +51,10 @@ export interface CursorPage {
 }
 
 interface NodeState {
-  /** False until the first question has an answer or has failed. Nothing is given out before that. */
+  /** False while the cursor waits for the list of the node's logs. Nothing is given out meanwhile. */
   isSettled: boolean
+  /** The revision of the stream in the node's last response. */
+  revision: number
   absence: string | undefined
   /** The tick since which the stream gets no new messages of the filter on this node. Infinity: it gets them. */
   removedAt: number
@@ -80,6 +82,9 @@ export class StreamCursor implements LogReader {
   private logs: ReadonlyArray<LogCursor> = []
   private losses: Array<Loss> = []
   private unsettled = 0
+  /** True if a log may have reached a node after that node has listed its logs. */
+  private isListStale = false
+  private hasListed = false
   private ticks = 0
   private wake: (() => void) | undefined
   /** Set while the start of the last messages is searched. */
@@ -237,6 +242,27 @@ export class StreamCursor implements LogReader {
     for (const state of this.nodes.values()) state.asksIn = Math.min(state.asksIn, soonSeconds)
   }
 
+  /** See `Streams.relist`. */
+  relist(returned = ""): void {
+    if (this.cancelSearch !== undefined) return
+    const state = this.nodes.get(returned)
+    // A range without `wake` keeps its order, and names the node as missing.
+    if (state !== undefined && this.options.wake !== undefined) state.absence = undefined
+    this.isListStale = true
+    this.meetNodes()
+  }
+
+  private relistIfStale(): void {
+    if (!this.isListStale || this.unsettled > 0) return
+    this.isListStale = false
+    const present = [...this.nodes].filter(([, { absence }]) => absence === undefined)
+    this.unsettled = present.length
+    for (const [node, state] of present) {
+      state.isSettled = false
+      this.seek(node, state)
+    }
+  }
+
   /** Follows the members of the cluster. */
   private meetNodes(): void {
     const { nodes } = this.sources
@@ -244,22 +270,30 @@ export class StreamCursor implements LogReader {
       if (nodes.includes(node)) continue
       this.leave(node)
       this.nodes.delete(node)
-      this.options.wake?.()
     }
     for (const node of nodes) {
       if (this.nodes.has(node)) continue
-      const state = { isSettled: false, absence: undefined, removedAt: Infinity, asksIn: 0, cancelSeek: undefined }
+      const state = {
+        isSettled: false,
+        revision: 0,
+        absence: undefined,
+        removedAt: Infinity,
+        asksIn: 0,
+        cancelSeek: undefined
+      }
       this.nodes.set(node, state)
       this.unsettled++
       this.seek(node, state)
     }
+    this.relistIfStale()
   }
 
   private seek(node: string, state: NodeState): void {
     const { position, subject, until } = this
     const question = { ...subject, since: position.since, until, known: [...position.offsets.keys()] }
+    state.cancelSeek?.()
+    state.asksIn = 0
     state.cancelSeek = this.ask(node, "seek", question, ({ logs, isKept = logs.length > 0 }) => {
-      const isFirst = !state.isSettled
       state.removedAt = isKept ? Infinity : Math.min(state.removedAt, this.tick())
       this.settle(state, logs.length === 0 || (isKept && this.isRemovedHere) ? soonSeconds : laterSeconds, undefined)
       const isOpen = (id: string) => this.logs.some(({ log }) => log === id)
@@ -274,7 +308,8 @@ export class StreamCursor implements LogReader {
       }
       // A removed stream leaves no log when it has expired. So nobody knows whether the reader had got all of it.
       const isGone = this.isReady && this.isRemovedHere && this.logs.length + this.missing.length === 0
-      if (isFirst && isGone && position.offsets.size > 0) this.lost(this.sources.self, "expired", undefined)
+      if (!this.hasListed && isGone && position.offsets.size > 0) this.lost(this.sources.self, "expired", undefined)
+      this.hasListed ||= this.isReady
     })
   }
 
@@ -290,9 +325,9 @@ export class StreamCursor implements LogReader {
     this.logs = this.logs.filter((log) => log.node !== node)
     for (const log of leaving) log.close()
     state?.cancelSeek?.()
+    // Another node may have its logs now.
+    if (state?.absence === undefined || absence === undefined) this.isListStale = true
     if (state !== undefined) this.settle(state, soonSeconds, absence)
-    // Another node may have these logs now.
-    if (leaving.length > 0 || absence === undefined) this.seekSoon()
   }
 
   // --- for its logs ------------------------------------------------------------------------------------------------
@@ -310,11 +345,19 @@ export class StreamCursor implements LogReader {
     const asking = this.sources.ask({ owner: this.owner, node }, kind, question)
     return this.sources.fork(Effect.match(asking, {
       onSuccess: (answer) => {
+        const state = this.nodes.get(node)
+        const { revision }: { readonly revision?: number; readonly [other: string]: unknown } = answer
+        if (state !== undefined && revision !== undefined && revision !== state.revision) {
+          state.revision = revision
+          this.isListStale = true
+        }
         done(answer)
+        this.relistIfStale()
         this.wake?.()
       },
-      onFailure: ({ reason }) => {
-        this.leave(node, reason)
+      onFailure: ({ lacksLog, reason }) => {
+        this.leave(node, lacksLog ? undefined : reason)
+        this.meetNodes()
         this.wake?.()
       }
     }))

@@ -10,10 +10,12 @@ const doubtMillis = 3_600_000
 export interface RangeOptions {
   readonly since: number
   readonly until: number
-  /** The system time of the reader's node, and how far that is ahead of this node's. */
+  /** The time of the reader's node, and how far that is ahead of this node's. */
   readonly now: number
   readonly skew: number
   readonly steadyNow: number
+  /** The cluster's time jumps to its fastest clock. Recent messages from before a jump keep their age. */
+  readonly hasClusterTime: boolean
 }
 
 /** The range in the timestamps of one span. */
@@ -61,10 +63,10 @@ export class TimeRange {
   }
 
   private shiftOf({ behind, first, isDated, lastTime }: Span): number {
-    const { now, skew, steadyNow } = this.options
+    const { hasClusterTime, now, skew, steadyNow } = this.options
     const shift = now - steadyNow - behind
     if (Math.abs(shift) < 2 * clockStepMillis) return 0
-    if (isDated) return skew !== 0 || (shift < 0 && lastTime > now - doubtMillis) ? shift : 0
+    if (isDated) return skew !== 0 || ((shift < 0 || hasClusterTime) && lastTime > now - doubtMillis) ? shift : 0
     // The broker's clock may have missed downtime since. So the next clock that was set is the better one.
     const next = this.log.segments.find((one) => one.isDated && one.first > first)
     return Math.min(shift, (next?.behind ?? Infinity) - behind)

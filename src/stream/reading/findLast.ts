@@ -33,7 +33,8 @@ export const findLast = Effect.fnUntraced(function* (search: Search) {
     (node) => Effect.orElseSucceed(searchNode(search, node), () => []),
     { concurrency: "unbounded" }
   )
-  const logs = ofNodes.flat()
+  // While a log moves, two nodes have it.
+  const logs = [...new Map(ofNodes.flat().map((one) => [one.log, one])).values()]
   for (const { end, log } of logs) position.move(log, end)
   let since = -Infinity
   for (let left = position.last; left > 0; left--) {
@@ -61,7 +62,7 @@ export const searchNode = Effect.fnUntraced(function* (search: Search, node: str
   const { owner, position, sources, subject, until } = search
   const asker = { owner, node }
   const { logs } = yield* sources.ask(asker, "seek", { ...subject, since: forever, known: [] })
-  return yield* Effect.forEach(logs, ({ log, start: end }) =>
+  return yield* Effect.forEach(logs, ({ log, origin = "", start: end }) =>
     Effect.gen(function* () {
       const found: Array<Entries[number]> = []
       const gaps: typeof found = []
@@ -74,7 +75,7 @@ export const searchNode = Effect.fnUntraced(function* (search: Search, node: str
         seen += answer.found.length
         before = answer.before
       }
-      return { log, end, found, gaps, taken: 0 }
+      return { log, origin, end, found, gaps, taken: 0 }
     }))
 })
 

@@ -2,4 +2,8 @@
 
 /** Completes "the messages …". */
 export const lossText = ({ cause, reason }: { readonly reason: string; readonly cause?: string | undefined }): string =>
-  cause === "not_kept" ? "were not kept while the store was full or failed" : `are ${reason}`
+  cause === "not_kept"
+    ? "were not kept while the store was full or failed"
+    : cause === "gone"
+    ? "are gone with the store of that node"
+    : `are ${reason}`
