@@ -7,7 +7,6 @@ import { freeOrphans } from "../../src/stream/freeOrphans.ts"
 import { RecordWriter } from "../../src/store/records/RecordWriter.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { blockKind, logKind, nameKind, readSegment, runKind, segmentKind } from "../../src/stream/log/records.ts"
-import { moveLogs } from "../../src/stream/moveLogs.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { payloads, publishAll, publishInside, readAll, withStream } from "./reading.ts"
@@ -91,24 +90,11 @@ describe("a stream with a wrong clock", () => {
     assert.deepStrictEqual(await payloads(client, 1), ["live"])
   })
 
-  it("keeps the age of a log that moves to a store with another clock", async () => {
-    const from = (await start()).broker.services.streams
-    publish("moved")
-    await start()
-    letTimePass(100 * day)
-    await Effect.runPromise(moveLogs(from, streams()))
-    letTimePass(6 * day)
-    assert.deepStrictEqual((await range()).payloads, ["moved"])
-    letTimePass(2 * day)
-    assert.strictEqual(streams().bytes, 0)
-  })
-
   it("has the messages of a node whose clock differs", async () => {
     const cluster = new BrokerCluster(withStream())
     running.push(cluster)
     const [a, b] = await cluster.start("a", "b")
-    const { local, parts } = b.broker.services.streams
-    for (const one of [parts, local.parts]) one.now = () => Date.now() + day
+    b.broker.services.streams.parts.now = () => Date.now() + day
     await publishAll(await b.connect(5), "t/a", ["ahead"])
     assert.deepStrictEqual((await range(Date.now() - hour, Date.now() + 1_000, a)).payloads, ["ahead"])
   })

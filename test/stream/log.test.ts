@@ -50,6 +50,7 @@ describe("the log of a stream", () => {
         await committed()
         if (durability !== "memory" && round % 2 === 0) await node.crash()
       }
+      node.broker.services.streams.parts.now = Date.now
       assert.isAbove(ownLog()?.segments.length ?? 0, 2)
       for (const filter of filters) {
         const [since = 0, until = 0] = [0, 1].map(() => list[random(list.length)]?.time ?? 0).sort()

@@ -344,10 +344,10 @@ export class StreamLog {
   deleteOldest(): number {
     const segment = this.segments.shift()
     if (segment === undefined) return 0
-    const { blocks, bytes, end, first } = segment
+    const { blocks, bytes, end, first, lastTime } = segment
     for (let block = 0; block <= blocks; block++) this.blocks.delete(this.id, first, block)
     this.journal.deleteRecordLazily(segmentKind, segmentKey(this.id, first))
-    this.change({ expiredBefore: end })
+    this.change({ expiredBefore: end, deletedUntil: Math.min(this.parts.now(), lastTime) })
     if (this.formerHead?.first === first) this.formerHead = undefined
     this.segmentBytes -= bytes
     this.segmentMessages -= messagesIn(segment)

@@ -49,6 +49,8 @@ export interface LogRow extends Timing {
   /** The end of the newest segment, and an offset that the runs reach. With these a start detects a missing record. */
   readonly segmentsEnd: number
   readonly runsEnd: number
+  /** The timestamp of the last message that was deleted for any reason. */
+  readonly deletedUntil: number
   /** The size that the stream may keep after a hand-over, even above `maxBytes`. */
   readonly graceBytes: number
   /** The member that has written the log. "" if it has never left this store. */
@@ -61,7 +63,7 @@ export interface LogRow extends Timing {
 export const tombstoneOf = (log: string): string => hex(2 ** 48 - 1 - parseInt(log, 16), 12)
 
 const laterFields = { behind: NaN, isDated: true, droppedUntil: 0, segmentsEnd: 0, runsEnd: 0 }
-const clusterFields = { graceBytes: 0, origin: "", isTombstone: false }
+const clusterFields = { deletedUntil: 0, graceBytes: 0, origin: "", isTombstone: false }
 
 export const newLogRow = (given: Pick<LogRow, "stream" | "state"> & Partial<LogRow>): LogRow => ({
   maxAgeMillis: Infinity,
@@ -105,8 +107,8 @@ export const writeLog = (row: LogRow): Uint8Array => {
   for (const value of [row.maxAgeMillis, row.maxBytes, row.expiredBefore]) to.float64(value)
   for (const value of [row.behind, row.droppedUntil, row.segmentsEnd, row.runsEnd]) to.float64(value)
   to.uint8(Number(row.isDated))
-  if (row.graceBytes === 0 && row.origin === "") return to.written()
-  to.float64(row.graceBytes)
+  if (row.deletedUntil + row.graceBytes === 0 && row.origin === "") return to.written()
+  for (const value of [row.deletedUntil, row.graceBytes]) to.float64(value)
   to.text(row.origin)
   to.uint8(Number(row.isTombstone))
   return to.written()
@@ -127,9 +129,12 @@ export const readLog = (value: Uint8Array): LogRow => {
       runsEnd: from.float64(),
       isDated: from.uint8() === 1
     }),
-    ...(from.atEnd
-      ? clusterFields
-      : { graceBytes: from.float64(), origin: from.text(), isTombstone: from.uint8() === 1 })
+    ...(from.atEnd ? clusterFields : {
+      deletedUntil: from.float64(),
+      graceBytes: from.float64(),
+      origin: from.text(),
+      isTombstone: from.uint8() === 1
+    })
   }
 }
 

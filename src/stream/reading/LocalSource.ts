@@ -112,10 +112,12 @@ export class LocalSource implements LogSource {
       if (log.readableEnd < log.head.end) yield* this.committed(log)
     }
     const logs: Array<ListedLog> = []
+    const owedSince = (asked.beganAt || Infinity) - this.parts.now() + this.parts.steadyNow()
+    const oldestAllowed = Math.min(stream.oldestAllowed, owedSince)
     for (const log of all) {
       logs.push({
         log: log.id,
-        start: isKnown(log) ? 0 : yield* this.startOf(log, asked, stream.oldestAllowed),
+        start: isKnown(log) ? 0 : yield* this.startOf(log, asked, oldestAllowed),
         origin: log.row.origin,
         isExpendable: log.row.isTombstone || stream.isSpare(log)
       })
@@ -337,8 +339,13 @@ export class LocalSource implements LogSource {
 
 const notKept: PageLoss = { loss: "damaged", cause: "not_kept" }
 
-/** True if messages of the range were deleted for lack of space. "earliest" asks only for what is left. */
-const isCutShort = ({ row }: StreamLog, { since }: Questions["seek"]): boolean => since > 0 && since <= row.droppedUntil
+/**
+ * True if messages of the range were deleted for lack of space, or have come and gone since the reader began. Otherwise
+ * "earliest" asks only for what is left.
+ */
+const isCutShort = ({ row }: StreamLog, { beganAt = 0, since, until = forever }: Questions["seek"]): boolean =>
+  (since > 0 && since <= row.droppedUntil) ||
+  (beganAt > 0 && beganAt < until && row.deletedUntil > Math.max(beganAt, since))
 
 /** If `most` messages match, the part ends behind them. */
 const headPart = (

@@ -13,7 +13,12 @@ export interface Subject {
 /** Times are in ms since 1970. Earlier releases neither send nor read the optional fields. */
 export interface Questions {
   /** Lists the logs. Those that are not `known` get the offset of their first message from `since` on. */
-  readonly seek: Subject & { readonly since: number; readonly until?: number; readonly known: ReadonlyArray<string> }
+  readonly seek: Subject & {
+    readonly since: number
+    readonly until?: number
+    readonly beganAt?: number
+    readonly known: ReadonlyArray<string>
+  }
   /** The messages from the offset `from` on. The page ends with the message that brings it to `bytes`. */
   readonly read: Subject & {
     readonly log: string

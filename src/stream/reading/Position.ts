@@ -5,14 +5,17 @@ import { forever, mostLast, type Start } from "../streamFilter.ts"
 /** Each start of a node without a store makes a new log, so the oldest offsets have to go at some time. */
 const mostLogs = 1_024
 
-/** In the text, `floor` stands as the offset of this log. So earlier releases accept it. */
+/** In the text, `floor` and `beganAt` stand as the offsets of these logs. So earlier releases accept them. */
 const floorLog = "000000000000"
+const beganLog = "000000000001"
 
 export class Position {
   /** In ms since 1970. */
   since: number
   /** The start of a range with an end. After a step back of the clock, earlier timestamps may follow, and are left out. */
   floor = 0
+  /** The time of the first read, or 0. The reader is owed all later messages, also of logs that it meets late. */
+  beganAt = 0
   /** Above 0 until the reader has found where the last so many messages begin. */
   last: number
   /** By the id of the log, the next offset to read. */
@@ -36,17 +39,19 @@ export class Position {
   static parse(text: string): Position | undefined {
     const [since = "", last = "", ...offsets] = text.split(".")
     const isValid = [since, last].every((one) => /^\d{1,16}$/.test(one)) && Number(last) <= mostLast &&
-      offsets.length <= mostLogs && offsets.every((one) => /^[0-9a-f]{12}-\d{1,16}$/.test(one))
+      offsets.length <= mostLogs + 1 && offsets.every((one) => /^[0-9a-f]{12}-\d{1,16}$/.test(one))
     if (!isValid) return undefined
     const position = new Position(Number(since), Number(last))
     for (const one of offsets) position.offsets.set(one.slice(0, 12), Number(one.slice(13)))
     position.floor = position.offsets.get(floorLog) ?? 0
-    position.offsets.delete(floorLog)
+    position.beganAt = position.offsets.get(beganLog) ?? 0
+    for (const log of [floorLog, beganLog]) position.offsets.delete(log)
     return position
   }
 
   toString(): string {
-    const offsets = this.floor === 0 ? [...this.offsets] : [...this.offsets, [floorLog, this.floor]]
+    const times = [[floorLog, this.floor], [beganLog, this.beganAt]].filter(([, time]) => time !== 0)
+    const offsets = [...this.offsets, ...times]
     return [this.since, this.last, ...offsets.map(([log, offset]) => `${log}-${offset}`)].join(".")
   }
 
@@ -57,7 +62,7 @@ export class Position {
 
   /** Forgets the oldest log that is gone, if there are too many. */
   makeRoom(isPresent: (log: string) => boolean): void {
-    if (this.offsets.size < mostLogs - 1) return
+    if (this.offsets.size < mostLogs - 2) return
     this.offsets.delete([...this.offsets.keys()].find((log) => !isPresent(log)) ?? "")
   }
 }

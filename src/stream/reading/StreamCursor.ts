@@ -290,10 +290,12 @@ export class StreamCursor implements LogReader {
 
   private seek(node: string, state: NodeState): void {
     const { position, subject, until } = this
-    const question = { ...subject, since: position.since, until, known: [...position.offsets.keys()] }
+    const { beganAt, since } = position
+    const question = { ...subject, since, until, beganAt, known: [...position.offsets.keys()] }
     state.cancelSeek?.()
     state.asksIn = 0
     state.cancelSeek = this.ask(node, "seek", question, ({ logs, isKept = logs.length > 0 }) => {
+      position.beganAt ||= Math.max(0, this.parts.now())
       state.removedAt = isKept ? Infinity : Math.min(state.removedAt, this.tick())
       this.settle(state, logs.length === 0 || (isKept && this.isRemovedHere) ? soonSeconds : laterSeconds, undefined)
       const isOpen = (id: string) => this.logs.some(({ log }) => log === id)
