@@ -392,6 +392,7 @@ export class Broker {
       this.current = withLiveTables(this.settings, next)
       this.services.detours.change(this.current)
       this.overload.change(this.current)
+      this.sessions.changeSettings(this.current)
       changeLimits(this.services, this.clusteredNode, this.current)
       this.sys.change(this.current.sys)
       this.clusteredNode?.shareSettings(this.current)

@@ -15,7 +15,7 @@ import { withMadeBridges } from "../config/madeBridges.ts"
 import { peerLimits } from "../config/peerLimits.ts"
 import { formatDuration } from "../config/Quantity.ts"
 import type { BridgeSettings, Settings } from "../config/Settings.ts"
-import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
+import { type ConnectionServices, publishLimitsOf, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import { openSession } from "../consumer/SessionOpener.ts"
 import type { Extension, ExtensionHost } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
@@ -301,7 +301,7 @@ export class Bridges implements Extension {
 
   private laneParts({ loops, settings: one, tally }: Bridge, index: number): LaneParts {
     const { identity, onState, run, services, sessions, supervisor } = this.parts
-    const mappings = new TopicMappings(one.topics, peerLimits(one.peer), services.publishLimits)
+    const mappings = new TopicMappings(one.topics, peerLimits(one.peer), publishLimitsOf(this.settings))
     const clientIdAtPeer = () => index === 0 ? this.clientIdOf(one) : `${this.clientIdOf(one)}-${index + 1}`
     return {
       services: countingDrops(zonedConnectionServices(services, this.settings, bridgeZone(one.name)), tally),

@@ -8,7 +8,7 @@ import { peerLimits } from "../config/peerLimits.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
 import { shownAddress } from "../config/shownAddress.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
-import { type ConsumerParts, limitQueue } from "../consumer/SessionClient.ts"
+import type { ConsumerParts } from "../consumer/SessionClient.ts"
 import { WaitingMessages, type WaitingSize } from "../consumer/WaitingMessages.ts"
 import { Message } from "../mqtt/Message.ts"
 import { PacketType, type QoS } from "../mqtt/Packet.ts"
@@ -163,7 +163,6 @@ export class Lane extends Actor implements PeerOwner, Timed {
   change(parts: LaneParts): void {
     this.parts = parts
     this.services = parts.services
-    limitQueue(parts)
     this.address = 0
     this.tried = 0
     this.protocols = protocolsFor(parts.settings)

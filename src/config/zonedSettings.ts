@@ -29,14 +29,18 @@ const bridgeSettings = (settings: Settings, zone: string): Settings => {
   }
 }
 
+/** With FOREACH, the messages of one turn can have many times more results than `session.mailbox_capacity` expects. */
+const ruleMailbox = 262_144
+
 /** The reader of a rule takes many results at a time, because a sink writes them in batches. */
 const ruleSettings = (settings: Settings, zone: string): Settings => {
   if (!isRuleZone(zone)) return bridgeSettings(settings, zone)
   const rule = settings.message_rules.find(({ name }) => ruleZone(name) === zone) ?? messageRuleDefaults
   const { queueBytes: maxBytes, queueMessages: capacity, whenFull } = rule
+  const mailboxCapacity = Math.max(ruleMailbox, settings.session.mailboxCapacity)
   return {
     ...settings,
-    session: { ...settings.session, maxInflight: 65_535 },
+    session: { ...settings.session, maxInflight: 65_535, mailboxCapacity },
     queue: { ...settings.queue, capacity, maxBytes, whenFull },
     authentication: { ...settings.authentication, takeover: "anyone" }
   }

@@ -1,13 +1,7 @@
 // Takes the results of a message rule out of its session and hands them on. A result stays in the session until its
 // `done` is called, even across a restart of the broker. Invariant: at most `window` results are in flight at a time.
 import { outletFor } from "../connection/ConnectionServices.ts"
-import {
-  type ConsumerParts,
-  limitQueue,
-  nowhere,
-  type RefusedFilter,
-  SessionClient
-} from "../consumer/SessionClient.ts"
+import { type ConsumerParts, nowhere, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { PacketType } from "../mqtt/Packet.ts"
 import { reasonName } from "../mqtt/ReasonCode.ts"
@@ -110,7 +104,6 @@ export class ResultReader extends SessionClient {
         reason: reasonName(reasonCode)
       })
     }
-    limitQueue(this.parts)
     this.accepting = true
     this.connectedAt = this.scheduler.now
     this.session?.wake()

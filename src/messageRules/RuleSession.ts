@@ -11,15 +11,6 @@ import type { SessionServices } from "../session/SessionServices.ts"
 /** The results of a session's rule for one message. */
 export type ResultsOf = (session: RuleSession, message: Message) => ReadonlyArray<Message>
 
-/** With FOREACH, the messages of one turn can have many times more results than `session.mailbox_capacity` expects. */
-const mailboxCapacity = 262_144
-
-const withLargeMailbox = (services: SessionServices): SessionServices => {
-  const { settings } = services
-  const session = { ...settings.session, mailboxCapacity: Math.max(mailboxCapacity, settings.session.mailboxCapacity) }
-  return { ...services, settings: { ...settings, session } }
-}
-
 const events: Subscription = {
   topicFilter: "$events",
   filter: "$events",
@@ -75,7 +66,7 @@ export class RuleSession extends Session {
   private mark: RuleSessionMark | null = null
 
   constructor(clientId: string, services: SessionServices, registry: SessionRegistry, resultsOf: ResultsOf) {
-    super(clientId, withLargeMailbox(services), registry)
+    super(clientId, services, registry)
     this.ruleName = services.zone.slice(ruleZone("").length)
     this.resultsOf = resultsOf
   }

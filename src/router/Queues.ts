@@ -32,7 +32,9 @@ export interface Queue {
   readonly spare: number
   /** True if a new message has to wait behind the others, even if a member is connected. */
   holdsBack(message: Message): boolean
-  /** Takes a message from the queue of another node. */
+  /** True if other nodes should keep their messages for now. This bounds a queue that moves back and forth. */
+  readonly isOverfull: boolean
+  /** Takes a message from the queue of another node. No limit drops it. */
   takeOver(message: Message): void
   /** Takes a message that the members on another node do not accept. `isBacklog`: it may have waited there. */
   takeRefused(message: Message, search: Search, isBacklog: boolean): void

@@ -10,7 +10,6 @@ import type { DurableState } from "./DurableState.ts"
 const timedAtMost = 256
 
 export class AwaitingPubrel {
-  readonly capacity: number
   private readonly durable: DurableState | null
   // A packet identifier and its arrival time in ms have the same index in the two arrays. There is no order. For a few
   // entries that change all the time, a search is faster than a Map.
@@ -23,9 +22,7 @@ export class AwaitingPubrel {
   /** The batch of the store that has the last change of this set. 0: there was none. */
   changedIn = 0
 
-  /** `capacity` is the number of exchanges that a client may leave open at a time. */
-  constructor(capacity: number, durable: DurableState | null = null) {
-    this.capacity = capacity
+  constructor(durable: DurableState | null = null) {
     this.durable = durable
   }
 
@@ -40,10 +37,6 @@ export class AwaitingPubrel {
 
   has(packetIdentifier: number): boolean {
     return this.identifiers.includes(packetIdentifier) || (this.bits !== undefined && this.hasBit(packetIdentifier))
-  }
-
-  get isFull(): boolean {
-    return this.size >= this.capacity
   }
 
   /** The identifier must not be in the set. */

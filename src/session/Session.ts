@@ -181,10 +181,7 @@ export class Session extends Actor
   }
 
   get awaitingPubrel(): AwaitingPubrel {
-    return this.lazyAwaitingPubrel ??= new AwaitingPubrel(
-      this.services.settings.session.maxAwaitingPubrel,
-      this.durable
-    )
+    return this.lazyAwaitingPubrel ??= new AwaitingPubrel(this.durable)
   }
 
   /** Only the code that moves sessions between nodes uses this. */

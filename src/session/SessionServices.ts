@@ -4,7 +4,6 @@
 import type { InForce } from "../access/rules/Authorization.ts"
 import type { Subject } from "../access/rules/Rule.ts"
 import type { Settings } from "../config/Settings.ts"
-import { zonedSettings } from "../config/zonedSettings.ts"
 import type { Ledger } from "../ledger/Ledger.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
@@ -28,7 +27,8 @@ import type { NodeLimits, SessionTallies } from "./SessionTallies.ts"
 export interface SessionServices {
   /** The zone whose limits are in `settings`; "" means the limits of the node. */
   readonly zone: string
-  readonly settings: Settings
+  /** `Sessions.changeSettings` keeps them current for the node and all sessions. A connection keeps its first ones. */
+  settings: Settings
   readonly rules: InForce
   /** Says whether a client that was a superuser at its CONNECT would be one now. */
   readonly isStillSuperuser: (subject: Subject) => boolean
@@ -62,11 +62,3 @@ export interface SessionServices {
   /** The part of `zoneDrops` for this zone. Undefined in a zone of clients. */
   readonly drops: DropCounts | undefined
 }
-
-/** `settings` are the settings of the node. */
-export const zonedServices = (services: SessionServices, settings: Settings, zone: string): SessionServices => ({
-  ...services,
-  zone,
-  settings: zonedSettings(settings, zone),
-  drops: services.zoneDrops.of(zone)
-})

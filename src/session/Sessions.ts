@@ -4,6 +4,8 @@
 // Here and in the cluster, `clientId` is the id of a session, which also gives its kind (config/sessionIds.ts).
 import { kindOf, sessionIdOf, sessionIdOfRow, type SessionKind } from "../config/sessionIds.ts"
 import { withMadeBridges } from "../config/madeBridges.ts"
+import type { Settings } from "../config/Settings.ts"
+import { zonedSettings } from "../config/zonedSettings.ts"
 import { noOwner, type Owner } from "../ledger/Owner.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { invariant } from "../otp/invariant.ts"
@@ -25,7 +27,7 @@ import { type ConnectingRegistry, WaitingConnects } from "./move/WaitingConnects
 import type { OpenRequest } from "./OpenRequest.ts"
 import { userOf } from "./sameUser.ts"
 import { sameClientId, Session, type SessionRegistry } from "./Session.ts"
-import { type SessionServices, zonedServices } from "./SessionServices.ts"
+import type { SessionServices } from "./SessionServices.ts"
 import { userDigest } from "./userDigest.ts"
 
 export type SessionsMessage =
@@ -80,7 +82,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
   private readonly ownIds = new Set<string>()
   /** The sessions of bridges and message rules take only some of the messages. Set before sessions are restored. */
   readonly makers = new Map<SessionKind, MakeSession>()
-  /** Restored sessions of one zone share their services. */
+  /** The sessions of one zone share their services. */
   private readonly zones = new Map<string, SessionServices>()
   /** Null: there are no other nodes. Set before the broker listens. */
   remote: RemoteSessions | null = null
@@ -94,6 +96,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
     this.services = services
     this.supervisor = supervisor
     this.bridges = new BridgeRegister(services.journal)
+    this.bridges.follow(() => this.changeSettings(services.settings))
     services.tallies.sessions = () => this.all()
   }
 
@@ -430,22 +433,30 @@ export class Sessions extends MailboxActor<SessionsMessage>
     else this.services.journal.deleteRecordLazily(takenKind, number)
   }
 
+  /** Gives new settings of the node to all sessions and groups. */
+  changeSettings(settings: Settings): void {
+    this.services.settings = settings
+    const all = withMadeBridges(settings, this.bridges.made)
+    for (const [zone, services] of this.zones) services.settings = zonedSettings(all, zone)
+  }
+
   /** If this node's settings do not have the zone, the limits of the node apply. */
   private servicesOf(zone: string): SessionServices {
     if (zone === "") return this.services
     const known = this.zones.get(zone)
     if (known !== undefined) return known
-    const services = zonedServices(this.services, withMadeBridges(this.services.settings, this.bridges.made), zone)
+    const settings = zonedSettings(withMadeBridges(this.services.settings, this.bridges.made), zone)
+    const services = { ...this.services, zone, settings, drops: this.services.zoneDrops.of(zone) }
     this.zones.set(zone, services)
     return services
   }
 
   // --- the table, for this file and for the transfers ---------------------------------------------------------------
 
-  create(clientId: string, services: SessionServices, owner: Owner = noOwner): Session {
+  create(clientId: string, { zone }: SessionServices, owner: Owner = noOwner): Session {
     invariant(this.byClientId.get(clientId)?.isFinished !== false, "a client id names one session that is not over")
     const make = this.makers.get(kindOf(clientId)) ?? makeSession
-    const session = make(clientId, services, this)
+    const session = make(clientId, this.servicesOf(zone), this)
     session.owner = owner
     // The child's id is a number, because a former session of the same client may still be ending.
     this.supervisor.startChild({ id: ++this.serial, kind: "worker", restart: "transient", start: session })

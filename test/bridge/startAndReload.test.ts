@@ -21,9 +21,8 @@ it("a reload raises queue_messages of a bridge and of a rule", async () => {
   })
   const inner = await startInnerBroker((settings) => limited(settings, 5))
   try {
-    const { bridges, messageRules, services, sessions } = inner.broker
-    await Effect.runPromise(bridges.apply(limited(services.settings, 50)))
-    await Effect.runPromise(messageRules.apply(limited(services.settings, 50)))
+    const { messageRules, services, sessions } = inner.broker
+    await Effect.runPromise(inner.broker.reload(limited(services.settings, 50)))
     const client = await inner.connect(5)
     for (let n = 0; n < 30; n++) await client.publish("t", "x", { qos: 1 })
     assert.deepEqual([sessions.get("bridge:b")?.owed, messageRules.current?.list()[0]?.stored], [30, 30])

@@ -58,7 +58,6 @@ const setUp = ({ durable = false, limits, mountpoint = "", remote, settings, ver
     }
   }
   const awaitingPubrel = new AwaitingPubrel(
-    10,
     durable ? { awaitingPubrel: () => journal.record() } as never : null
   )
   const services = {

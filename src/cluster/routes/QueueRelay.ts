@@ -1,8 +1,8 @@
 // Carries messages from the queue of a shared group to its members on other nodes. A node asks before it sends, and the
 // other node grants a number of messages when one of its members is idle. These messages join the group's queue there.
 // A part of the cluster; the queues call it in their own turns.
-// Invariant: a queue sends no more than it was granted. A node of an earlier release grants nothing, so it gets a few
-// messages each second.
+// Invariant: a queue sends no more than it was granted, unless its node leaves. A node of an earlier release grants
+// nothing, so it gets a few messages each second.
 import { Message } from "../../mqtt/Message.ts"
 import { type MemberCounts, noMembers, type OtherMembers, type Taker } from "../../router/GroupElsewhere.ts"
 import type { Offer, Queues } from "../../router/Queues.ts"
@@ -176,6 +176,8 @@ export class QueueRelay implements BusPart, OtherMembers {
     if (taker === "accepting" && !this.peers.has(peer)) return false
     const grant = this.grantOf(key, peer)
     if (grant.messages > 0 || now() - grant.askedAt < askAgainMillis) return grant.messages > 0
+    // An overfull queue has not answered, but the messages cannot stay here.
+    if (this.isLeaving && taker === "any" && grant.askedAt > -Infinity && this.peers.has(peer)) return true
     grant.askedAt = now()
     if (!this.peers.has(peer)) grant.messages = unaskedMessages
     else {
@@ -239,7 +241,7 @@ export class QueueRelay implements BusPart, OtherMembers {
     const { bus, queues } = this.options
     const grant = (messages: number) =>
       void bus.send(peer, FrameKind.GroupGrant, new BodyWriter().text(key).uint32(messages).written())
-    if (isOrphan) grant(orphanedMessages)
+    if (isOrphan && queues().get(key)?.isOverfull !== true) grant(orphanedMessages)
     else queues().open(key)?.whenIdle(peer, { first, grant })
   }
 

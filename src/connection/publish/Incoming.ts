@@ -175,8 +175,7 @@ export class Incoming implements PublishHandler, RateOwner {
   /** Part of `PublishHandler`. */
   isNewExchange(packetIdentifier: number, before: number): boolean {
     const { awaitingPubrel } = this.session
-    const bound = Math.min(this.maxExchanges, this.services.settings.session.maxAwaitingPubrel)
-    return !awaitingPubrel.has(packetIdentifier) && awaitingPubrel.size + before < bound
+    return !awaitingPubrel.has(packetIdentifier) && awaitingPubrel.size + before < this.maxExchanges
   }
 
   private waiting(message: Message, packetIdentifier: number, tooFast: boolean): WaitingPublishes {
@@ -254,7 +253,9 @@ export class Incoming implements PublishHandler, RateOwner {
 
   private get maxExchanges(): number {
     const { connection, session } = this.services.settings
-    return this.version === 5 ? connection.receiveMaximum : session.maxAwaitingPubrel
+    return this.version === 5
+      ? Math.min(connection.receiveMaximum, session.maxAwaitingPubrel)
+      : session.maxAwaitingPubrel
   }
 
   /**
@@ -270,10 +271,10 @@ export class Incoming implements PublishHandler, RateOwner {
       return false
     }
     const bound = this.maxExchanges
-    if (!awaitingPubrel.isFull && awaitingPubrel.size < bound) return true
+    if (awaitingPubrel.size < bound) return true
     const { counters, scheduler, settings } = this.services
     counters.pubrel_timed_out_total += awaitingPubrel.expire(scheduler.now - settings.session.awaitPubrelTimeoutMillis)
-    if (!awaitingPubrel.isFull && awaitingPubrel.size < bound) return true
+    if (awaitingPubrel.size < bound) return true
     // [MQTT5-3.3.4-7] The client has too many unfinished QoS 2 exchanges.
     const setting = this.version === 5 ? "connection.receive_maximum" : "session.max_awaiting_pubrel"
     throw new ProtocolError(

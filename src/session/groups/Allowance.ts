@@ -47,7 +47,7 @@ export class Allowance {
     return Math.max(this.covered + elsewhere[limit], floor[limit])
   }
 
-  private take({ limits, subscriber }: Member, wanted: number): boolean {
+  private take({ services: { settings: { queue: limits } }, subscriber }: Member, wanted: number): boolean {
     const { limit } = this
     let account = accounts[limit].get(subscriber)
     if (account === undefined) accounts[limit].set(subscriber, account = new Tally())

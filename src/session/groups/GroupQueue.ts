@@ -44,6 +44,8 @@ interface Present {
 /** The last member of a "$local/" group takes the queue with it to another node. */
 interface Heir {
   readonly route: Route
+  /** False if its session takes no new messages. Otherwise each move could add another queue to it. */
+  readonly takesAll: boolean
   readonly done: () => void
 }
 
@@ -158,15 +160,13 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     return member !== undefined && this.giveTo(member, main, first)
   }
 
-  /** `hasWaited`: the message comes from the queue of another node. */
-  private add(message: Message, hasWaited = false): void {
-    if (hasWaited) this.admit(message)
+  private add(message: Message): void {
     // Another member may have quota left.
-    else if (this.services.ledger.exceededQuota("queued_bytes", this.payer.owner, sizeOf(message))) this.settle()
+    if (this.services.ledger.exceededQuota("queued_bytes", this.payer.owner, sizeOf(message))) this.settle()
     // A line may be set to keep no messages with QoS 0.
     if (message.qos === 0 && this.isRefused(message)) return this.refusals.add(message, "new")
     this.lines.main.reserve(message)
-    this.lines.main.add(message, hasWaited || this.isStored, !hasWaited)
+    this.lines.main.add(message, this.isStored, true)
   }
 
   private isRefused(message: Message): boolean {
@@ -175,17 +175,14 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   }
 
   takeOver(message: Message): void {
-    this.add(message, true)
+    if (message.qos === 0 && this.isRefused(message)) this.refusals.add(message, "new")
+    else this.lines.main.takeOver(message)
   }
 
-  /** The message was within the limits of another node. */
-  private admit(message: Message): void {
+  get isOverfull(): boolean {
     const { key, lines, members, others, services: { settings: { cluster, queue } } } = this
     const all = members.list.length + others.count(key).all
-    members.raiseFloor(
-      Math.min(lines.size + 1, Math.max(cluster.outboxMessages, all * queue.capacity)),
-      Math.min(lines.bytes + sizeOf(message), all * queue.maxBytes)
-    )
+    return lines.size >= Math.max(cluster.outboxMessages, all * queue.capacity) || lines.bytes >= all * queue.maxBytes
   }
 
   takeRefused(message: Message, search: Search, isBacklog: boolean): void {
@@ -194,7 +191,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     // From the queue, a hash would send the message back to the node that has refused it.
     const member = group.tiesMessages || message.qos === 0 ? memberForNew(group, message) : undefined
     if (member !== undefined) return member.subscriber.deliver(message, member)
-    this.add(message, isBacklog)
+    if (isBacklog && !this.isOverfull) this.takeOver(message)
+    else this.add(message)
   }
 
   /** A member has got the message, and does not send it. */
@@ -351,7 +349,11 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
       qosFor(member, message) > 0
     line.removeFirst(isLent)
     this.givenAt = this.services.scheduler.now
-    if (isLent) {
+    if (this.heir?.route === member && this.heir.takesAll && isSession(subscriber)) {
+      const kept = subscriber.durable?.deliver(message, member, member.retainAsPublished && message.retain)
+      subscriber.outgoing.takeOver(message, member, isLent ? record : kept ?? null)
+      subscriber.wake()
+    } else if (isLent) {
       subscriber.inbox.addMessage(message, member, record)
       subscriber.wake()
     } else subscriber.deliver(message, member)
@@ -379,7 +381,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const subscription = session.subscriptions?.get(members.filterOf(session) ?? "")
     if (!isLocalGroup(key) || this.heir !== null || subscription?.group === undefined) return false
     for (const member of members.all) if (!isSession(member) || !(member.isLeaving || member.isFinished)) return false
-    this.heir = { route: Route.of(session, subscription, { name: subscription.group }), done }
+    const takesAll = session.outgoing.updateLimits() === undefined
+    this.heir = { route: Route.of(session, subscription, { name: subscription.group }), takesAll, done }
     this.wake()
     return true
   }

@@ -12,11 +12,11 @@ import { DeliveryState, type SessionRow, type StoredSession } from "../../store/
 import type { Waiter } from "../../store/Journal.ts"
 import { DurableState } from "../DurableState.ts"
 import { Outgoing } from "../outgoing/Outgoing.ts"
-import type { Delivery } from "../outgoing/OutgoingQueue.ts"
+import { type Delivery, surplusFactor } from "../outgoing/OutgoingQueue.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { Allowance } from "./Allowance.ts"
-import type { Member, Members } from "./Members.ts"
+import type { Limits, Member, Members } from "./Members.ts"
 
 const zone = ruleZone("$group")
 
@@ -44,6 +44,8 @@ export class Line implements Subscriber, Waiter {
   isSaved: boolean
   private endsStored: boolean
   private isOver = false
+  /** The limits under which the line was last seen without a surplus. Null: it may have one. */
+  private fittedUnder: Limits | null
   private readonly services: SessionServices
   private readonly queue: LineQueue
   private readonly allowedMessages: Allowance
@@ -63,6 +65,7 @@ export class Line implements Subscriber, Waiter {
     this.allowedMessages = new Allowance("capacity", members)
     this.allowedBytes = new Allowance("maxBytes", members)
     this.isSaved = this.endsStored = stored !== undefined
+    this.fittedUnder = stored === undefined ? services.settings.queue : null
     this.state = stored !== undefined
       ? new DurableState(journal, stored.row.session, stored.lastSequence, stored.owedBytes)
       : journal.enabled
@@ -117,7 +120,20 @@ export class Line implements Subscriber, Waiter {
     const capacity = this.allowedMessages.request(size + 1, isSponsor)
     // An empty queue would take one message of any size.
     queue.capacity = Math.max(queue.maxBytes === 0 ? 0 : capacity, Math.min(queue.capacity, size))
+    if (this.fittedUnder !== this.services.settings.queue) this.keepSurplus()
     return size < queue.capacity && wanted <= queue.maxBytes
+  }
+
+  /** See `surplusFactor`. */
+  private keepSurplus(): void {
+    const { bytes, outgoing: { queue }, queue: { members }, services: { settings }, size } = this
+    const [capacity, maxBytes] = [members.sum("capacity"), members.sum("maxBytes")]
+    if (size > capacity) queue.capacity = Math.max(queue.capacity, surplusFactor * capacity)
+    if (bytes > maxBytes) queue.maxBytes = Math.max(queue.maxBytes, surplusFactor * maxBytes)
+    const isBeyond = size > surplusFactor * capacity + (this.outgoing.backlog?.excess ?? 0) ||
+      bytes > surplusFactor * maxBytes
+    queue.whenFull = isBeyond ? "drop_newest" : settings.queue.whenFull
+    if (size <= capacity && bytes <= maxBytes) this.fittedUnder = settings.queue
   }
 
   /** The members cover what the line holds, as far as they can. */
@@ -148,6 +164,15 @@ export class Line implements Subscriber, Waiter {
 
   deliver(message: Message): void {
     this.add(message, this.isSaved, true)
+  }
+
+  /** Takes a message from the queue of another node, also above the limits. */
+  takeOver(message: Message): void {
+    this.outgoing.queue.capacity = this.outgoing.queue.maxBytes = Infinity
+    this.fittedUnder = null
+    this.add(message, true)
+    this.cover()
+    this.keepLimits()
   }
 
   /** Returns false if the line has ended. A quota refuses only a new message. */

@@ -13,7 +13,7 @@ export interface Member {
   /** The route forgets its subscriber when it leaves the router. */
   readonly subscriber: Subscriber
   readonly route: Route
-  readonly limits: Readonly<Limits>
+  readonly services: Pick<SessionServices, "settings">
 }
 
 const isCurrent = ({ route, subscriber }: Member): boolean => isMember(subscriber, route.topicFilter)
@@ -58,8 +58,7 @@ export class Members {
 
   add(route: Route): void {
     const { qos, subscriber } = route
-    const limits = servicesOf(subscriber, this.services).settings.queue
-    this.members.set(subscriber, { subscriber, route, limits })
+    this.members.set(subscriber, { subscriber, route, services: servicesOf(subscriber, this.services) })
     this.listed = null
     if (qos > 0 && (subscriber.durable ?? null) !== null) this.hadDurable = true
   }
@@ -70,9 +69,12 @@ export class Members {
   }
 
   areHalfFilledBy({ bytes, size }: { readonly bytes: number; readonly size: number }): boolean {
-    const sum = (limit: keyof Limits) =>
-      this.list.reduce((all, { limits }) => all + limits[limit], this.elsewhere[limit])
-    return 2 * size >= sum("capacity") || 2 * bytes >= sum("maxBytes")
+    return 2 * size >= this.sum("capacity") || 2 * bytes >= this.sum("maxBytes")
+  }
+
+  /** Adds up the limits of the members on all nodes. */
+  sum(limit: keyof Limits): number {
+    return this.list.reduce((all, { services }) => all + services.settings.queue[limit], this.elsewhere[limit])
   }
 
   raiseFloor(messages: number, bytes: number): void {

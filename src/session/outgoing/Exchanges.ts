@@ -57,6 +57,7 @@ export class Exchanges {
    */
   attach(connection: ClientConnection): void {
     this.connection = connection
+    this.inflight.limit(this.services.settings.session.maxInflight)
     // [MQTT5-4.9.0-1]
     this.window = Math.min(connection.receiveMaximum, this.inflight.capacity)
     this.outstanding = 0

@@ -45,7 +45,7 @@ const noSlots: Array<InflightEntry> = []
  * taken is skipped. `capacity` is the limit of exchanges at a time, 1 to 65,535.
  */
 export class InflightWindow {
-  capacity: number
+  capacity = 1
   /** Number of open exchanges, including those that have not been sent on this connection. */
   size = 0
   /** Total size of the packets that are kept for the exchanges, in bytes. */
@@ -61,8 +61,14 @@ export class InflightWindow {
 
   constructor(capacity: number, memory = new QueuedMemory(Infinity)) {
     this.memory = memory
-    this.capacity = Math.max(1, Math.min(capacity, 65_535))
     this.slots = noSlots
+    this.limit(capacity)
+  }
+
+  /** Open exchanges above a lower limit stay. */
+  limit(capacity: number): void {
+    const { first, last } = this
+    this.capacity = Math.max(1, Math.min(capacity, first === 1 && last === 65_535 ? last : (last - first) >> 1))
   }
 
   /**
@@ -72,7 +78,7 @@ export class InflightWindow {
   useRange(first: number, last: number): void {
     this.first = first
     this.last = last
-    this.capacity = Math.min(this.capacity, (last - first) >> 1)
+    this.limit(this.capacity)
   }
 
   get isFull(): boolean {

@@ -25,7 +25,7 @@ import { DropLog } from "./DropLog.ts"
 import { Exchanges } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import { costOf, Holding, littleBytes, type MemoryHolder, partOf, sizeOf } from "./MemoryHolder.ts"
-import { type Delivery, OutgoingQueue } from "./OutgoingQueue.ts"
+import { type Delivery, OutgoingQueue, surplusFactor } from "./OutgoingQueue.ts"
 import { PacketWriter } from "./PacketWriter.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
 import { RetainedDeliveries } from "./RetainedDeliveries.ts"
@@ -37,6 +37,12 @@ const longQueueBytes = 64 * 1024 * 1024
 const lineOverhead = 3 * 1024
 /** Fewer sent bytes belong to the cost of a connection. So most clients need no entry in the memory. */
 const listedFrom = 4 * 1024
+/** The store also counts messages in flight, and adds bytes to each. So a full queue looks up to this much larger. */
+const restoredFactor = 1.1
+
+/** Returns the limit for the next message. A surplus never raises it above the `former` one. */
+const limitFor = (held: number, setting: number, former: number): number =>
+  held > setting ? Math.max(setting, Math.min(former, surplusFactor * setting)) : setting
 
 interface Recipient extends ReadingSession, Subscriber, Waiter {
   /** True for a line in the queue of a shared group. It has no client, so it continues no exchange. */
@@ -93,7 +99,11 @@ export class Outgoing implements MemoryHolder, Sender {
     const { capacity, maxBytes, whenFull } = services.settings.queue
     this.queue = new OutgoingQueue(capacity, whenFull, maxBytes, services.memory)
     if (session.isLine === true) this.list()
-    if (stored > 0) this.settle()
+    if (stored === 0) return
+    const { queue, queuedBytes } = this
+    if (stored > capacity * restoredFactor) queue.capacity = Infinity
+    if (queuedBytes > maxBytes) queue.maxBytes = queuedBytes > maxBytes * restoredFactor ? Infinity : queuedBytes
+    this.settle()
   }
 
   get owner(): Owner {
@@ -169,12 +179,32 @@ export class Outgoing implements MemoryHolder, Sender {
       }
     }
     if (isNew && this.services.ledger.hasQuota.queued_bytes && this.refusesByQuota(message, record)) return
+    if (this.session.isLine === true) return this.keep(message, route, record)
+    if (isNew) {
+      const exceeded = this.updateLimits()
+      return exceeded === undefined ? this.keep(message, route, record) : this.refuse(message, record, exceeded)
+    }
+    this.queue.capacity = this.queue.maxBytes = Infinity
     this.keep(message, route, record)
+    this.updateLimits()
   }
 
-  /** Takes a message that has waited elsewhere. No quota refuses it. */
+  /** Takes a message that has waited elsewhere. No quota or limit drops it, except the limits that a line sets itself. */
   takeOver(message: Message, route: Route, record: DurableDelivery | null): void {
     this.deliver(message, route, record, false)
+  }
+
+  /** Applies the current settings. Returns the key of a limit if the surplus is too large for any new message. */
+  updateLimits(): string | undefined {
+    const { backlog, queue, queuedBytes } = this
+    const { capacity, maxBytes, whenFull } = this.services.settings.queue
+    const size = backlog === null ? queue.size : queue.size + backlog.size - backlog.excess
+    queue.whenFull = whenFull
+    queue.capacity = limitFor(size, capacity, queue.capacity)
+    queue.maxBytes = limitFor(queuedBytes, maxBytes, queue.maxBytes)
+    if (queue.capacity > capacity && size > queue.capacity) return "queue.capacity"
+    const isLarge = queue.maxBytes > maxBytes && queuedBytes > queue.maxBytes
+    return isLarge && backlog?.isTooLarge !== true ? "queue.max_bytes" : undefined
   }
 
   /** A connected client with a short queue does not lose messages because other sessions have used up the quota. */
@@ -185,10 +215,14 @@ export class Outgoing implements MemoryHolder, Sender {
     const quota = ledger.exceededQuota("queued_bytes", this.owner, sizeOf(message))
     if (quota === undefined) return false
     counters.quota_exceeded_total++
-    this.drops.queueFull(message, quota, this.owner)
+    this.refuse(message, record, quota)
+    return true
+  }
+
+  private refuse(message: Message, record: DurableDelivery | null, setting: string): void {
+    this.drops.queueFull(message, setting, this.owner)
     if (this.backlog !== null && record !== null) this.backlog.refuse(record)
     else this.forget(record)
-    return true
   }
 
   /** [MQTT-3.1.2-5] [MQTT31-8] The session keeps the message until it can go. */
@@ -212,8 +246,7 @@ export class Outgoing implements MemoryHolder, Sender {
     const isLong = queue.size + backlog.size >= queue.capacity
     const isLarge = queue.bytes + backlog.bytes + sizeOf(message) > queue.maxBytes
     if ((isLong || isLarge) && queue.whenFull === "drop_newest") {
-      this.drops.queueFull(message, isLong ? "queue.capacity" : "queue.max_bytes")
-      return backlog.refuse(record)
+      return this.refuse(message, record, isLong ? "queue.capacity" : "queue.max_bytes")
     }
     if (isLong) {
       this.drops.queueFull(message, "queue.capacity")
@@ -407,14 +440,24 @@ export class Outgoing implements MemoryHolder, Sender {
       const message = storedMessage(row, this.session.clientId, this.services)
       if (message === undefined) continue
       const route = Route.stored(this.session, row)
-      if (isQueued || !this.exchanges.restore(message, route, record)) this.enqueue(message, route, record)
+      if (isQueued || !this.exchanges.restore(message, route, record)) this.requeue({ message, route, record })
     }
     const { rest } = backlog
     if (rest === null && backlog.isTooLarge) this.dropOldestBytes(backlog)
     if (rest === null) return backlog.readOn(this.queue.size, this.wantsPage, this.queue.bytes)
     this.backlog = null
-    for (const { message, record, route } of rest) this.enqueue(message, route, record)
+    for (const delivery of rest) {
+      if (backlog.excess-- > 0) this.forget(delivery.record)
+      else this.requeue(delivery)
+    }
+    if (backlog.isTooLarge) this.shorten(this.queue.maxBytes, 1, "queue.max_bytes")
     backlog.release()
+  }
+
+  /** The limits have applied when the message came. They may be lower by now. */
+  private requeue(delivery: Delivery): void {
+    this.queue.append(delivery)
+    this.watchMemory()
   }
 
   /** A session that has left its queue on disk reads it again only when its client can take a message. */

@@ -1,6 +1,6 @@
 // The messages that a session cannot send yet, in a bounded queue. A policy says which message is dropped when the
-// queue is full. Owned by one session. Invariant: it never holds more than `capacity` messages. It exceeds `maxBytes`
-// only if it holds a single message. It returns every message that it drops, and the caller counts it.
+// queue is full. Owned by one session. Invariant: `push` never makes it grow beyond `capacity` messages. It returns
+// every message that it drops, and the caller counts it.
 import type { Message } from "../../mqtt/Message.ts"
 import type { Route } from "../../router/Route.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
@@ -26,8 +26,15 @@ export interface Delivery {
 /** Shared by queues that were never used. Nothing is ever written to it. */
 const noItems: Array<Delivery | undefined> = []
 
+/**
+ * A hand-over or a lowered limit can leave a queue with a surplus: it holds more than its limit. The limit then counts
+ * this many times, so that new messages do not push the surplus out. Beyond that the queue takes no new message. So
+ * repeated moves cannot make it grow without end.
+ */
+export const surplusFactor = 2
+
 export class OutgoingQueue {
-  // A reload can change the limits of bridges and message rules.
+  // The owner sets the limits before each new message.
   capacity: number
   whenFull: WhenFull
   maxBytes: number
@@ -63,13 +70,19 @@ export class OutgoingQueue {
       if (this.whenFull === "drop_newest" || this.capacity === 0) return delivery
       dropped = this.takeOldest()
     }
+    this.append(delivery)
+    return dropped
+  }
+
+  /** Appends a message that has passed the limits before. */
+  append(delivery: Delivery): void {
+    const { message } = delivery
     if (this.items === noItems) this.items = [delivery]
     else this.items.push(delivery)
     this.live++
     this.bytes += sizeOf(message)
     this.memory.hold(message)
     if (effectiveQos(delivery) === 0) this.qos0++
-    return dropped
   }
 
   /**
