@@ -274,6 +274,8 @@ export class Counters {
   /** Dropped because of cluster.max_facts and cluster.max_receipt_blocks. */
   cluster_facts_dropped_total = 0
   cluster_receipts_dropped_total = 0
+  /** Timestamps of the cluster that were more than a day ahead of this node's clock. */
+  cluster_timestamps_rejected_total = 0
   /** Wills that were dropped because their client had connected again, or another node had published them. */
   wills_outdated_total = 0
   /** Dropped because of a fault of this node. The log names them. */

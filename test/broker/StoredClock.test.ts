@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { afterEach, beforeEach, expect, it, vi } from "vitest"
 import { buildDate } from "../../scripts/release/buildDate.ts"
-import { restoreClock } from "../../src/app/store/StoredClock.ts"
+import { AdoptedAt, restoreClock } from "../../src/app/store/StoredClock.ts"
 import { HybridClock, stampsIn } from "../../src/cluster/HybridClock.ts"
 import { ClusterTime } from "../../src/cluster/replicas/ClusterTime.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
@@ -31,14 +31,16 @@ afterEach(() => {
   vi.unstubAllEnvs()
 })
 
-const start = (aliveAt = 0) => {
+const start = (aliveAt = 0, adoptedAt?: number) => {
   const clock = new SteadyClock()
   const journal = new Journal({
     scheduler: new Scheduler({ clock, onDefect: () => {} }),
     counters: new Counters(),
     enabled: false
   })
-  const stored = Effect.runSync(restoreClock(clock, journal, engine, aliveAt))
+  const stored = Effect.runSync(
+    Effect.provideService(restoreClock(clock, journal, engine, aliveAt), AdoptedAt, adoptedAt)
+  )
   return { clock, stored, commit: () => Effect.runSync(stored.commit(engine, noChanges)) }
 }
 
@@ -104,6 +106,23 @@ it("a step while the store fails is no downtime", () => {
   expect(start(aliveAt).clock.now()).toBe(today + hour)
 })
 
+it.each(["ahead", "behind"])("a machine whose clock is %s adopts a store and gives it back", (name) => {
+  const log = { warning: vi.fn() }
+  const hoursAfter = (clockError: number, adoptedAt?: number) => {
+    elapsed += 2 * hour
+    error = clockError
+    const { clock, commit, stored } = start(0, adoptedAt)
+    stored.reportStart(log, {})
+    stored.tick(log)
+    commit()
+    return (clock.now() - today) / hour
+  }
+  start().commit()
+  expect([hoursAfter(errors[name], today + hour), hoursAfter(errors[name], today + 3 * hour)]).toEqual([1, 1])
+  expect([hoursAfter(0), hoursAfter(0), hoursAfter(errors[name], 0)]).toEqual([1, 3, 3])
+  expect(log.warning).not.toHaveBeenCalled()
+})
+
 it("the log has each step once, and what expired in a start", () => {
   const log = { warning: vi.fn() }
   start().commit()
@@ -121,8 +140,10 @@ it("the log has each step once, and what expired in a start", () => {
 it.each([true, false])("with a bound (%s) or without, the time of a cluster meets a stamp far ahead", (isBounded) => {
   error = errors.behind
   const time = new ClusterTime(undefined as never, Date.now, () => elapsed, () => isBounded)
+  time.onRejected = vi.fn()
   const stamps = new HybridClock(time.now, (millis) => time.follow(millis))
   expect(stamps.observe(stampsIn(today))).toBe(!isBounded)
+  expect(time.onRejected).toHaveBeenCalledTimes(Number(isBounded))
   expect(stamps.next() > stampsIn(today)).toBe(!isBounded)
 })
 

@@ -5,6 +5,7 @@ import type { BridgePlaces } from "../../cluster/bridges/BridgePlaces.ts"
 import type { Cluster } from "../../cluster/Cluster.ts"
 import type { HybridClock } from "../../cluster/HybridClock.ts"
 import type { Introductions } from "../../cluster/Introductions.ts"
+import type { PeerClocks } from "../../cluster/PeerClocks.ts"
 import type { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
 import type { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
@@ -40,6 +41,7 @@ export interface ClusteredNode {
   readonly tokens: HybridClock
   /** Nodes ask each other through this. */
   readonly requests: PeerRequests
+  readonly clocks: PeerClocks
   /** Passes requests of the management API on to the other nodes, and answers theirs. */
   readonly apiRequests: ApiRequests
   /** Answers requests of other nodes from now on. */

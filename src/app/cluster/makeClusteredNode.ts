@@ -6,6 +6,7 @@ import { BridgePlaces } from "../../cluster/bridges/BridgePlaces.ts"
 import { Cluster } from "../../cluster/Cluster.ts"
 import { HybridClock } from "../../cluster/HybridClock.ts"
 import { Introductions } from "../../cluster/Introductions.ts"
+import { PeerClocks } from "../../cluster/PeerClocks.ts"
 import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
 import { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import { Refusal, versionsSpoken } from "../../cluster/links/handshake.ts"
@@ -119,6 +120,12 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   introductions.onIntroduced = (name) => requests.introduced(name)
   const apiRequests = new ApiRequests(requests)
   cluster.add(time, membership, requests, introductions, bridges)
+  const read = () => ({ system: Date.now(), steady: scheduler.clock.now() })
+  const clocks = new PeerClocks({ bus: links, requests, read, counters, log })
+  time.onRejected = (millis) => clocks.rejected(millis)
+  membership.listen(clocks)
+  // The workers of a single node have one clock.
+  if (isOnNetwork(settings.cluster) || settings.node.worker === 0) cluster.add(clocks)
   const handOver: ClusteredNode["handOver"] = []
   let state: ClusteredNode["state"] = "member"
   /** Runs `act` in the turn of the cluster's actor. Completes when the frames of `act` have been sent. */
@@ -139,6 +146,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     bridges,
     tokens,
     requests,
+    clocks,
     apiRequests,
     serveApi: (api) => answerOtherNodes(apiRequests, api),
     transport,

@@ -1,7 +1,7 @@
 // Continues the broker's clock across restarts, and notices steps of the system clock (docs/clock.md). Every deadline in
 // the store is a time of the broker's clock. A start adds the downtime only as far as no known step can explain it.
 // Invariant: the time of a commit minus the stored `behind` is the broker's time. Both change in the same commit.
-import { Effect } from "effect"
+import { Context, Effect } from "effect"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { isCalendarSet } from "../../otp/calendar.ts"
 import { sameMillis, type SteadyClock } from "../../otp/SteadyClock.ts"
@@ -13,6 +13,12 @@ const kind = "clock"
 /** Smaller steps are stored, but not reported, in ms. */
 const reportedFromMillis = 5_000
 
+/**
+ * Set for a broker that adopts the store of another machine, whose system clock may differ. It has a time that the clock
+ * of the dead broker would have reached by now, or 0.
+ */
+export const AdoptedAt = Context.Reference<number | undefined>("emqttd/AdoptedAt", { defaultValue: () => undefined })
+
 /** How the broker's clock relates to the system clock. */
 interface Offsets {
   /** `SteadyClock.behind`. */
@@ -21,6 +27,8 @@ interface Offsets {
   readonly mostBehind: number
   /** False from a start with a wrong system clock until that clock is right. The next downtime is unknown then. */
   readonly isAnchored: boolean
+  /** True while another machine has the store. It keeps the offsets of the owner, who may take the store back. */
+  readonly isAdopted: boolean
 }
 
 /** The state of the clock that a start reads from the store. */
@@ -30,6 +38,7 @@ interface Start {
   readonly stoppedAt: number
   /** In ms. Undefined if the system clock cannot tell. */
   readonly downtime: number | undefined
+  readonly isAdopted: boolean
 }
 
 export class StoredClock {
@@ -43,12 +52,14 @@ export class StoredClock {
   private reportedBehind: number
 
   constructor(clock: SteadyClock, journal: Journal, start: Start) {
-    const { downtime, stored } = start
+    const { downtime, isAdopted, stored } = start
     this.clock = clock
     this.journal = journal
     this.start = start
     this.committed = this.ticked = stored
-    this.offsets = downtime === undefined ? { ...stored, isAnchored: false } : stored
+    this.offsets = downtime === undefined || isAdopted || stored.isAdopted
+      ? { ...stored, isAnchored: false, isAdopted }
+      : stored
     // Downtime that does not count moves the system clock ahead too, and is no step.
     this.reportedBehind = start.stoppedAt === 0 ? clock.behind : Math.max(stored.behind, clock.behind)
   }
@@ -71,7 +82,7 @@ export class StoredClock {
   /** Starts a commit if the system clock has stepped, and logs the step. */
   tick(log: Pick<EventLog, "warning">): void {
     const offsets = this.measure()
-    if (offsets === this.ticked) return
+    if (offsets === this.ticked || offsets.isAdopted) return
     this.ticked = offsets
     this.journal.beat()
     const millis = offsets.behind - this.reportedBehind
@@ -83,10 +94,10 @@ export class StoredClock {
 
   /** Logs what the system clock meant for this start. `expired` counts what has passed its deadline, by kind. */
   reportStart(log: Pick<EventLog, "warning">, expired: Readonly<Record<string, number>>): void {
-    const { clock, start: { downtime } } = this
+    const { clock, start: { downtime, stored } } = this
     const system_time = new Date(clock.toSystemTime(clock.now())).toISOString()
     if (!clock.isSystemSet) log.warning("the system clock is not set, so downtime does not count", { system_time })
-    else if (downtime === undefined) {
+    else if (downtime === undefined && !stored.isAdopted) {
       log.warning("the system clock is or was wrong, so downtime does not count", { system_time })
     }
     if (!Object.values(expired).some((count) => count > 0)) return
@@ -97,16 +108,17 @@ export class StoredClock {
   /** Returns the same object until something changes. */
   private measure(): Offsets {
     const { clock, clock: { behind }, offsets } = this
+    if (offsets.isAdopted) return offsets
     const isAnchored = offsets.isAnchored || (behind > offsets.mostBehind - sameMillis && clock.isSystemSet)
     if (behind === offsets.behind && isAnchored === offsets.isAnchored) return offsets
-    return this.offsets = { behind, mostBehind: Math.max(behind, offsets.mostBehind), isAnchored }
+    return this.offsets = { ...offsets, behind, mostBehind: Math.max(behind, offsets.mostBehind), isAnchored }
   }
 }
 
 /** Earlier releases read and write only "behind". They skip a value that is not one number. */
-const recordsOf = ({ behind, isAnchored, mostBehind }: Offsets): ReadonlyArray<RecordRow> => [
+const recordsOf = ({ behind, isAdopted, isAnchored, mostBehind }: Offsets): ReadonlyArray<RecordRow> => [
   { kind, key: "behind", value: Buffer.from(String(behind)) },
-  { kind, key: "offsets", value: Buffer.from(`${behind} ${mostBehind} ${Number(isAnchored)}`) }
+  { kind, key: "offsets", value: Buffer.from(`${behind} ${mostBehind} ${Number(isAnchored)}${isAdopted ? " 1" : ""}`) }
 ]
 
 /** Each record stands in for the other if that is damaged. A store without both has never seen a step. */
@@ -118,9 +130,10 @@ const readOffsets = Effect.fnUntraced(function* (engine: Engine | undefined): Ef
       if (numbers.every(Number.isFinite)) records.set(key, numbers)
     })
   }
-  const [copy, most = 0, anchored] = records.get("offsets") ?? []
+  const [copy, most = 0, anchored, adopted] = records.get("offsets") ?? []
   const [behind = copy ?? 0] = records.get("behind") ?? []
-  return { behind, mostBehind: Math.max(behind, most), isAnchored: copy === behind ? anchored === 1 : behind >= most }
+  const isAnchored = copy === behind ? anchored === 1 : behind >= most
+  return { behind, mostBehind: Math.max(behind, most), isAnchored, isAdopted: adopted === 1 }
 })
 
 const downtimeOf = ({ behind, isAnchored, mostBehind }: Offsets, committedAt: number, aliveAt: number) => {
@@ -142,9 +155,13 @@ export const restoreClock = Effect.fnUntraced(function* (
   const stored = yield* readOffsets(engine)
   const committedAt = engine?.highest.committedAt ?? 0
   const stoppedAt = committedAt === 0 ? 0 : committedAt - stored.behind
-  const downtime = downtimeOf(stored, committedAt, aliveAt)
+  const adoptedAt = yield* AdoptedAt
+  const isAdopted = adoptedAt !== undefined
+  // An earlier adoption has made deadlines with a clock that may have been slower than the owner's.
+  const known = isAdopted && !stored.isAdopted && committedAt !== 0 ? Math.max(0, adoptedAt - stoppedAt) : 0
+  const downtime = isAdopted ? known : downtimeOf(stored, committedAt, aliveAt)
   if (committedAt !== 0) clock.start(stoppedAt + (downtime ?? 0))
   // Damage has taken the time of the last commit, or the store is new.
   else if (downtime !== undefined) clock.start(Date.now() - stored.mostBehind)
-  return new StoredClock(clock, journal, { stored, stoppedAt, downtime })
+  return new StoredClock(clock, journal, { stored, stoppedAt, downtime, isAdopted })
 })

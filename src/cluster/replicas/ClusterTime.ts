@@ -12,6 +12,8 @@ const leastStepMillis = 3
 
 export class ClusterTime implements BusPart {
   readonly kinds = [FrameKind.Time]
+  /** Gets each time that is too far ahead to be followed. */
+  onRejected = (_time: number): void => {}
   private readonly bus: Bus
   private readonly system: () => number
   private readonly steady: () => number
@@ -39,7 +41,7 @@ export class ClusterTime implements BusPart {
 
   /** Some clock of the cluster has shown this time. */
   follow(time: number): void {
-    if (time >= this.system() + mostLeadMillis && this.isBounded()) return
+    if (time >= this.system() + mostLeadMillis && this.isBounded()) return this.onRejected(time)
     if (time > this.now() + leastStepMillis) this.offset = time - this.steady()
   }
 

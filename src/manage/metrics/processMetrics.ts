@@ -39,6 +39,7 @@ export const processMetrics = (broker: ManagedNode): MetricsReader => {
         ...messageGauges(broker),
         ...storeGauges(broker),
         clusterGauge(broker),
+        skewGauge(broker),
         ...broker.extensions.toReversed().flatMap((extension) => extension.metrics()),
         gauge("open_files", "Files and sockets that the process has open.", files ?? []),
         gauge("open_files_limit", "Limit of the system for open files.", finite(fileLimit)),
@@ -149,6 +150,14 @@ const clusterGauge = ({ clusteredNode }: ManagedNode): Family => {
     "same"
   )
 }
+
+const skewGauge = ({ clusteredNode }: ManagedNode): Family =>
+  gauge(
+    "cluster_clock_skew_seconds",
+    "The largest difference from the system clock of another member. 0 up to 5 seconds.",
+    Math.max(0, ...Array.from(clusteredNode?.clocks.skewed.values() ?? [], ({ millis }) => Math.abs(millis))) / 1000,
+    "same"
+  )
 
 const storeGauges = (
   { engine, losses, services: { budget, journal, settings } }: ManagedNode

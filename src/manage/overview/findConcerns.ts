@@ -1,6 +1,7 @@
 // Finds what needs the attention of an operator on this node, and says it in sentences.
 // Invariant: the answer has at most five concerns of each kind.
 import { Effect } from "effect"
+import { rejectionEffect } from "../../cluster/PeerClocks.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
@@ -33,6 +34,7 @@ export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
     ...ofLosses(node),
     ...ofNode(node),
     ...ofClock(node),
+    ...ofSkew(node),
     ...settingsConcerns(node),
     ...yield* ofExtensions(node),
     ...ofDrops(node),
@@ -66,6 +68,27 @@ function* ofClock(node: ManagedNode): Iterable<Found> {
     const step = counted(Math.round(Math.abs(lastStep.millis) / 1000), "second")
     const message = `It was set ${lastStep.millis < 0 ? "back" : "forward"} by ${step}. Nothing expires early.`
     yield { ...about, message, since: toSystemTime(lastStep.at) }
+  }
+}
+
+function* ofSkew(node: ManagedNode): Iterable<Found> {
+  const clocks = node.clusteredNode?.clocks
+  if (clocks === undefined) return
+  const self = nodeName(node)
+  if (clocks.isRejecting) {
+    const message = `Timestamps of the cluster are more than a day ahead of it. ${rejectionEffect} Correct the clocks.`
+    yield { kind: "member", subject: `clock of ${self}`, message }
+  }
+  for (const [peer, { millis, since }] of clocks.skewed) {
+    const [ahead, behind] = millis > 0 ? [peer, self] : [self, peer]
+    const distance = counted(Math.round(Math.abs(millis) / 1000), "second")
+    const effect = Math.abs(millis) < dayMillis ? "" : ` Changes and sessions of ${behind} can lose against older ones.`
+    yield {
+      kind: "member",
+      subject: `clocks of ${ahead} and ${behind}`,
+      message: `The first is ${distance} ahead.${effect} Synchronize the clocks, for example with NTP.`,
+      since: node.services.scheduler.clock.toSystemTime(since)
+    }
   }
 }
 

@@ -11,6 +11,7 @@ import type { Settings } from "../../../config/Settings.ts"
 import { hostPort, unixPath } from "../../../platform/Tcp.ts"
 import { type Engine, type StoreFailure, storeFailure } from "../../../store/Engine.ts"
 import { Broker } from "../../Broker.ts"
+import { AdoptedAt } from "../../store/StoredClock.ts"
 import { RunsBridges } from "../bridgesOfCluster.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
 import { nextEpoch } from "../nextEpoch.ts"
@@ -48,6 +49,7 @@ export class StandIn {
     yield* nextEpoch(settings.node.dataDir, replacedEpoch)
     const broker = yield* Broker.start(settings, Effect.succeed(engine)).pipe(
       Effect.provideService(RunsBridges, false),
+      Effect.provideService(AdoptedAt, options.host.clusteredNode?.clocks.timeOf(name, replacedEpoch) ?? 0),
       Effect.annotateLogs({ stand_in_for: name })
     )
     const { clusteredNode } = broker
