@@ -6,6 +6,10 @@ const limitsOfOrder = ["interrupted move", "silent node", "moving publisher"] as
 export const limits = [...limitsOfOrder, "new session", "older session", "lost disk", "clock set"] as const
 export type Limit = (typeof limits)[number]
 
+/** The files in loads/. They begin and end in this order. */
+export const loadNames = ["skew", "settings", "joins", "groups", "delayed", "streams"] as const
+export type LoadName = (typeof loadNames)[number]
+
 const failures = [
   "crash",
   "crash after return",

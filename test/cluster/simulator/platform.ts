@@ -6,7 +6,8 @@ import type { Sabotage } from "./sabotages.ts"
 import { Network } from "./Network.ts"
 import { World, type WorldEvent } from "./World.ts"
 
-export const realMillis = performance.now.bind(performance)
+const realImmediate = setImmediate
+export const realTurn = () => new Promise((resolve) => realImmediate(resolve))
 
 const firstDate = Date.UTC(2030, 0, 1)
 

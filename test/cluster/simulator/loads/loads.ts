@@ -1,4 +1,4 @@
-// The loads by their names in the variable LOADS. They begin and end in this order.
+// The loads by their names in the variable LOADS.
 import { delayed } from "./delayed.ts"
 import { groups } from "./groups.ts"
 import { joins } from "./joins.ts"
@@ -7,5 +7,3 @@ import { skew } from "./skew.ts"
 import { streams } from "./streams.ts"
 
 export const loads = { skew, settings, joins, groups, delayed, streams }
-
-export const usualLoads: ReadonlyArray<string> = []
