@@ -124,12 +124,17 @@ export class Machine {
     this.run(Effect.andThen(closed, this.exit("stopped")), () => {})
   }
 
-  /** Like `emqttd ctl cluster leave`, and then SIGTERM. */
+  /** Like `emqttd ctl cluster leave`, until it succeeds, and then SIGTERM. */
   leave(notTo: ReadonlyArray<string>, stopped: () => void): void {
     // A node that was adopted during a cut may still be restarting.
     if (this.broker === undefined) return void this.site.network.world.after(1_000, () => this.leave(notTo, stopped))
     this.exited = stopped
-    this.run(this.broker.clusteredNode.leave(notTo), () => this.stop(stopped))
+    const { clusteredNode } = this.broker
+    this.run(clusteredNode.leave(notTo), () => {
+      if (clusteredNode.state === "left") return this.stop(stopped)
+      this.site.history.count("load", "refused leaves")
+      this.site.network.world.after(1_000, () => this.leave(notTo, stopped))
+    })
   }
 
   /** Like kill -9: the kernel closes the sockets. */

@@ -46,6 +46,7 @@ const replacements: Record<string, (source: string) => string> = {
     }`,
   // Names of one letter keep the trace short.
   "config/sections/node.ts": (source) => source.replace("value.length <= 255", "value.length === 1 || $&"),
+  "app/store/spaceWarnings.ts": (source) => source.replace(/^const reachableBytes = .*/m, "$& return Infinity"),
   "platform/memoryLimit.ts": () => "export const memoryLimit = () => 2 ** 40",
   "platform/openFileLimit.ts": () => "export const openFileLimit = () => Infinity",
   "store/aliveFile.ts": () =>
@@ -81,6 +82,8 @@ export const replacePlatform = (sabotage: Sabotage | undefined): void => {
   const changes = Object.fromEntries(Object.entries(replacements).map(([file, change]) => [`src/${file}`, change]))
   // Effect keeps the random hash of an object, so only the first run would draw it.
   changes["node_modules/effect/dist/Hash.js"] = (source) => source.replaceAll("Math.random()", "realRandom()")
+  // No code reads the asynchronous context of a fiber.
+  changes["node_modules/effect/dist/internal/effect.js"] = (source) => source.replace(/globalThis.*\.AsyncResource/, "")
   if (sabotage !== undefined) {
     changes[sabotage.file] = (source) => {
       if (!source.includes(sabotage.text)) throw new Error(`${sabotage.file} does not have: ${sabotage.text}`)
