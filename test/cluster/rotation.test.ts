@@ -85,7 +85,7 @@ describe("changes while the cluster runs", { timeout: 300_000 }, () => {
     assert.strictEqual(refused.code, 1)
     assert.match(
       refused.stderr,
-      /^emqttd: cluster secret and certificates not changed: .* not a secret of 16 characters/
+      /^.* leaves out .*\nemqttd: cluster secret and certificates not changed: .* not a secret of 16 characters/
     )
     await someMessages()
     publisher.drop()
