@@ -2,7 +2,8 @@
 // travel in parcels, one at a time. A part of the cluster.
 // Invariant: a message is published by one node, also if one of the two crashes. The sender stores its promise before it
 // sends a parcel, and then does not publish these messages. The heir stores them together with the id of the parcel, so
-// it recognises a parcel that comes again. Only if the heir never answers, the sender takes its promise back.
+// it recognises a parcel that comes again. Without a response, the sender takes its promise back after a minute. With
+// QoS 2 it also waits until the heir is no member any more.
 import { randomUUID } from "node:crypto"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
@@ -13,7 +14,7 @@ import type { Journal } from "../store/Journal.ts"
 import { whenCommitted } from "../store/whenCommitted.ts"
 import { BodyReader } from "./BodyReader.ts"
 import { BodyWriter } from "./BodyWriter.ts"
-import { type Bus, type BusPart, FrameKind, type Peer } from "./Bus.ts"
+import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "./Bus.ts"
 
 /** The only record of this kind has the id of the parcel and the ids of its messages. Its key is the heir. */
 export const promiseKind = "delayed_promise"
@@ -22,6 +23,7 @@ export const receiptKind = "delayed_receipt"
 
 export interface DelayedHandOverOptions {
   readonly bus: Bus
+  readonly members: Members
   readonly delayed: DelayedMessages
   readonly journal: Journal
   readonly topics: TopicTable
@@ -37,7 +39,7 @@ export interface DelayedHandOverOptions {
 interface Parcel {
   readonly id: string
   readonly heir: string
-  readonly messages: ReadonlyArray<DelayedMessage>
+  messages: ReadonlyArray<DelayedMessage>
   /** The batch that stores the promise. */
   readonly batch: number
   readonly promisedAt: number
@@ -56,7 +58,11 @@ export class DelayedHandOver implements BusPart {
   private readonly options: DelayedHandOverOptions
   /** The linked peers that take delayed messages. Earlier releases do not. */
   private readonly takers = new Set<string>()
+  /** The takers that have refused a parcel. They are asked again when no other is left. */
+  private readonly refusers = new Set<string>()
   private readonly receipts = new Map<string, string>()
+  /** The last refused parcel of each sender. Its copies are refused too, because the sender takes it back. */
+  private readonly refusals = new Map<string, string>()
   /** How far this node's clock is ahead of a sender's. All its parcels get the same shift, which keeps their order. */
   private readonly shifts = new Map<string, number>()
   private parcel: Parcel | undefined
@@ -84,6 +90,8 @@ export class DelayedHandOver implements BusPart {
 
   linkDown({ name }: Peer): void {
     this.takers.delete(name)
+    this.refusers.delete(name)
+    this.refusals.delete(name)
     this.shifts.delete(name)
   }
 
@@ -97,7 +105,7 @@ export class DelayedHandOver implements BusPart {
     const { journal, log, now } = this.options
     const parcel = this.parcel ??= this.pack()
     if (parcel === undefined) return
-    if (now() - parcel.promisedAt >= patienceMillis) {
+    if (now() - parcel.promisedAt >= patienceMillis && !this.awaitsHeir(parcel)) {
       const fields = { node: parcel.heir, messages: parcel.messages.length }
       log.warning("cluster: a node has not confirmed delayed messages, so both nodes may publish them", fields)
       this.takeBack(parcel)
@@ -106,17 +114,31 @@ export class DelayedHandOver implements BusPart {
 
   // --- the sender --------------------------------------------------------------------------------------------------
 
+  /** A dead member may have the parcel in its store. */
+  private awaitsHeir({ heir, messages }: Parcel): boolean {
+    return (this.options.members.status(heir) ?? "left") !== "left" && messages.some(({ qos }) => qos === 2)
+  }
+
   /** One heir gets all messages, so they keep their order. */
   private pack(): Parcel | undefined {
     const { delayed, journal, now, post } = this.options
-    const heir = this.candidates?.().find((name) => this.takers.has(name))
+    const heir = this.candidates?.().find((name) => this.takers.has(name) && !this.refusers.has(name))
+    if (heir === undefined) this.refusers.clear()
     if (heir === undefined || delayed.first === undefined) return undefined
     const messages = delayed.next(parcelSize)
     for (const message of messages) this.setAside(message)
     const id = randomUUID()
-    const batch = journal.putRecord(promiseKind, heir, Buffer.from([id, ...messages.map((one) => one.id)].join(" ")))
+    const batch = this.promise({ id, heir, messages })
     whenCommitted(journal, batch, () => post(() => this.tick()))
     return { id, heir, messages, batch, promisedAt: now(), sentAt: 0 }
+  }
+
+  private promise({ heir, id, messages }: Pick<Parcel, "heir" | "id" | "messages">): number {
+    return this.options.journal.putRecord(
+      promiseKind,
+      heir,
+      Buffer.from([id, ...messages.map((one) => one.id)].join(" "))
+    )
   }
 
   private setAside(message: DelayedMessage): void {
@@ -149,7 +171,7 @@ export class DelayedHandOver implements BusPart {
     const { delayed, journal } = this.options
     for (const message of messages) delayed.giveBack(message)
     journal.deleteRecord(promiseKind, heir)
-    this.takers.delete(heir)
+    this.refusers.add(heir)
     this.parcel = undefined
   }
 
@@ -161,7 +183,8 @@ export class DelayedHandOver implements BusPart {
     const answer = (isTaken: boolean) =>
       bus.send(sender, FrameKind.DelayedAnswer, new BodyWriter().text(id).uint8(Number(isTaken)).written())
     if (this.receipts.get(sender) !== id) {
-      if (!isMember() || journal.failing !== null) return void answer(false)
+      if (!isMember() || journal.failing !== null || journal.isReserveLow) this.refusals.set(sender, id)
+      if (this.refusals.get(sender) === id) return void answer(false)
       this.unpack(sender, reader)
       this.receipts.set(sender, id)
       journal.putRecord(receiptKind, sender, Buffer.from(id))
@@ -174,6 +197,16 @@ export class DelayedHandOver implements BusPart {
     const sentAt = reader.float64()
     const shift = this.shifts.get(sender) ?? now() - sentAt
     this.shifts.set(sender, shift)
-    while (!reader.atEnd) delayed.inherit(reader.text(), decodeDelayed(reader.data(), topics, shift))
+    const { parcel } = this
+    while (!reader.atEnd) {
+      const id = reader.text()
+      // A promised message has come back. It replaces the old copy, which the late response of its heir would delete.
+      const promised = parcel?.messages.find((one) => one.id === id)
+      if (promised !== undefined) delayed.remove(promised)
+      delayed.inherit(id, decodeDelayed(reader.data(), topics, shift))
+    }
+    if (parcel === undefined) return
+    parcel.messages = parcel.messages.filter((message) => delayed.has(message))
+    this.promise(parcel)
   }
 }

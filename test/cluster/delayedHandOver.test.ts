@@ -53,6 +53,29 @@ describe("delayed messages", () => {
     assert.strictEqual(waiting(b), 1)
   })
 
+  it("with QoS 2 wait for a silent heir, and survive if it gives them back before it responds", async () => {
+    const { a, b } = await startTwo()
+    await (await a.connect(5)).publish("$delayed/600/t", "once", { qos: 2 })
+    const links = b.broker.clusteredNode?.links
+    assert(links !== undefined)
+    const send = links.send.bind(links)
+    const responses: Array<Uint8Array> = []
+    links.send = (peer, kind, body) =>
+      kind === FrameKind.DelayedAnswer ? responses.push(body) > 0 : send(peer, kind, body)
+    const leaving = Effect.runFork(leave(a))
+    await until("the heir has the message", () => responses.length > 0)
+    leaving.interruptUnsafe()
+    await cluster.kill("a")
+    const [again] = await cluster.start("a")
+    assert(again !== undefined)
+    passTime(again.broker, 70)
+    const before = responses.length
+    await until("the sender still asks", () => responses.length > before + 1)
+    await Effect.runPromise(leave(b))
+    assert.deepStrictEqual([waiting(again), waiting(b)], [1, 0])
+    assert.isFalse(again.broker.services.delayed.first?.isLeaving)
+  })
+
   it("are published once if the node crashes before it learns that they have arrived", async () => {
     const { a, b } = await startTwo()
     const reader = await b.connect(5)

@@ -19,6 +19,7 @@ export const startDelayedHandOver = Effect.fnUntraced(function* (
   const part = new DelayedHandOver({
     ...services,
     bus: links,
+    members: node.membership,
     now: () => scheduler.now,
     post: (task) => cluster.post(task),
     isMember: () => node.state === "member"
