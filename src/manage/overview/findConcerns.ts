@@ -100,6 +100,9 @@ function* ofNode(node: ManagedNode): Iterable<Found> {
     const message = `The broker has refused ${counted(refused, "client")} because of this limit.`
     yield { kind: "limit", subject: setting, message, since: clock.toSystemTime(since) }
   }
+  for (const { node: subject, reason, since } of node.clusteredNode?.guard?.refusals ?? []) {
+    yield { kind: "member", subject, message: `The link is refused: ${reason}.`, since: clock.toSystemTime(since) }
+  }
   const members = node.clusteredNode === undefined ? [] : clusterStatus(node, node.clusteredNode).members
   for (const { link, link_fault, link_since, name, since, status } of members) {
     if (link !== "down" || status === "left") continue
