@@ -257,6 +257,7 @@ export class Broker {
       const broker = new Broker({ ...coreParts, core, extensions, http, listeners, run, shutdown, state, stored, sys })
       core.root.startChild(clientRecheck(broker, () => broker.current))
       recordersOf(broker)
+      if (clusteredNode !== undefined) clusteredNode.later.broker = broker
       clusteredNode?.serveApi(broker.settingsPeers.serve(lazyApi(broker, "refuse")))
       yield* broker.settingsPeers.catchUp
       yield* listeners.startAll

@@ -14,7 +14,8 @@ import type { Plugins } from "../plugin/Plugins.ts"
 import { eachRecord } from "../store/eachRecord.ts"
 import type { StoreFailure } from "../store/Engine.ts"
 import type { Streams } from "../stream/Streams.ts"
-import { placementInCluster, RunsBridges } from "./cluster/bridgesOfCluster.ts"
+import { placementInCluster } from "./cluster/bridgesOfCluster.ts"
+import { StandInDetails } from "./cluster/ClusteredNode.ts"
 import { bridgeFamilies } from "../manage/bridges/metrics.ts"
 import { messageRuleFamilies } from "../manage/messageRules/metrics.ts"
 import { pluginFamilies } from "../manage/plugins/metrics.ts"
@@ -74,7 +75,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     metrics: (messageRules) => messageRuleFamilies(messageRules.list())
   })
   const register = sessions.bridges
-  const runsBridges = yield* RunsBridges
+  const runsBridges = (yield* StandInDetails) === undefined
   const bridges = yield* LazyExtension.make<Bridges>({
     noun: "bridge",
     isNeeded: ({ bridges }) =>

@@ -9,7 +9,7 @@ import { Listeners } from "../listener/Listeners.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { openFileLimit } from "../platform/openFileLimit.ts"
 import { lockReason } from "../store/Losses.ts"
-import { leavingRefusal, prepareLeaving } from "./cluster/prepareLeaving.ts"
+import { leavingReason } from "./cluster/ClusteredNode.ts"
 import { ProgramParts } from "./ProgramParts.ts"
 import type { Shutdown } from "./Shutdown.ts"
 import type { Core, CoreParts } from "./startCore.ts"
@@ -30,7 +30,7 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
     if (!clusteredNode.membership.seesMajority && settings.cluster.minority === "refuse") {
       return unavailable("this node sees no majority of its cluster")
     }
-    return leavingRefusal(clusteredNode)
+    return clusteredNode.state === "member" ? undefined : { reasonCode: ReasonCode.ServerMoved, reason: leavingReason }
   }
   const listeners = yield* Listeners.make({
     services,
@@ -43,10 +43,6 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
     openFileLimit: openFileLimit(),
     filesForHttp: connectionsOverHttp(settings)
   })
-  const takeover = clusteredNode?.later.takeover
-  if (clusteredNode !== undefined && takeover !== undefined) {
-    prepareLeaving(clusteredNode, takeover, listeners, sessions, services)
-  }
   services.bans.onBanned = (ban) => disconnectBanned(listeners, ban)
   shutdown.listeners = listeners
   return listeners

@@ -16,12 +16,15 @@ export const startNode = Effect.fnUntraced(
     clusteredNode.shareSettings(broker.currentSettings)
     if (engine === undefined || settings.store.engine !== "postgres") return broker
     const lease = leaseOf(engine)
-    if (lease !== undefined) {
-      const { adoptLostMembers } = yield* Effect.promise(() => import("./cluster/adoption/adoptLostMembers.ts"))
-      yield* Effect.forkScoped(adoptLostMembers(broker, clusteredNode, lease))
-    }
-    const { adoptDeadMembers } = yield* Effect.promise(() => import("./cluster/adoption/adoptDeadMembers.ts"))
-    yield* Effect.forkScoped(adoptDeadMembers(broker, clusteredNode, engine))
+    const [{ adoptMembers }, { gossipedStores }, { leasedStores }] = yield* Effect.promise(() =>
+      Promise.all([
+        import("./cluster/adoption/adoptMembers.ts"),
+        import("./cluster/adoption/gossipedStores.ts"),
+        import("./cluster/adoption/leasedStores.ts")
+      ])
+    )
+    if (lease !== undefined) yield* Effect.forkScoped(adoptMembers(broker, clusteredNode, leasedStores(lease)))
+    yield* Effect.forkScoped(adoptMembers(broker, clusteredNode, gossipedStores(engine)))
     return broker
   }
 )

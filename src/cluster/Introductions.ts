@@ -19,6 +19,8 @@ export interface NodeDetails {
   readonly storeMark: string
   /** For a stand-in: the epoch of the dead node whose store it has taken. Otherwise 0. */
   readonly replacedEpoch: number
+  /** True while the node hands its state over. Earlier releases do not send this. */
+  readonly isLeaving: boolean
 }
 
 export interface IntroductionsOptions {
@@ -27,7 +29,7 @@ export interface IntroductionsOptions {
   readonly own: Introduction
 }
 
-const noDetails: NodeDetails = { settings: new Map(), schema: "", storeMark: "", replacedEpoch: 0 }
+const noDetails: NodeDetails = { settings: new Map(), schema: "", storeMark: "", replacedEpoch: 0, isLeaving: false }
 
 /** Longest version or description that is stored, and longest value of a setting that is sent, in characters. */
 const mostLength = 200
@@ -111,12 +113,13 @@ const bodyOf = ({ description, version }: Introduction, details: NodeDetails): U
   const writer = new BodyWriter().text(version).text(description)
   writer.text(details.schema).text(details.storeMark).uint64(details.replacedEpoch).uint8(details.settings.size)
   for (const [key, value] of details.settings) writer.text(key).text(value)
-  return writer.written()
+  return writer.uint8(Number(details.isLeaving)).written()
 }
 
 const readDetails = (reader: BodyReader): NodeDetails => ({
   schema: reader.text(),
   storeMark: reader.text(),
   replacedEpoch: reader.uint64(),
-  settings: new Map(Array.from({ length: reader.uint8() }, () => [reader.text(), reader.text()]))
+  settings: new Map(Array.from({ length: reader.uint8() }, () => [reader.text(), reader.text()])),
+  isLeaving: reader.left > 0 && reader.uint8() === 1
 })

@@ -30,6 +30,12 @@ export const uniformSettings = (settings: Settings): ReadonlyMap<string, string>
   return new Map([values, names].flatMap((list) => list.sort(([a], [b]) => a < b ? -1 : 1)))
 }
 
+/** True if the uniform settings of a node show that it has no such table, as `[bridges.cloud]`. */
+export const lacksTable = (uniform: ReadonlyMap<string, string> | undefined, table: string, name: string): boolean => {
+  const digests = new URLSearchParams(uniform?.get(table + eachTable) ?? "*")
+  return !digests.has(name) && !digests.has("*")
+}
+
 const digestsOf = (tables: ReadonlyArray<Named<object>>, fields: Fields): string => {
   const sorted = tables.toSorted((one, other) => one.name < other.name ? -1 : 1)
   const digests = sorted.map(({ name, ...table }) =>

@@ -21,6 +21,11 @@ export interface RefusedResult {
 
 type RuleLimits = Pick<MessageRuleSettings, "name" | "setAsideBytes" | "setAsideMessages">
 
+const recordOf = (rule: string, { at, reason, result }: RefusedResult) => ({
+  key: `${rule}/${result.id}`,
+  value: Buffer.from(storedJson({ at, reason, result: storedForm(result) }))
+})
+
 export class SetAside {
   private readonly journal: Pick<Journal, "putRecord" | "deleteRecord">
   private readonly byRule = new Map<string, Map<string, RefusedResult & { readonly bytes: number }>>()
@@ -38,11 +43,26 @@ export class SetAside {
     return this.byRule.get(rule)?.size ?? 0
   }
 
+  get size(): number {
+    return [...this.byRule.values()].reduce((sum, { size }) => sum + size, 0)
+  }
+
+  *records() {
+    for (const [rule, results] of this.byRule) {
+      for (const [id, one] of results) yield { rule, id, ...recordOf(rule, one) }
+    }
+  }
+
+  /** Takes a record of another node, also above the limits. Returns false if it is damaged. */
+  receive(key: string, value: Uint8Array): boolean {
+    this.journal.putRecord(setAsideKind, key, value)
+    return this.restore(key, value)
+  }
+
   /** Returns the number of older results that were dropped to make room. */
   add({ name: rule, setAsideBytes, setAsideMessages }: RuleLimits, refused: RefusedResult): number {
-    const { at, reason, result } = refused
-    const value = Buffer.from(storedJson({ at, reason, result: storedForm(result) }))
-    this.journal.putRecord(setAsideKind, `${rule}/${result.id}`, value)
+    const { key, value } = recordOf(rule, refused)
+    this.journal.putRecord(setAsideKind, key, value)
     this.keep(rule, refused, value.length)
     const before = this.count(rule)
     for (const oldest of this.byRule.get(rule)?.keys() ?? []) {

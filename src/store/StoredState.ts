@@ -50,6 +50,9 @@ export interface HandOver {
   move(receivers: Receivers): Effect.Effect<void, { readonly message: string }>
 }
 
+/** Only a node in a cluster has these, and loads their code. */
+export type HandOvers = Readonly<Record<StateKind, HandOver>>
+
 export interface StoredState {
   /** Reads the state back. It runs once, in its phase of the start. */
   readonly restore: Effect.Effect<void, StoreFailure>

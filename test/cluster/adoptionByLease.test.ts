@@ -124,7 +124,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       const site = new Site()
       const [a, b] = await site.pair(...set("session.max_sessions=1"))
       await b.kill()
-      await a.logged("cluster: some sessions were not handed over and stay in the store of this node", "stayed=1")
+      await a.logged("cluster: the stand-in stays", "sessions: 1 ")
       assert.match((await a.ctlInProcess("cluster", "status")).stdout, /b@test +stand-in on a@test/)
       await site.publish()
       const back = await site.start("b", ...joining(a))
@@ -199,6 +199,11 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
     it("`ctl cluster remove` does not lose the store of a dead node", async () => {
       const site = new Site()
       const [a, b] = await site.pair(...set("cluster.adopt_after=never"))
+      // A slow node acknowledges late. Until then its messages are in the outbox, which the removal drops.
+      await eventually("b has all messages", async () => {
+        const { members } = JSON.parse((await a.ctlInProcess("cluster", "status", "--json")).stdout)
+        return members.every(({ owed_messages }) => owed_messages === 0)
+      })
       await b.kill()
       await a.logged("cluster: member is dead", "node=b@test")
       assert.strictEqual((await a.ctlInProcess("cluster", "remove", "b@test")).code, 0)

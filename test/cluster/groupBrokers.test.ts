@@ -158,14 +158,18 @@ describe("the queue of a shared group in a cluster", { timeout: 60_000 }, () => 
     await one.expectNothing()
   })
 
-  it("stays with a node that leaves while no member can be reached, and the log says so", async () => {
+  it("keeps a node from leaving while no member can be reached", async () => {
     const [a, b] = await start()
     await away(b, "one")
     await killAndWait(cluster, "b")
     await publish(a, range(1, 5))
     const warning = vi.spyOn(a.broker.services.log, "warning")
     await Effect.runPromise(a.broker.clusteredNode.leave([]))
-    expect(warning).toHaveBeenCalledWith(expect.stringContaining("shared groups were not handed over"), { stayed: 5 })
+    expect(warning).toHaveBeenCalledWith(
+      expect.stringContaining("not handed over"),
+      expect.objectContaining({ kind: "group_queues", count: 5 })
+    )
+    expect(a.broker.clusteredNode.state).toBe("member")
   })
 
   it("ends with the last session on any node", async () => {

@@ -64,9 +64,8 @@ describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
         await first.expectNoPeak()
         if (event === "leaves") {
           startLoad(publishers.slice(-1))
-          // With a long queue, the command answers before the node has left.
           const { code, stderr } = await runner.ctl("cluster", "leave")
-          if (code !== 0) expect(stderr).toContain("still being handed over")
+          expect(code, stderr).toBe(0)
           while (!runner.process.stderr.includes(" stayed=")) await delay(50)
           expect(runner.count("cluster: sessions handed over", "stayed=0"), runner.process.stderr).toBeGreaterThan(0)
           await endLoad(publishers)

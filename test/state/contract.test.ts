@@ -11,6 +11,7 @@ import { eventually } from "../support/eventually.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { canMount, SmallDisk } from "../support/SmallDisk.ts"
+import { handOvers } from "./handOvers.ts"
 import { outcomes } from "./outcomes.ts"
 import { probes } from "./probes.ts"
 import { day, StateNode } from "./StateNode.ts"
@@ -45,7 +46,7 @@ const step = (seconds, pattern) =>
 /** History takes 4 MiB first. `fill` runs until messages are refused, and the node restarts in that state. */
 const withoutSpace = ({ fill, free, prepare }) => ({
   column: "full disk, `store.max_size`",
-  isSqliteOnly: true,
+  engine: "sqlite",
   prepare: (node) => {
     node.settings["streams.video"] = { filters: ["video"] }
     prepare(node)
@@ -133,14 +134,15 @@ const events = {
       await node.run("store", "import", file)
       await node.start()
     }
-  }
+  },
+  ...handOvers
 }
 
 const run = async (node, event, kinds, expect) => {
   const outcomeOf = (kind) => outcomes[kind][event.column]
   const probeOf = {}
   for (const kind of kinds) probeOf[kind] = await probes[kind](node)
-  event.prepare?.(node)
+  await event.prepare?.(node)
   await node.start()
   for (const kind of kinds) await probeOf[kind].write(valuesOf(kind))
   const { bytes } = await node.ctl("store", "status")
@@ -172,14 +174,17 @@ const run = async (node, event, kinds, expect) => {
 const nodes = { "one node": stateKinds.filter((kind) => kind !== "outboxes"), "outboxes": ["outboxes"] }
 /** CI runs an event of each column, and the release check runs all. */
 const inCi = {
-  sqlite: { "one node": ["kill -9", "a run in 1970", "a full disk", "a damaged row"], outboxes: ["a damaged row"] },
+  sqlite: {
+    "one node": ["kill -9", "a run in 1970", "a full disk", "a damaged row", "a leave"],
+    outboxes: ["a damaged row"]
+  },
   postgres: { "one node": ["export and import"], outboxes: [] }
 }
 
 describe.concurrent.for(["sqlite", "postgres"])("%s", (engine) => {
   for (const [name, event] of Object.entries(events)) {
     for (const [group, kinds] of Object.entries(nodes)) {
-      if (engine === "postgres" && event.isSqliteOnly) continue
+      if ((event.engine ?? engine) !== engine || (event.group ?? group) !== group) continue
       if (!isReleaseCheck && !inCi[engine][group].includes(name)) continue
       it(`${name}: ${group}`, onlyIf(canMount || !event.needsMount), async ({ expect, onTestFinished, skip }) => {
         if (engine === "postgres" && missingPostgres !== undefined) skip(missingPostgres)

@@ -3,6 +3,7 @@
 import type { StateKind } from "../../src/store/StoredState.ts"
 
 type Space = "kept" | "oldest dropped"
+type HandOver = "moved" | "waits for the node"
 
 interface Outcomes {
   readonly "restart, kill -9": "kept"
@@ -10,14 +11,16 @@ interface Outcomes {
   readonly "full disk, `store.max_size`": Space
   readonly "damaged row": "reported" | "reported, also to readers" | "reported, node locked"
   readonly "backup, export": "kept"
+  readonly "leave, adoption, fewer workers": HandOver
 }
 
-const row = (space: Space, damage: Outcomes["damaged row"]): Outcomes => ({
+const row = (space: Space, damage: Outcomes["damaged row"], handOver: HandOver = "moved"): Outcomes => ({
   "restart, kill -9": "kept",
   "wrong clock": "kept",
   "full disk, `store.max_size`": space,
   "damaged row": damage,
-  "backup, export": "kept"
+  "backup, export": "kept",
+  "leave, adoption, fewer workers": handOver
 })
 
 export const outcomes: Readonly<Record<StateKind, Outcomes>> = {
@@ -26,7 +29,7 @@ export const outcomes: Readonly<Record<StateKind, Outcomes>> = {
   group_queues: row("kept", "reported"),
   bridge_queues: row("kept", "reported"),
   rule_queues: row("kept", "reported"),
-  outboxes: row("kept", "reported"),
+  outboxes: row("kept", "reported", "waits for the node"),
   streams: row("oldest dropped", "reported, also to readers"),
   delayed: row("kept", "reported"),
   settings: row("kept", "reported, node locked"),

@@ -1,11 +1,11 @@
 // The interface through which the broker and its administrator use the cluster. makeClusteredNode.ts makes it, only
 // where there is a cluster.
-import type { Effect } from "effect"
+import { Context, type Effect } from "effect"
 import type { BridgePlaces } from "../../cluster/bridges/BridgePlaces.ts"
 import type { Cluster } from "../../cluster/Cluster.ts"
 import type { HybridClock } from "../../cluster/HybridClock.ts"
-import type { Introductions } from "../../cluster/Introductions.ts"
 import type { PeerClocks } from "../../cluster/PeerClocks.ts"
+import type { Introductions, NodeDetails } from "../../cluster/Introductions.ts"
 import type { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
 import type { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
@@ -23,6 +23,35 @@ import type { Settings } from "../../config/Settings.ts"
 import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import type { ApiHandler } from "../../manage/Caller.ts"
 import type { OtherNodes } from "../../manage/server/OtherNodes.ts"
+import type { Listeners } from "../../listener/Listeners.ts"
+import type { MessageRules } from "../../messageRules/MessageRules.ts"
+import type { HandOvers, StateKind } from "../../store/StoredState.ts"
+
+/** Set for a stand-in. It introduces itself with these details from its first link on. */
+export const StandInDetails = Context.Reference<Partial<NodeDetails> | undefined>("emqttd/StandInDetails", {
+  defaultValue: () => undefined
+})
+
+export const leavingReason = "this node leaves its cluster"
+
+export interface LeaveOptions {
+  /** Members that get nothing, such as other workers of this node. */
+  readonly notTo: ReadonlyArray<string>
+  /** The node leaves even if some state has not moved. */
+  readonly force?: boolean | undefined
+  /** A further condition of a stand-in. It has no clients to spare, so it moves what it can despite obstacles. */
+  readonly mayLeave?: () => boolean
+}
+
+/** The sessions, messages or records of one kind on a node, and the reason if they cannot move. */
+export interface Holding {
+  readonly kind: StateKind
+  readonly count: number
+  readonly reason: string | undefined
+}
+
+export const describeHoldings = (holdings: ReadonlyArray<Holding>): string =>
+  holdings.map(({ count, kind, reason }) => `${kind}: ${count} (${reason})`).join(", ")
 
 export interface ClusteredNode {
   readonly cluster: Cluster
@@ -48,12 +77,18 @@ export interface ClusteredNode {
   readonly serveApi: (api: ApiHandler) => void
   /** A node that has left takes no part until `join`. */
   readonly state: "member" | "leaving" | "left"
-  /** The steps that hand clients and sessions over to other nodes before this node leaves, in this order. */
-  readonly handOver: Array<(notTo: ReadonlyArray<string>) => Effect.Effect<void>>
+  /** handOver/Leaving.ts describes these. */
+  readonly leaving: {
+    handOvers: HandOvers | undefined
+    readonly leftovers: ReadonlyArray<Holding>
+    plan(options: LeaveOptions): ReadonlyArray<Holding>
+    held(options: LeaveOptions): ReadonlyArray<Holding>
+    leave(options: LeaveOptions): Effect.Effect<ReadonlyArray<Holding>>
+  }
   /** Has to be called in the turn of the cluster's actor. */
   readonly join: (address: NodeAddress) => Target
-  /** `notTo` names members that leave too. They get none of the sessions. */
-  readonly leave: (notTo: ReadonlyArray<string>) => Effect.Effect<void>
+  /** Short for `leaving.leave`. Returns what has not moved. */
+  readonly leave: (notTo: ReadonlyArray<string>) => Effect.Effect<ReadonlyArray<Holding>>
   /**
    * Called before the broker disconnects its clients to stop. The returned effect waits until the sessions have
    * followed their clients to other nodes, or until the time limit.
@@ -61,7 +96,7 @@ export interface ClusteredNode {
   prepareStop: () => Effect.Effect<void>
   /** True from `prepareStop` on. */
   isStopping: boolean
-  /** The number of stand-ins for dead members that run in this process, if `cluster.ownership` is "database". */
+  /** The number of stand-ins for dead members that run in this process. */
   standIns: number
   /** Tells the other nodes that this one stops, so they do not wait until they count it as dead. */
   readonly goAway: Effect.Effect<void>
@@ -77,7 +112,11 @@ export interface ClusteredNode {
     reconciler?: ClusterReconciler
     retained?: RetainedReplica
     records?: RecordReplica
-    /** Gives the delayed messages to another member. Those that none takes stay, and the log says so. */
-    handOverDelayed?: (notTo: ReadonlyArray<string>) => Effect.Effect<void>
+    broker?: {
+      readonly currentSettings: Settings
+      readonly nodeSettings: { applyLatest(): Effect.Effect<unknown> }
+      readonly listeners: Listeners
+      readonly messageRules: { readonly current: MessageRules | undefined }
+    }
   }
 }

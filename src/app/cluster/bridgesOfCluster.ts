@@ -1,16 +1,15 @@
 // The bridges of a node in a cluster: which node runs them, and how another node takes them over when this one stops or
 // leaves.
-import { Context, Effect } from "effect"
+import { Effect } from "effect"
 import type { Placement } from "../../bridge/Placement.ts"
 import { bridgeClientId, mostBridgeConnections } from "../../config/bridgeNames.ts"
+import { until } from "../../otp/until.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 
 type BridgingNode = Pick<ClusteredNode, "bridges" | "cluster" | "membership">
 
-/** False for a stand-in. It would compete with the living members for the sessions that it has to give them. */
-export const RunsBridges = Context.Reference<boolean>("emqttd/RunsBridges", { defaultValue: () => true })
-
+/** A stand-in runs no bridges. It would compete with the living members for the sessions that it has to give them. */
 export const placementInCluster = (
   { bridges, cluster, membership }: BridgingNode,
   sessions: Pick<Sessions, "get">,
@@ -28,8 +27,6 @@ export const placementInCluster = (
       })
   }
 }
-
-const lookMillis = 20
 
 /**
  * Other nodes take over the bridges of this one at once, with their sessions. The effect waits until the sessions have
@@ -50,7 +47,5 @@ export const handOverBridges = (
   }
   const isDone = () =>
     taken !== undefined && taken.every(isGone) && (taken.length === 0 || sessions.departingCount === 0)
-  return Effect.gen(function* () {
-    for (let looks = mostMillis / lookMillis; looks > 0 && !isDone(); looks--) yield* Effect.sleep(lookMillis)
-  })
+  return Effect.asVoid(Effect.timeoutOption(until(isDone), mostMillis))
 }

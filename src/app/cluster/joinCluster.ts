@@ -18,6 +18,8 @@ import type { RecordSource, StoredState } from "../../store/StoredState.ts"
 import type { Core } from "../startCore.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
+import { queueHandOvers } from "./handOver/queueHandOvers.ts"
+import { replicaHandOvers } from "./handOver/replicaHandOvers.ts"
 import { outboxState, sessionKnowledge } from "./makeClusterRoutes.ts"
 import { warnOfProtocol1 } from "./makeClusteredNode.ts"
 import { shareStreams } from "./shareStreams.ts"
@@ -40,10 +42,13 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   const { root, services, sessions } = core
   const { log, scheduler, settings, wheel } = services
   yield* startTakeover(clusteredNode, core, leaseOf(engine))
-  yield* shareStreams(clusteredNode, services, store)
+  const streams = yield* shareStreams(clusteredNode, services, store)
   routes.sessions = sessionKnowledge(core)
   yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, store)
-  yield* startDelayedHandOver(clusteredNode, services, engine)
+  const delayed = yield* startDelayedHandOver(clusteredNode, services, engine)
+  const { retained, ...records } = replicaHandOvers(clusteredNode, services)
+  // Each kind can add to the later ones: a will goes into queues, is retained, and becomes history.
+  clusteredNode.leaving.handOvers = { ...records, delayed, ...queueHandOvers(clusteredNode, core), retained, streams }
   // A new node has to keep messages for a member that is down, although it has never seen its subscriptions.
   for (const { name } of leaseOf(engine)?.watch.members ?? []) if (name !== membership.self) routes.expect(name)
   const outboxes = outboxState(store, routes)

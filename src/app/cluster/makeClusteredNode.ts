@@ -27,7 +27,8 @@ import type { ClusterFailed } from "./ClusterFailed.ts"
 import { makeClusterTransport } from "./makeClusterTransport.ts"
 import { nextEpoch } from "./nextEpoch.ts"
 import { ownSecret, readClusterFiles, readSecrets } from "./readClusterFiles.ts"
-import type { ClusteredNode } from "./ClusteredNode.ts"
+import { type ClusteredNode, StandInDetails } from "./ClusteredNode.ts"
+import { Leaving } from "./handOver/Leaving.ts"
 import { thisNode } from "../startSystemTopics.ts"
 import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
 import { isOnNetwork } from "../../config/workerSettings.ts"
@@ -102,6 +103,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     }
   })
   const introductions = new Introductions({ bus: links, own: thisNode })
+  introductions.change((yield* StandInDetails) ?? {})
   membership.listen(introductions)
   // The bound protects against the wrong clock of another machine. Without one, or if the own clock is not set, it would
   // only make new changes lose against stored ones.
@@ -126,8 +128,6 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   membership.listen(clocks)
   // The workers of a single node have one clock.
   if (isOnNetwork(settings.cluster) || settings.node.worker === 0) cluster.add(clocks)
-  const handOver: ClusteredNode["handOver"] = []
-  let state: ClusteredNode["state"] = "member"
   /** Runs `act` in the turn of the cluster's actor. Completes when the frames of `act` have been sent. */
   const inClusterTurn = (act: () => void): Effect.Effect<void> =>
     Effect.callback<void>((resume) => {
@@ -137,7 +137,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
       })
       if (!posted) resume(Effect.void)
     }).pipe(Effect.andThen(Effect.sleep(0)))
-  const clustered: Omit<ClusteredNode, "otherNodes"> = {
+  const clustered: Omit<ClusteredNode, "leaving" | "otherNodes"> = {
     cluster,
     links,
     guard,
@@ -151,35 +151,20 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     serveApi: (api) => answerOtherNodes(apiRequests, api),
     transport,
     routes: makeClusterRoutes(needs, cluster, links, membership),
-    handOver,
     later: {},
     get state() {
-      return state
+      return leaving.state
     },
     join: (address) => {
-      if (state === "left") {
-        state = "member"
+      if (leaving.state === "left") {
+        leaving.resume()
         links.open()
         membership.rejoin()
-        bridges.rejoin()
         log.info("cluster: joined again", {})
       }
       return links.dialer.callNow(address, scheduler.now)
     },
-    leave: (notTo) =>
-      Effect.suspend(() => {
-        if (state !== "member") return Effect.void
-        state = "leaving"
-        log.info("cluster: leaving", {})
-        return Effect.forEach(handOver, (part) => part(notTo), { discard: true }).pipe(
-          Effect.andThen(inClusterTurn(() => membership.leave())),
-          Effect.andThen(inClusterTurn(() => {
-            links.withdraw("this node leaves the cluster")
-            state = "left"
-            log.info("cluster: left", {})
-          }))
-        )
-      }),
+    leave: (notTo) => leaving.leave({ notTo }),
     isStopping: false,
     standIns: 0,
     prepareStop: () => Effect.void,
@@ -216,7 +201,8 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
         })
       })
   }
-  return Object.assign(clustered, { otherNodes: otherNodes(clustered, settings) })
+  const leaving: Leaving = new Leaving(clustered, needs)
+  return Object.assign(clustered, { leaving, otherNodes: otherNodes(clustered, settings) })
 })
 
 const sameTls = (one: ClientTls, other: ClientTls | undefined): boolean =>

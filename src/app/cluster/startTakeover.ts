@@ -8,7 +8,7 @@ import type { HeldLease } from "../../store/shared/HeldLease.ts"
 import type { Core } from "../startCore.ts"
 import { prepareOwnership } from "./prepareOwnership.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
-import { prepareStopping } from "./prepareLeaving.ts"
+import { prepareStopping } from "./prepareStopping.ts"
 import { shareQuotas } from "./shareQuotas.ts"
 import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 
@@ -68,7 +68,9 @@ export const startTakeover = Effect.fnUntraced(function* (
       now,
       moveMillis: takeoverTimeoutMillis,
       post: (task) => cluster.post(task),
-      isFull: () => sessions.clientCount >= services.nodeLimits.sessions
+      isFull: () =>
+        clusteredNode.state !== "member" || sessions.clientCount >= services.nodeLimits.sessions ||
+        (journal.enabled ? journal.failing !== null || journal.isReserveLow : services.memory.isFull)
     },
     ownership.make
   )

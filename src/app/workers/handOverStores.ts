@@ -1,20 +1,19 @@
 // Runs a broker without listeners on each store of a regrouping, all in this process and under their former names. They
 // form a cluster, also if the node is in none, and exchange the messages that they have kept for each other. Then some
-// of them leave, which moves their sessions, and all of them stop.
+// of them leave, which moves their state, and all of them stop.
 import { Effect } from "effect"
 import { join } from "node:path"
-import { bucketCount, type ReplicaStamps } from "../../cluster/replicas/ReplicaStamps.ts"
 import { clusterListensOn } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { isOnNetwork, workerSettings } from "../../config/workerSettings.ts"
 import { invariant } from "../../otp/invariant.ts"
+import { untilNone } from "../../otp/until.ts"
 import { createDataFolder } from "../../platform/dataFiles.ts"
 import { errorMessage } from "../../platform/errors.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
 import { memberStoreKind } from "../../store/postgres/MemberStores.ts"
-import { moveLogs } from "../../stream/moveLogs.ts"
 import { Broker, BrokerStartFailed } from "../Broker.ts"
-import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
+import type { ClusteredNode, LeaveOptions } from "../cluster/ClusteredNode.ts"
 import type { Regrouping, StoreOwner } from "./Regrouping.ts"
 
 interface Member extends StoreOwner {
@@ -24,12 +23,10 @@ interface Member extends StoreOwner {
 }
 
 const lookMillis = 20
-/** A wait ends when nothing has advanced for this time, in ms. Replicas compare their content every 10 s. */
+/** A wait ends when nothing has advanced for this time. */
 const patienceMillis = 15_000
-/** A result that is on its way to a sink would be written again after the move. A sink may be down, though. */
-const sinkMillis = 3_000
 
-/** Returns the leaving stores that may have retained messages or records which the others lack. */
+/** Returns the leaving stores, each with the state that has not moved. */
 export const handOverStores = Effect.fnUntraced(function* (settings: Settings, regrouping: Regrouping) {
   const start = (owners: ReadonlyArray<StoreOwner>) =>
     Effect.forEach(owners, (owner) => startMember(settingsOf(settings, regrouping, owner), owner), {
@@ -38,8 +35,7 @@ export const handOverStores = Effect.fnUntraced(function* (settings: Settings, r
   const [staying, leaving] = yield* Effect.all([start(regrouping.staying), start(regrouping.leaving)], {
     concurrency: "unbounded"
   })
-  const unsure = yield* Effect.raceFirst(exchange(settings, staying, leaving), whenStoreFails([...staying, ...leaving]))
-  return regrouping.leaving.filter(({ worker }) => unsure.includes(worker))
+  return yield* Effect.raceFirst(exchange(settings, staying, leaving), whenStoreFails([...staying, ...leaving]))
 }, Effect.scoped)
 
 /** Otherwise each session would wait for its own time-out, and the node would stay down for hours. */
@@ -54,35 +50,36 @@ const whenStoreFails = Effect.fnUntraced(function* (all: ReadonlyArray<Member>) 
   }
 })
 
-/** Returns the workers whose retained messages or records may not have reached the others. */
 const exchange = Effect.fnUntraced(function* (
   settings: Settings,
   staying: ReadonlyArray<Member>,
   leaving: ReadonlyArray<Member>
 ) {
   const all = [...staying, ...leaving]
-  if (!(yield* untilNone(() => unfinishedPairs(all)))) {
+  if (!(yield* untilNone(() => unfinishedPairs(all), patienceMillis))) {
     return yield* new BrokerStartFailed({
       message: "the stores of former workers cannot be taken over: their members do not reach each other, see the log",
       exitCode: 69
     })
   }
-  yield* untilNone(() => sum(leaving, waitingResults), sinkMillis)
-
-  const unsure: Array<number> = []
+  const optionsOf = ({ node }: Member): LeaveOptions => ({
+    notTo: node.membership.present.filter((name) => !staying.some((one) => one.name === name)),
+    // The node has to start in any case. A store that is not empty stays for the next start.
+    force: true
+  })
+  const results = []
   for (const member of leaving) {
-    if (!(yield* passReplicas(member, staying))) unsure.push(member.worker)
-    // The node goes on using its first store.
-    if (member.worker > 1) yield* passStreams(member, staying)
-    const { membership } = member.node
-    yield* member.node.leave(membership.present.filter((name) => !staying.some((one) => one.name === name)))
+    results.push({ member, leftovers: yield* member.node.leaving.leave(optionsOf(member)) })
     for (const { broker } of all) broker.services.journal.deleteRecord(memberStoreKind, member.name)
   }
   // Without other nodes, no message for a former name is left now. So the workers can forget these names.
   const renamed = isOnNetwork(settings.cluster) ? [] : staying.filter(({ name, nextName }) => name !== nextName)
   yield* forgetNames(staying, renamed, leaving)
   yield* Effect.forEach(all, ({ stop }) => stop, { concurrency: "unbounded", discard: true })
-  return unsure
+  return results.map(({ leftovers, member, member: { name, nextName, node, worker } }) => ({
+    owner: { name, nextName, worker },
+    leftovers: leftovers.length > 0 ? leftovers : node.leaving.held(optionsOf(member))
+  }))
 })
 
 const startMember = Effect.fnUntraced(function* (settings: Settings, owner: StoreOwner) {
@@ -127,9 +124,6 @@ const unfinishedPairs = (all: ReadonlyArray<Member>): number =>
           : Number(!one.node.links.peers.has(name)) + one.node.routes.forwarder.owedTo(name).messages)
   )
 
-const waitingResults = ({ broker }: Member): number =>
-  sum(broker.messageRules.current?.list() ?? [], ({ stored }) => stored)
-
 /** The renamed members leave and keep their sessions. Otherwise the next start would wait for their former names. */
 const forgetNames = Effect.fnUntraced(function* (
   staying: ReadonlyArray<Member>,
@@ -140,49 +134,7 @@ const forgetNames = Effect.fnUntraced(function* (
     sum(staying, (one) => sum([...left, ...renamed], ({ name }) => Number(name !== one.name && holds(one.node, name))))
   for (const { node } of staying) node.isStopping = true
   for (const { node } of renamed) node.cluster.post(() => node.membership.leave())
-  yield* untilNone(countPairs(({ membership }, name) => membership.status(name) !== undefined))
+  yield* untilNone(countPairs(({ membership }, name) => membership.status(name) !== undefined), patienceMillis)
   for (const { node } of renamed) node.cluster.post(() => node.links.withdraw("this worker gets another name"))
-  yield* untilNone(countPairs(({ links }, name) => links.peers.has(name)))
-})
-
-/** Each staying worker has its own part of `max_bytes`, so they share the logs. */
-const passStreams = ({ broker, worker }: Member, staying: ReadonlyArray<Member>) => {
-  const heir = staying[(worker - 1) % staying.length]
-  invariant(heir !== undefined, "at least one store stays")
-  return Effect.mapError(
-    moveLogs(broker.services.streams, heir.broker.services.streams),
-    ({ message }) => new BrokerStartFailed({ message: `streams cannot be taken over: ${message}`, exitCode: 74 })
-  )
-}
-
-/** Waits until the staying members have all retained messages and records of this one. Returns false if they lack some. */
-const passReplicas = Effect.fnUntraced(function* ({ node }: Member, staying: ReadonlyArray<Member>) {
-  const lacking = staying.flatMap(({ node: { later } }) => [
-    newsIn(node.later.retained?.stamps, later.retained?.stamps),
-    newsIn(node.later.records?.stamps, later.records?.stamps)
-  ])
-  return yield* untilNone(() => sum(lacking, (count) => count()))
-})
-
-/** The returned function counts the keys whose change has not reached `to` yet. */
-const newsIn = (from: ReplicaStamps | undefined, to: ReplicaStamps | undefined): () => number => {
-  invariant(from !== undefined && to !== undefined, "a member that has started has its replicas")
-  const isNews = (key: string) => {
-    const stamp = from.get(key)
-    return stamp !== undefined && to.isNews(key, stamp)
-  }
-  let keys = Array.from({ length: bucketCount }, (_, bucket) => Array.from(from.bucket(bucket), ([key]) => key)).flat()
-  return () => (keys = keys.filter(isNews)).length
-}
-
-/** Waits until the count is 0. Returns false if it has not become smaller for `millis`. */
-const untilNone = Effect.fnUntraced(function* (count: () => number, millis = patienceMillis) {
-  let least = Infinity
-  for (let idleMillis = 0; idleMillis < millis; idleMillis += lookMillis) {
-    const left = count()
-    if (left === 0) return true
-    if (left < least) [least, idleMillis] = [left, 0]
-    yield* Effect.sleep(lookMillis)
-  }
-  return false
+  yield* untilNone(countPairs(({ links }, name) => links.peers.has(name)), patienceMillis)
 })

@@ -242,6 +242,11 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     stream.drop()
   }
 
+  /** The peers for which this node keeps messages. */
+  get awaitedPeers(): ReadonlyArray<string> {
+    return [...this.streams.values()].filter(({ size }) => size > 0).map(({ peer }) => peer)
+  }
+
   get owedBytes(): number {
     return [...this.streams.values()].reduce((sum, { byteSize }) => sum + byteSize, 0)
   }

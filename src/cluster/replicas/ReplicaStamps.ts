@@ -31,13 +31,6 @@ export class ReplicaStamps {
     return held === undefined || stamp > held.stamp || (stamp === held.stamp && node > held.node)
   }
 
-  /** True if these stamps are as new as the others in one bucket. A deleted key may have been forgotten here. */
-  covers(others: ReplicaStamps, bucket: number): boolean {
-    return [...others.bucket(bucket)].every(([key, held]) =>
-      !this.isNews(key, held) || (held.deleted && this.get(key)?.deleted !== false)
-    )
-  }
-
   set(key: string, stamp: Stamp, deleted: boolean): void {
     this.remove(key)
     const bucket = bucketOf(key)

@@ -319,10 +319,10 @@ export class Takeover implements BusPart {
    * This node leaves the cluster, and all its sessions move to members that stay. `done` is called in a turn of the
    * cluster.
    */
-  handOver(takers: () => ReadonlyArray<string>, done: HandOverOptions["done"]): void {
+  handOver(takers: () => ReadonlyArray<string>, done: HandOverOptions["done"], clientIds?: Iterable<string>): void {
     const { bus, moveMillis, now, sessions } = this.options
     this.leaving = new HandOver({
-      clientIds: sessions.clientIds(),
+      clientIds: clientIds ?? sessions.clientIds(),
       takers,
       isHere: (clientId) => sessions.get(clientId) !== undefined || this.departures.has(clientId),
       offer: (clientId, to) => bus.send(to, FrameKind.Offer, writeNames([clientId])),

@@ -70,6 +70,8 @@ export const ClusterStatus = Schema.Struct({
     key: Schema.String,
     values: Schema.Array(Schema.Struct({ value: Schema.String, nodes: Schema.Array(Schema.String) }))
   }))),
+  /** Nodes without a link because they or this node are foreign, with the remedy. */
+  refused: Schema.optionalKey(Schema.Array(Missing)),
   /** Addresses that the node was told to connect to and cannot reach, with the reason. */
   unreachable: Schema.Array(Schema.Struct({ address: Schema.String, reason: Schema.String }))
 })
@@ -94,16 +96,42 @@ const Removal = Schema.Struct({
   dry_run: Schema.optionalKey(Schema.Boolean)
 })
 
+const KindOutcome = Schema.Struct({
+  /** A kind of state, as in the status of the store. */
+  kind: Schema.String,
+  /** Sessions, messages or records. Null if only the dead member knows the number. */
+  count: Schema.NullOr(Schema.Int),
+  /** True if it is lost together with the store of its node. */
+  lost: Schema.Boolean,
+  reason: Schema.String
+})
+
+const leaveFields = {
+  /** Members that get nothing because they leave too, such as other workers of the same node. */
+  not_to: Schema.Array(Schema.String),
+  /** True: the node leaves even if some state cannot move. */
+  force: Schema.optionalKey(Schema.Boolean)
+}
+
+const LeavePlan = Schema.Struct({
+  kinds: Schema.Array(KindOutcome),
+  /** The state that the last leave of this process has not moved. */
+  left_behind: Schema.Array(KindOutcome)
+})
+
 const MembersRemoved = Schema.Struct({
   members: Schema.Array(Schema.String),
   ...keptFields,
   /** The share of each living member. */
   nodes: Schema.Array(Schema.Struct({ node: Schema.String, ...keptFields })),
   /** Living members that have not answered. Their messages are not counted. */
-  missing: Schema.Array(Missing)
+  missing: Schema.Array(Missing),
+  /** Earlier releases lack this. */
+  kinds: Schema.optionalKey(Schema.Array(KindOutcome))
 })
 
 export type KeptMessages = typeof KeptMessages.Type
+export type KindOutcome = typeof KindOutcome.Type
 export type Removal = typeof Removal.Type
 export type MembersRemoved = typeof MembersRemoved.Type
 export type ClusterMember = typeof ClusterMember.Type
@@ -142,6 +170,7 @@ export const combinedCluster = (all: All<ClusterStatus>): ClusterStatus => {
       known: sum(all.map(({ sessions }) => sessions.known)),
       moving: sum(all.map(({ sessions }) => sessions.moving))
     },
+    refused: [...new Map(all.flatMap(({ refused = [] }) => refused.map((one) => [one.node, one]))).values()],
     unreachable: [...unreachable.values()]
   }
 }
@@ -170,17 +199,28 @@ export const ClusterApi = group("cluster", {
   ),
   endpoint(
     HttpApiEndpoint.post("leave", "/leave", {
-      /**
-       * Names of members that leave at the same time, such as other workers of the same node. No session moves to them.
-       */
-      payload: Schema.Struct({ not_to: Schema.Array(Schema.String) }),
+      // The socket ignores unknown fields, and a request for a dry run must not make the node leave.
+      payload: Schema.Struct({ ...leaveFields, dry_run: Schema.optionalKey(Schema.Literal(false)) }),
       success: HttpApiSchema.NoContent,
       error: Refused
     }),
     {
       summary: "Leave the cluster",
       description:
-        "The node moves its sessions to the other members. not_to names members that get none, because they leave too.",
+        "The node moves all its state to the other members, except those in not_to. If some of it cannot move, the node stays a member, unless force is true. After 8 s the response is 409, and the leave goes on.",
+      combining: notWithWorkers("emqttd ctl cluster leave")
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.post("planLeave", "/leave/plan", {
+      payload: Schema.Struct(leaveFields),
+      success: LeavePlan,
+      // A node of an earlier release answers NotFound.
+      error: [Refused, NotFound]
+    }),
+    {
+      summary: "List what a leave would move and lose",
+      description: "Nothing changes. left_behind has the result of the last leave.",
       combining: notWithWorkers("emqttd ctl cluster leave")
     }
   ),

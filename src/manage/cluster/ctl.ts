@@ -2,12 +2,13 @@
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
 import { namedArgument, switchFlag } from "../../cli/flags.ts"
+import type { ApiCall } from "../../cli/ctl/NodeClient.ts"
 import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { membersCalled } from "../../config/workerSettings.ts"
 import { backupVerb } from "../backups/ctl.ts"
-import type { ClusterStatus, MembersRemoved } from "./api.ts"
+import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
 
 const states: { readonly [State in ClusterStatus["state"]]: string } = {
   member: "a member",
@@ -50,6 +51,7 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
       "no link",
       `${plain(name)}: ${link_fault === "" ? "not tried yet" : plain(link_fault)}`
     ]),
+    ...(status.refused ?? []).map(({ node, reason }) => ["refused", plain(`${node}: ${reason}`)]),
     ...status.unreachable.map(({ address, reason }) => ["unreachable", `${address}: ${plain(reason)}`])
   ]),
   "",
@@ -109,17 +111,80 @@ const join = Command.make("join", {
   Command.withExamples([{ command: "emqttd ctl cluster join 10.0.0.1:4370" }])
 )
 
-/** All workers leave together or not at all. None moves its sessions to another worker of this node. */
-const leave = Command.make("leave", {}, () =>
-  Effect.gen(function* () {
+const kindLines = (kinds: ReadonlyArray<KindOutcome>, kept: string, lost: string): ReadonlyArray<string> =>
+  kinds.length === 0 ? [] : aligned([
+    ["KIND", "COUNT", "OUTCOME"],
+    ...kinds.map((one) => [
+      plain(one.kind),
+      String(one.count ?? "unknown"),
+      one.count === 0 ? "-" : `${one.lost ? lost : kept}${one.reason && `: ${plain(one.reason)}`}`
+    ])
+  ])
+
+/** Adds up the workers of a node. */
+const byKind = (kinds: ReadonlyArray<KindOutcome>): ReadonlyArray<KindOutcome> =>
+  Object.values(Array.groupBy(kinds, ({ kind }) => kind)).map((same) => ({
+    ...same.find(({ lost }) => lost) ?? same[0],
+    count: same.reduce((sum, { count }) => sum + (count ?? 0), 0)
+  }))
+
+const staysMember = (kinds: ReadonlyArray<KindOutcome>) =>
+  exitWith(ExitCode.Refused, [
+    "emqttd: the node stays a member, because some of its state cannot move. With --force it leaves without that.",
+    ...kindLines(kinds, "", "stays")
+  ], "Refused")
+
+/** All workers leave together or not at all. None moves its state to another worker of this node. */
+const leave = Command.make(
+  "leave",
+  {
+    dryRun: switchFlag("dry-run", "List by kind what would move and what would be lost, and change nothing"),
+    force: switchFlag("force", "Leave even if some state cannot move")
+  },
+  Effect.fnUntraced(function* ({ dryRun, force }) {
     const node = yield* nodeClient
-    const workers = yield* node.askEachWorker((api) => api.cluster.status(), { needsAll: true })
-    yield* ask((api) => api.cluster.leave({ payload: { not_to: workers.map(({ answer }) => answer.node) } }))
-    yield* print({ left: true }, () => ["left the cluster"])
-  })).pipe(
-    Command.withDescription("Leave the cluster. The other nodes stop counting this node as a member."),
-    Command.withShortDescription("Leave the cluster")
-  )
+    const askAll = <A, E>(call: ApiCall<A, E>) =>
+      Effect.map(node.askEachWorker(call, { needsAll: true }), Array.map(({ answer }) => answer))
+    const statuses = askAll((api) => api.cluster.status())
+    const not_to = (yield* statuses).map(({ node }) => node)
+    const plans = askAll((api) =>
+      Effect.catchTag(api.cluster.planLeave({ payload: { not_to, force } }), "NotFound", () => Effect.undefined)
+    )
+    const kinds = byKind((yield* plans).flatMap((plan) => plan?.kinds ?? []))
+    const isEarlierRelease = kinds.length === 0
+    if (dryRun && isEarlierRelease) {
+      return yield* exitWith(ExitCode.Refused, ["emqttd: the release of this node has no --dry-run"])
+    }
+    if (dryRun) return yield* print({ left: false, kinds }, () => kindLines(kinds, "moves", "lost with --force"))
+    const obstacles = kinds.filter(({ lost }) => lost)
+    const isMember = (yield* statuses).some(({ state }) => state === "member")
+    if (obstacles.length > 0 && isMember && !force) return yield* staysMember(obstacles)
+
+    // The status shows the outcome, also of a leave that takes longer than its request.
+    const payload = isEarlierRelease ? { not_to } : { not_to, force }
+    const refusals = yield* askAll((api) => Effect.catchTag(api.cluster.leave({ payload }), "Refused", Effect.succeed))
+    const workers = yield* Effect.repeat(statuses, {
+      while: (all) =>
+        all.some(({ state }) => state === "leaving") ? Effect.as(Effect.sleep(200), true) : Effect.succeed(false)
+    })
+    const behind = byKind((yield* plans).flatMap((plan) => plan?.left_behind ?? []))
+    const staying = workers.find(({ state }) => state === "member")
+    if (staying === undefined) {
+      const lines = ["left the cluster", ...kindLines(behind, "", "left in its store")]
+      return yield* print({ left: true, left_behind: behind }, () => lines)
+    }
+    // A worker that has left would refuse its share of the clients. It goes on dialling after a refusal.
+    const join = { payload: { address: staying.address } }
+    if (node.hasWorkers) yield* askAll((api) => Effect.catchTag(api.cluster.join(join), "Refused", () => Effect.void))
+    if (behind.length > 0) return yield* staysMember(behind)
+    return yield* exitWith(ExitCode.Refused, refusals.flatMap((one) => one ? `emqttd: ${one.message}` : []), "Refused")
+  })
+).pipe(
+  Command.withDescription(
+    "Move all state to the other nodes, and leave the cluster. If some cannot move, the node stays a member."
+  ),
+  Command.withShortDescription("Leave the cluster")
+)
 
 const removalLines = (answer: MembersRemoved, deliver: boolean, dryRun: boolean): ReadonlyArray<string> => {
   const { bytes, delivered, members, messages, missing, nodes } = answer
@@ -135,7 +200,8 @@ const removalLines = (answer: MembersRemoved, deliver: boolean, dryRun: boolean)
     `messages kept for it: ${messages}${messages === 0 ? "" : ` (${bytes} bytes)`}`,
     ...aligned(nodes.flatMap((one) => one.messages === 0 ? [] : [[`  on ${plain(one.node)}`, String(one.messages)]])),
     ...missing.map(({ node, reason }) => `  not counted: ${plain(node)} (${plain(reason)})`),
-    ...(messages === 0 ? [] : outcome)
+    ...(messages === 0 ? [] : outcome),
+    ...kindLines(dryRun ? answer.kinds ?? [] : [], "kept", "lost")
   ]
 }
 
@@ -151,7 +217,7 @@ const removeUncounted = Effect.fnUntraced(function* (name: string) {
 const remove = Command.make("remove", {
   name: namedArgument("node", "The name of a dead member that will not come back"),
   deliver: switchFlag("deliver", "Deliver the messages that are kept for it to the sessions that match now"),
-  dryRun: switchFlag("dry-run", "Count the messages, and remove nothing")
+  dryRun: switchFlag("dry-run", "Count the messages, list by kind what is lost, and remove nothing")
 }, ({ deliver, dryRun, name }) =>
   Effect.gen(function* () {
     const payload = { deliver, dry_run: dryRun }

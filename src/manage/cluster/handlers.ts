@@ -2,7 +2,7 @@
 // Invariant: a change runs in the turn of the cluster's actor.
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { Effect, Fiber } from "effect"
-import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
+import { type ClusteredNode, describeHoldings, type Holding } from "../../app/cluster/ClusteredNode.ts"
 import { keyOf } from "../../cluster/links/Dialer.ts"
 import type { Links } from "../../cluster/links/Links.ts"
 import type { Member } from "../../cluster/membership/MemberTable.ts"
@@ -31,16 +31,23 @@ export const handlers: Handlers<typeof ClusterApi> = (node) => {
       yield* logChange(node, "cluster: asked to join", { address })
       return yield* join(clusteredNode, node.currentSettings, address)
     }),
-    leave: Effect.fnUntraced(function* ({ payload }) {
+    leave: Effect.fnUntraced(function* ({ payload: { force = false, not_to: notTo } }) {
       const clusteredNode = yield* clustered
-      yield* logChange(node, "cluster: asked to leave")
-      const leaving = yield* Effect.forkDetach(clusteredNode.leave(payload.not_to))
+      yield* logChange(node, "cluster: asked to leave", force ? { force } : {})
+      const leaving = yield* Effect.forkDetach(clusteredNode.leaving.leave({ notTo, force }))
       const done = yield* Effect.timeoutOption(Fiber.join(leaving), longestMillis)
-      if (done._tag === "Some") return
+      if (clusteredNode.state === "left") return
       return yield* new Refused({
-        message: "the node is leaving: sessions are still being handed over (emqttd ctl cluster status)"
+        message: done._tag === "Some"
+          ? `the node stays a member, because it still holds ${describeHoldings(done.value)}`
+          : "the node is leaving: sessions are still being handed over (emqttd ctl cluster status)"
       })
     }),
+    planLeave: ({ payload: { force, not_to: notTo } }) =>
+      Effect.map(clustered, ({ leaving }) => ({
+        kinds: leaving.plan({ notTo, force }).map(outcomeOf),
+        left_behind: leaving.leftovers.map(outcomeOf)
+      })),
     remove: Effect.fnUntraced(function* ({ params: { name } }) {
       const clusteredNode = yield* clustered
       yield* logChange(node, "cluster: asked to remove a member", { node: name })
@@ -50,12 +57,14 @@ export const handlers: Handlers<typeof ClusterApi> = (node) => {
       const clusteredNode = yield* clustered
       const { deliver = false, dry_run = false } = payload
       if (!dry_run) yield* logChange(node, "cluster: asked to remove a member", { node: name, deliver })
-      return yield* removeMembers(clusteredNode, name, payload)
+      return yield* removeMembers(node, clusteredNode, name, payload)
     }),
     kept: ({ payload: { deliver, members } }) =>
       Effect.flatMap(clustered, (clusteredNode) => keptMessages(clusteredNode, members, deliver))
   }
 }
+
+const outcomeOf = ({ count, kind, reason = "" }: Holding) => ({ kind, count, lost: reason !== "", reason })
 
 const noCluster = new Refused({
   message: "this node is in no cluster. Start it with --cluster or --cluster-listen, or with a table [cluster]."
@@ -125,6 +134,7 @@ export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: 
     different_settings: differentSettings(
       new Map(membership.present.map((name) => [name, introductions.details.get(name)?.settings ?? new Map()]))
     ),
+    refused: clusteredNode.guard?.refusals.map(({ node, reason }) => ({ node, reason })) ?? [],
     unreachable: [...links.dialer.targets].flatMap(({ address, isMember, lastReason }) =>
       lastReason === "" || isMember || linked.has(keyOf(address))
         ? []

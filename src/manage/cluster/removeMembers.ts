@@ -4,8 +4,11 @@ import { Effect, Schema } from "effect"
 import { Buffer } from "node:buffer"
 import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
 import { membersCalled } from "../../config/workerSettings.ts"
+import { leaseOf } from "../../store/shared/HeldLease.ts"
+import { type StateKind, stateKinds } from "../../store/StoredState.ts"
 import { type Missing, sum } from "../combining.ts"
 import { Refused } from "../faults.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
 import { jsonOf, whyRefused } from "../server/OtherNodes.ts"
 import { ClusterStatus, KeptMessages, type MembersRemoved, type Removal } from "./api.ts"
 import { inClusterTurn, longestMillis, patienceMillis } from "./inClusterTurn.ts"
@@ -22,6 +25,7 @@ interface Answers {
 }
 
 export const removeMembers = Effect.fnUntraced(function* (
+  node: ManagedNode,
   clusteredNode: ClusteredNode,
   name: string,
   { deliver = false, dry_run = false }: Removal
@@ -36,6 +40,7 @@ export const removeMembers = Effect.fnUntraced(function* (
   })
   if (deliver) yield* requireAble(counted)
   const { keepers, missing } = deliver && !dry_run ? yield* deliverAll(clusteredNode, members, giveUpAt) : counted
+  const kinds = outcomesOfStores(node, members)
   if (!dry_run) yield* Effect.forEach(members, (member) => removeMember(clusteredNode, member), { discard: true })
   return {
     members,
@@ -43,9 +48,27 @@ export const removeMembers = Effect.fnUntraced(function* (
     bytes: sum(keepers.map(({ bytes }) => bytes)),
     delivered: sum(keepers.map(({ delivered }) => delivered)),
     nodes: keepers.map(({ bytes, delivered, messages, node }) => ({ node, messages, bytes, delivered })),
-    missing
+    missing,
+    kinds
   }
 })
+
+/** Nobody can count what the store of a dead member has. */
+const outcomesOfStores = ({ clusteredNode, engine, services }: ManagedNode, members: ReadonlyArray<string>) => {
+  const isAdopted = members.every((name) => leaseOf(engine)?.watch.row(name) !== undefined)
+  const hasSchema = members.some((name) => clusteredNode?.introductions.details.get(name)?.schema)
+  const own = {
+    lost: true,
+    reason: `only its store has this${hasSchema ? ", and a removal prevents the adoption" : ""}`
+  }
+  const copied = { lost: false, reason: "the members have copies, except of changes that never reached them" }
+  const adopted = { lost: false, reason: "its store waits for the adoption" }
+  const shared: ReadonlyArray<StateKind> = ["retained", "settings", "access"]
+  const streams = new Set(members.flatMap((name) => [...services.streams.sources.remote?.streamsOf(name) ?? []]))
+  const history = streams.size === 0 ? own : { ...own, reason: `${own.reason} (streams: ${[...streams].join(", ")})` }
+  const ofKind = (kind: StateKind) => shared.includes(kind) ? copied : kind === "streams" ? history : own
+  return stateKinds.map((kind) => ({ kind, count: null, ...isAdopted ? adopted : ofKind(kind) }))
+}
 
 export const removeMember = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, name: string) {
   const fault = yield* inClusterTurn(clusteredNode, () => clusteredNode.membership.remove(name))

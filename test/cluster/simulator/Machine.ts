@@ -2,7 +2,8 @@
 // The broker has the default time-outs. Its store is on the machine's disk, or in the shared database.
 import { Cause, Effect, Exit, Logger, References, Result, Scope } from "effect"
 import { Broker } from "../../../src/app/Broker.ts"
-import { adoptLostMembers } from "../../../src/app/cluster/adoption/adoptLostMembers.ts"
+import { adoptMembers } from "../../../src/app/cluster/adoption/adoptMembers.ts"
+import { leasedStores } from "../../../src/app/cluster/adoption/leasedStores.ts"
 import { logSink } from "../../../src/app/makeFoundation.ts"
 import { decodeSettings } from "../../../src/config/decodeSettings.ts"
 import { type LoadedSettings, withoutSources } from "../../../src/config/loadSettings.ts"
@@ -196,7 +197,7 @@ export class Machine {
     const exit = ({ message }: { readonly message: string }) => this.exit(message)
     const broker = this.broker = yield* Effect.catch(Broker.start(settings, openOwnStore(access, name)), exit)
     yield* Effect.forkScoped(Effect.catch(broker.engine.whenLost, exit))
-    yield* Effect.forkScoped(adoptLostMembers(broker, broker.clusteredNode, broker.engine.lease))
+    yield* Effect.forkScoped(adoptMembers(broker, broker.clusteredNode, leasedStores(broker.engine.lease)))
   })
 
   private exit(reason: string): Effect.Effect<never> {

@@ -3,10 +3,11 @@
 // Invariant: a failure of the database alone disconnects nobody.
 import { Effect } from "effect"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { until } from "../../../otp/until.ts"
 import type { HeldLease } from "../../../store/shared/HeldLease.ts"
 import type { Broker } from "../../Broker.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
-import { until } from "./StandIn.ts"
+import { checkMillis } from "./runStandIn.ts"
 
 const inMinorityMillis = 15_000
 /** The absent member has more likely failed together with the database. This time allows for a failover. */
@@ -21,11 +22,11 @@ export const releaseClientsIfCutOff = (
     lease.age >= (membership.seesMajority ? inMajorityMillis : inMinorityMillis) &&
     lease.watch.members.some(({ name }) => membership.status(name) === "dead")
   return Effect.forever(Effect.gen(function* () {
-    yield* until(isCutOff)
+    yield* until(isCutOff, checkMillis)
     log.error("cluster: this node reaches neither the database nor all members, so it disconnects its clients", {})
     for (const listener of listeners.open) {
       listener.disconnectAll(ReasonCode.ServerBusy, "this node is cut off from its cluster")
     }
-    yield* until(() => !lease.hasRunOut)
+    yield* until(() => !lease.hasRunOut, checkMillis)
   }))
 }

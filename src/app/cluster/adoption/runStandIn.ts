@@ -1,77 +1,133 @@
-// Adopts the store of a dead member with a stand-in, if gossip decides who owns a session. The member cannot start again
-// meanwhile. So a stand-in that cannot finish gives up after a minute.
-import { Effect } from "effect"
+// A stand-in is a second broker in this process, with the name and the store of a dead member and without listeners.
+// The cluster sees it as the returned member. It gets the messages that waited for the dead member, and sends the
+// messages in that member's outboxes. Then it leaves the cluster like any node.
+// Invariant: data leaves the adopted store only when another member has it. So a broken adoption can be repeated.
+import { Effect, Schedule } from "effect"
+import { createHash } from "node:crypto"
+import { join, resolve } from "node:path"
+import type { NodeDetails } from "../../../cluster/Introductions.ts"
 import type { Membership } from "../../../cluster/membership/Membership.ts"
-import { withSchema } from "../../../config/storeUrl.ts"
-import { storeFailure } from "../../../store/Engine.ts"
-import { openPostgres, openPostgresReader } from "../../../store/postgres/PostgresEngine.ts"
-import { moveLogs } from "../../../stream/moveLogs.ts"
-import type { Broker } from "../../Broker.ts"
-import { logSink } from "../../makeFoundation.ts"
-import { commitLastBatches } from "../../store/commitLastBatches.ts"
-import { type MemberStore, memberStoreKind, readMemberStores } from "../../../store/postgres/MemberStores.ts"
-import { StandIn, until } from "./StandIn.ts"
+import { clusterListensOn } from "../../../config/nodeAddresses.ts"
+import type { Settings } from "../../../config/Settings.ts"
+import { noRevision } from "../../../config/stored/Revision.ts"
+import { invariant } from "../../../otp/invariant.ts"
+import { until } from "../../../otp/until.ts"
+import { hostPort, unixPath } from "../../../platform/Tcp.ts"
+import { awaitBatch } from "../../../store/awaitBatch.ts"
+import { type Engine, type StoreFailure, storeFailure } from "../../../store/Engine.ts"
+import type { Journal } from "../../../store/Journal.ts"
+import { Broker } from "../../Broker.ts"
+import { readLatestRevision } from "../../settings/Revisions.ts"
+import { AdoptedAt } from "../../store/StoredClock.ts"
+import { type ClusteredNode, describeHoldings, StandInDetails } from "../ClusteredNode.ts"
+import { nextEpoch } from "../nextEpoch.ts"
+import { standInFolder } from "./standInFolder.ts"
 
-export interface Adoption {
-  /** The broker of this process. */
-  readonly host: Broker
-  readonly members: Membership
-  readonly ownSchema: string
-  /** The dead member and its store. */
-  readonly name: string
-  readonly store: MemberStore
-  /** The dead members that can be adopted. */
-  readonly absent: () => ReadonlyArray<string>
+export interface AdoptedStore {
+  readonly engine: Engine
+  readonly schema: string
+  /** The stand-in introduces itself with these. */
+  readonly details: Partial<NodeDetails> & Pick<NodeDetails, "replacedEpoch">
+  /** The hand-over begins after this. Until then the stand-in only serves the clients that ask for their sessions. */
+  readonly ready: Effect.Effect<unknown>
+  /** The members that may keep messages for this store. The stand-in leaves only while it has a link to each. */
+  readonly members: (ofStandIn: Membership) => ReadonlyArray<string>
+  /** True if a stand-in that cannot finish has to end, because it keeps its member from starting. */
+  readonly givesUp: boolean
+  /** True if the member wants its store back. */
+  readonly isCalledFor: () => boolean
+  /** Makes the last change of the store. `remove` follows when the stand-in has ended. */
+  readonly onEmpty?: (journal: Journal) => void
+  readonly remove: Effect.Effect<unknown, StoreFailure>
 }
 
-/** How long a stand-in waits for other members and for sinks. */
-const patienceMillis = 60_000
+export const checkMillis = 100
+/** The pause after a leave has failed. */
+const retryMillis = 5_000
+/** After this time without a link to a member, the log says so. */
+const patienceMillis = 20_000
 
-const notAdopted = (reason: string) => Effect.fail(storeFailure("other", reason))
-
-/** Succeeds if there is nothing left to adopt. */
-export const runStandIn = Effect.fnUntraced(function* (adoption: Adoption) {
-  const { host, members, name, store: { schema, storeMark } } = adoption
-  const { log } = host.services
-  const { ca } = host.currentSettings.store
-  const url = withSchema(host.currentSettings.store.url, schema)
-
-  const stored = (yield* Effect.scoped(Effect.flatMap(openPostgresReader(url, ca), readMemberStores))).get(name)
-  if (stored?.storeMark !== storeMark || schema === adoption.ownSchema) {
-    return log.warning("cluster: member not adopted", {
-      node: name,
-      reason: "its store is in another database, or it was adopted before"
-    })
-  }
-  const engine = yield* openPostgres({ url, ca, durability: "fsync", adopts: true, log: yield* logSink })
-  log.warning("cluster: adopting the sessions of a dead member", { node: name, schema, limit: "cluster.adopt_after" })
-
-  const replacedEpoch = Math.max(stored.epoch, adoption.store.epoch)
-  const standIn = yield* StandIn.start({ host, members, name, engine, replacedEpoch })
-  standIn.node.introductions.change({ schema, storeMark })
-
-  const sessions = standIn.broker.sessions.size
-  yield* Effect.raceFirst(handOver(adoption, standIn), standIn.whenCrashed)
-  log.info("cluster: member adopted", { node: name, sessions })
+/** Returns the number of sessions that the store had. If it does not get so far, the stand-in stops like any node. */
+export const runStandIn = Effect.fnUntraced(function* (
+  host: Broker,
+  hostNode: ClusteredNode,
+  name: string,
+  store: AdoptedStore
+) {
+  yield* Effect.acquireRelease(Effect.sync(() => hostNode.standIns++), () => Effect.sync(() => hostNode.standIns--))
+  // If all nodes have new names, only the dead stores know the stored limits, bridges and message rules.
+  const { revisions } = host.nodeSettings
+  const stored = yield* readLatestRevision(store.engine)
+  if (revisions.latest === noRevision && stored !== noRevision) revisions.add(stored)
+  yield* host.nodeSettings.applyLatest()
+  const settings = settingsOfStandIn(host, hostNode.membership, name)
+  yield* standInFolder(settings.node.dataDir)
+  // The clock of the dead member may have been ahead of this one.
+  yield* nextEpoch(settings.node.dataDir, store.details.replacedEpoch)
+  const broker = yield* Broker.start(settings, Effect.succeed(store.engine)).pipe(
+    Effect.provideService(StandInDetails, store.details),
+    Effect.provideService(AdoptedAt, hostNode.clocks.timeOf(name, store.details.replacedEpoch) ?? 0),
+    Effect.annotateLogs({ stand_in_for: name })
+  )
+  const sessions = broker.sessions.clientCount
+  const crashed = Effect.mapError(broker.run, () => storeFailure("other", "the stand-in has crashed"))
+  yield* Effect.onError(Effect.raceFirst(emptyStore(broker, hostNode, store), crashed), () => broker.shutdown)
+  return sessions
 }, Effect.scoped)
 
-const handOver = Effect.fnUntraced(function* ({ absent, host, members, name }: Adoption, standIn: StandIn) {
-  const { services } = standIn.broker
-  const others = () => members.present.filter((other) => other !== name)
-  const hasMetAll = () => others().every((other) => standIn.hasMet(other))
-  const owesNothing = () => !others().some((other) => standIn.owes(other)) && !standIn.owesSinks
-  // Members that died together have messages for each other. So their stand-ins must meet, if they can.
-  yield* Effect.timeoutOption(until(() => absent().length === 0 && hasMetAll() && owesNothing()), patienceMillis)
-  if (!hasMetAll()) return yield* notAdopted("the stand-in cannot reach all members")
-  if (!owesNothing()) return yield* notAdopted("a member or a sink does not take the stored messages")
-  yield* standIn.node.later.handOverDelayed?.(standIn.otherStandIns) ?? Effect.void
-  if (services.delayed.size > 0) return yield* notAdopted("no member takes the delayed messages")
+const emptyStore = Effect.fnUntraced(
+  function* ({ clusteredNode: node, services }: Broker, { guard }: ClusteredNode, store: AdoptedStore) {
+    invariant(node !== undefined, "a stand-in is in a cluster")
+    const { introductions, leaving, links, membership, membership: { self } } = node
+    const { journal, log } = services
+    const hasMet = (name: string) => name === self || (links.peers.has(name) && introductions.details.has(name))
+    const isForeign = (name: string) => guard?.refusals.some((refusal) => refusal.node === name) === true
+    const unmet = () => store.members(membership).find((name) => !hasMet(name) && !isForeign(name))
+    const options = { notTo: [], mayLeave: () => unmet() === undefined }
+    yield* store.ready
+    for (let reported = "";; yield* Effect.sleep(retryMillis)) {
+      yield* Effect.timeoutOption(until(options.mayLeave, checkMillis), patienceMillis)
+      const leftovers = options.mayLeave() ? yield* leaving.leave(options) : []
+      if (node.state === "left") break
+      const unreached = node.guard?.refusals[0]?.reason ?? `the stand-in cannot reach ${unmet() ?? "all members"}`
+      const reason = describeHoldings(leftovers) || unreached
+      if (store.givesUp) return yield* Effect.fail(storeFailure("other", reason))
+      if (reason !== reported) log.warning("cluster: the stand-in stays", { node: self, reason })
+      reported = reason
+    }
+    const committed = Effect.retry(Effect.suspend(() => awaitBatch(journal, journal.barrier())), Schedule.spaced(1_000))
+    yield* committed
+    if ((yield* store.engine.stats).deliveries + leaving.held(options).length > 0) {
+      return yield* Effect.fail(storeFailure("other", "a session or a message has arrived while the stand-in left"))
+    }
+    store.onEmpty?.(journal)
+    yield* committed
+  }
+)
 
-  const passStreams = Effect.suspend(() => moveLogs(services.streams, host.services.streams))
-  yield* passStreams
-  yield* standIn.node.leave(standIn.otherStandIns)
-  // Wills may have been published meanwhile.
-  yield* passStreams
-  services.journal.deleteRecord(memberStoreKind, name)
-  yield* commitLastBatches(services)
-})
+/** The stand-in opens its links itself, so no firewall has to know its port. */
+const settingsOfStandIn = (host: Broker, members: Membership, name: string): Settings => {
+  const settings = host.currentSettings
+  // The name is short, because the path of a Unix socket has at most 107 bytes.
+  const dataDir = join(settings.node.dataDir, `stand-in-${createHash("sha256").update(name).digest("hex").slice(0, 8)}`)
+  const own = clusterListensOn(settings.cluster).host
+  return {
+    ...settings,
+    node: { ...settings.node, name, dataDir, worker: 0, shutdownDelayMillis: 0 },
+    admin: { ...settings.admin, socket: "" },
+    http: { ...settings.http, enabled: false },
+    http_listeners: [],
+    listeners: settings.listeners.map((listener) => ({ ...listener, enabled: false })),
+    // The files of sinks must outlive the data directory of the stand-in.
+    sinks: settings.sinks.map((sink) =>
+      sink.type === "file" && sink.path !== "" ? { ...sink, path: resolve(settings.node.dataDir, sink.path) } : sink
+    ),
+    cluster: {
+      ...settings.cluster,
+      listen: unixPath(own) === undefined ? hostPort(own, 0) : `unix:${join(dataDir, "cluster.sock")}`,
+      advertise: "",
+      discovery: "",
+      peers: members.present.flatMap((member) => members.table.get(member)?.address ?? [])
+    }
+  }
+}

@@ -1,0 +1,167 @@
+// Takes a node out of its cluster. `ctl cluster leave`, a stand-in and a former worker all go this way.
+// Invariant: without `force`, a node leaves only in a turn in which it holds nothing. Otherwise it stays a member.
+import { Effect, Record } from "effect"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { until } from "../../../otp/until.ts"
+import type { SessionServices } from "../../../session/SessionServices.ts"
+import type { HandOvers, StateKind } from "../../../store/StoredState.ts"
+import { commitLastBatches } from "../../store/commitLastBatches.ts"
+import { type ClusteredNode, type Holding, type LeaveOptions, leavingReason } from "../ClusteredNode.ts"
+
+/** A move can bring new state, such as a will. So the kinds get further rounds. */
+const mostRounds = 10
+
+type Node = Omit<ClusteredNode, "leaving" | "otherNodes">
+type Services = Pick<SessionServices, "journal" | "log" | "scheduler" | "settings">
+
+export class Leaving {
+  state: ClusteredNode["state"] = "member"
+  /** The state that the last leave has not moved. */
+  leftovers: ReadonlyArray<Holding> = []
+  /** Set before the first link is up. The kinds move in the order of their keys. */
+  handOvers: HandOvers | undefined
+  private readonly failures = new Map<StateKind, string>()
+  private readonly node: Node
+  private readonly services: Services
+
+  constructor(node: Node, services: Services) {
+    this.node = node
+    this.services = services
+  }
+
+  /** Lists what this node holds. A kind has a reason if it is known that it cannot move. */
+  plan(options: LeaveOptions): ReadonlyArray<Holding> {
+    const receivers = () => this.receivers(options)
+    const unfit = this.candidates(options).map((name) => `${name} ${this.whyUnfit(name)}`).join(", ")
+    const noReceiver = receivers().length > 0 ? undefined : unfit || "no other member stays"
+    return this.kinds.map(([kind, handOver]) => {
+      const count = handOver.held()
+      return { kind, count, reason: count === 0 ? undefined : noReceiver ?? handOver.obstacle?.(receivers) }
+    })
+  }
+
+  /** Lists the kinds that have not moved, each with a reason. */
+  held(options: LeaveOptions): ReadonlyArray<Holding> {
+    return this.plan(options).filter(({ count }) => count > 0).map(({ count, kind, reason }) => ({
+      kind,
+      count,
+      reason: reason ?? this.failures.get(kind) ?? "the other members have not taken it in time"
+    }))
+  }
+
+  /** Returns what has not moved. A second call waits for the first one. */
+  leave(options: LeaveOptions): Effect.Effect<ReadonlyArray<Holding>> {
+    return Effect.gen({ self: this }, function* () {
+      if (this.state === "member") yield* Effect.ensuring(this.attempt(options), this.stayUnlessLeft)
+      yield* until(() => this.state !== "leaving")
+      return this.leftovers
+    })
+  }
+
+  /** The node serves clients and takes state again. */
+  resume(): void {
+    const { bridges, cluster, introductions, isStopping } = this.node
+    this.state = "member"
+    cluster.post(() => {
+      introductions.change({ isLeaving: false })
+      if (!isStopping) bridges.rejoin()
+    })
+  }
+
+  private readonly stayUnlessLeft = Effect.sync(() => this.state === "leaving" && this.resume())
+
+  private readonly attempt = Effect.fnUntraced(function* (this: Leaving, options: LeaveOptions) {
+    const { node: { cluster, introductions, later }, services: { log, settings } } = this
+    this.state = "leaving"
+    log.info("cluster: leaving", {})
+    // A node that has just started has no links yet, and may have sessions that have ended elsewhere.
+    const consulted = until(() => later.reconciler?.isConsulting !== true)
+    yield* Effect.timeoutOption(consulted, settings.cluster.takeoverTimeoutMillis)
+    this.leftovers = this.plan(options).filter(({ reason }) => reason !== undefined)
+    if (this.leftovers.length === 0 || options.force === true || options.mayLeave !== undefined) {
+      cluster.post(() => introductions.change({ isLeaving: true }))
+      for (let round = 1;; round++) {
+        const stuck = yield* this.moveAll(options)
+        if (yield* this.inTurn(() => this.conclude(options, (kind) => round === mostRounds || stuck.has(kind)))) break
+      }
+    }
+    for (const holding of this.leftovers) log.warning("cluster: not handed over, stays in this store", { ...holding })
+    yield* commitLastBatches(this.services)
+  })
+
+  /** Runs one round. Returns the kinds that have made no progress. */
+  private readonly moveAll = Effect.fnUntraced(function* (this: Leaving, options: LeaveOptions) {
+    const stuck = new Set<StateKind>()
+    this.failures.clear()
+    for (const [kind, handOver] of this.kinds) {
+      if (kind === "sessions") yield* this.disconnectClients
+      const before = handOver.held()
+      const note = ({ message }: { readonly message: string }) => Effect.sync(() => this.failures.set(kind, message))
+      yield* Effect.catch(handOver.move(() => this.receivers(options)), note)
+      const after = handOver.held()
+      const reason = this.failures.get(kind)
+      if (after === 0 && reason !== undefined) this.services.log.info("cluster: nothing to hand over", { kind, reason })
+      if (after < before) this.services.log.info("cluster: handed over", { kind, count: before - after })
+      else if (before > 0) stuck.add(kind)
+    }
+    return stuck
+  })
+
+  /** Leaves the cluster if that is allowed. Returns false if another round may help. */
+  private conclude(options: LeaveOptions, isStuck: (kind: StateKind) => boolean): boolean {
+    const { node: { links, membership }, services: { log } } = this
+    this.leftovers = this.held(options)
+    if (!this.leftovers.every(({ kind }) => isStuck(kind))) return false
+    if ((this.leftovers.length > 0 && options.force !== true) || options.mayLeave?.() === false) return true
+    membership.leave()
+    links.withdraw("this node leaves the cluster")
+    this.state = "left"
+    log.info("cluster: left", {})
+    return true
+  }
+
+  private readonly disconnectClients = Effect.suspend(() => {
+    const open = [...this.node.later.broker?.listeners.open ?? []]
+    for (const listener of open) listener.disconnectAll(ReasonCode.ServerMoved, leavingReason)
+    const emptied = Effect.forEach(open, (listener) => listener.emptied)
+    return Effect.timeoutOption(emptied, this.services.settings.node.shutdownTimeoutMillis)
+  })
+
+  private inTurn<A>(act: () => A): Effect.Effect<A> {
+    return Effect.callback((resume) => this.node.later.takeover?.post(() => resume(Effect.succeed(act()))))
+  }
+
+  private get kinds() {
+    return this.handOvers === undefined ? [] : Record.toEntries(this.handOvers)
+  }
+
+  private candidates({ notTo }: LeaveOptions): ReadonlyArray<string> {
+    const { present, self } = this.node.membership
+    return present.filter((name) => name !== self && !notTo.includes(name))
+  }
+
+  /** A forced leave prefers a poor store to none. */
+  private receivers(options: LeaveOptions): ReadonlyArray<string> {
+    const staying = this.candidates(options).filter((name) => this.whyAway(name) === undefined)
+    const fit = staying.filter((name) => this.whyUnfit(name) === undefined)
+    if (fit.length > 0 || options.force !== true) return fit
+    return staying.filter((name) => !this.node.routes.stores.down.has(name))
+  }
+
+  private whyAway(name: string): string | undefined {
+    const { introductions, later, links } = this.node
+    const details = introductions.details.get(name)
+    if (!links.peers.has(name) || details === undefined) return "has no link to this node"
+    if (details.isLeaving || details.replacedEpoch !== 0) return "leaves too"
+    return later.takeover?.closing.has(name) === true ? "stops" : undefined
+  }
+
+  private whyUnfit(name: string): string | undefined {
+    const { introductions, routes: { stores } } = this.node
+    const settings = introductions.details.get(name)?.settings
+    const isVolatile = settings?.get("store.engine") === "memory" || settings?.get("store.durability") === "memory"
+    if (isVolatile && this.services.journal.enabled) return "keeps its data only in memory"
+    if (stores.down.has(name)) return "cannot write to its store"
+    return stores.full.has(name) ? "has a full store" : this.whyAway(name)
+  }
+}

@@ -1,0 +1,115 @@
+// The hand-overs of the kinds of state that are queues. Clients, bridges and message rules keep theirs in sessions.
+import { Effect } from "effect"
+import type { SessionKind } from "../../../config/sessionIds.ts"
+import { lacksTable } from "../../../config/uniformSettings.ts"
+import { invariant } from "../../../otp/invariant.ts"
+import { until, untilNone } from "../../../otp/until.ts"
+import type { Session } from "../../../session/Session.ts"
+import type { HandOver, Receivers } from "../../../store/StoredState.ts"
+import type { Core } from "../../startCore.ts"
+import { handOverBridges } from "../bridgesOfCluster.ts"
+import type { ClusteredNode } from "../ClusteredNode.ts"
+import { deadLetterHandOver } from "./deadLetterHandOver.ts"
+
+/** A result that is on its way to a sink would be written again after the move. A sink may be down, though. */
+const sinkMillis = 3_000
+/** If messages still flow, a round waits for the last ones. The limit is this number times `takeover_timeout`. */
+const mostDrainWaits = 6
+
+const owedBy = (sessions: ReadonlyArray<Session>): number => sessions.reduce((sum, { owed }) => sum + owed, 0)
+/** The name of the bridge or message rule. */
+const nameOf = ({ clientId }: Session): string => clientId.split(":")[1] ?? ""
+
+export const queueHandOvers = (node: ClusteredNode, { services, sessions }: Core) => {
+  const { introductions, later: { takeover }, links, routes: { forwarder, otherMembers } } = node
+  invariant(takeover !== undefined, "sessions can move")
+  const { counters, groups, log, settings: { cluster: { takeoverTimeoutMillis } } } = services
+  const deadLetters = deadLetterHandOver(node, services.journal)
+  const moving = () => Number(sessions.hasClaims) + takeover.moving + takeover.departures.relaying
+  const ofKind = (kind: SessionKind) => [...sessions.ofBridgesAndRules()].filter((one) => one.kind === kind)
+  const stored = (kind: SessionKind) => ofKind(kind).filter(({ expiryMillis, owed }) => expiryMillis > 0 && owed > 0)
+
+  const offer = (offered: Iterable<Session>, receivers: Receivers) =>
+    Effect.callback<{ readonly moved: number; readonly stayed: number }>((resume, signal) => {
+      const clientIds = Array.from(offered, ({ clientId }) => clientId)
+      const takers = () => signal.aborted ? [] : receivers()
+      takeover.post(() => takeover.handOver(takers, (result) => resume(Effect.succeed(result)), clientIds))
+    })
+  /** Meanwhile, copies of sessions do not wait for absent members, and groups give all their messages away. */
+  const drain = Effect.fnUntraced(function* (count: () => number) {
+    takeover.hasHandedOver = otherMembers.isLeaving = true
+    for (let waits = 0, before = NaN; waits < mostDrainWaits && counters.forward_received_total !== before; waits++) {
+      before = counters.forward_received_total
+      if (yield* untilNone(count, takeoverTimeoutMillis)) return
+    }
+  }, Effect.ensuring(Effect.sync(() => takeover.hasHandedOver = otherMembers.isLeaving = false)))
+
+  /** A queue would expire on a member whose settings lack its bridge or message rule. */
+  const readersOf = (session: Session, receivers: Receivers) => {
+    const table = session.kind === "bridge" ? "bridges" : "message_rules"
+    const lacks = (member: string) => lacksTable(introductions.details.get(member)?.settings, table, nameOf(session))
+    const readers = receivers().filter((member) => !lacks(member))
+    const isReadHere = node.later.broker?.currentSettings[table].some(({ name }) => name === nameOf(session))
+    return readers.length > 0 || isReadHere ? readers : receivers()
+  }
+  const offerToReaders = (offered: ReadonlyArray<Session>, receivers: Receivers) =>
+    Effect.forEach(offered, (session) => offer([session], () => readersOf(session, receivers)))
+  const withoutReader = (kind: SessionKind) => (receivers: Receivers) => {
+    const unread = stored(kind).find((session) => readersOf(session, receivers).length === 0)
+    return unread && `no other member has "${nameOf(unread)}" in its settings`
+  }
+  const owedTo = (members: ReadonlyArray<string>) =>
+    members.reduce((sum, name) => sum + forwarder.owedTo(name).messages, 0)
+
+  return {
+    bridge_queues: {
+      held: () => owedBy(stored("bridge")),
+      obstacle: withoutReader("bridge"),
+      move: Effect.fnUntraced(function* (receivers) {
+        yield* handOverBridges(node, sessions, takeoverTimeoutMillis)
+        // A long queue needs more time. A move that makes no progress ends by its own time-out.
+        yield* until(() => !sessions.isBridgeDeparting)
+        yield* offerToReaders(ofKind("bridge"), receivers)
+      })
+    },
+    sessions: {
+      // The claim of a client that has just been sent away can still bring its session here.
+      held: () => Math.max(sessions.clientCount, moving()),
+      move: Effect.fnUntraced(function* (receivers) {
+        const result = yield* offer(sessions.ofClients(), receivers)
+        log.info("cluster: sessions handed over", result)
+        yield* drain(moving)
+        if (result.stayed > 0) yield* Effect.fail({ message: "no member has taken them; see session.max_sessions" })
+      })
+    },
+    rule_queues: {
+      held: () => owedBy(stored("rule")) + deadLetters.held(),
+      obstacle: withoutReader("rule"),
+      move: Effect.fnUntraced(function* (receivers) {
+        yield* untilNone(() => owedBy(ofKind("rule")), sinkMillis)
+        const running = () => ofKind("rule").filter(({ subscriptions }) => (subscriptions?.size ?? 0) > 0).length
+        const before = running()
+        yield* offerToReaders(stored("rule"), receivers)
+        // Each message rule opens a new session. It needs that if the leave fails and clients publish here again.
+        yield* untilNone(() => Math.max(0, before - running()), sinkMillis)
+        yield* deadLetters.move(receivers)
+      })
+    },
+    group_queues: {
+      held: () => groups.waiting,
+      move: Effect.fnUntraced(function* (receivers) {
+        yield* drain(() => receivers().length === 0 ? 0 : groups.waiting)
+        if (groups.waiting > 0) yield* Effect.fail({ message: "no node that stays has a member that takes them" })
+      })
+    },
+    // Only this node can send its outboxes, because the peer recognizes a repetition by their positions.
+    outboxes: {
+      held: () => owedTo(forwarder.awaitedPeers),
+      obstacle: () => {
+        const absent = forwarder.awaitedPeers.filter((name) => !links.peers.has(name))
+        return absent.length === 0 ? undefined : `they wait for ${absent.join(", ")}; start or remove that member`
+      },
+      move: () => drain(() => owedTo([...links.peers.keys()]))
+    }
+  } satisfies Record<string, HandOver>
+}

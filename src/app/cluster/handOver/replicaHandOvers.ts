@@ -1,0 +1,101 @@
+// The hand-overs of the kinds of state that all nodes share. Replication moves them, so a hand-over only verifies that
+// one receiver has committed each entry. A member of an earlier release confirms the entries, but not their commit.
+import { Effect } from "effect"
+import type { Peer } from "../../../cluster/Bus.ts"
+import type { Replica } from "../../../cluster/replicas/Replica.ts"
+import { bucketCount, type Stamp } from "../../../cluster/replicas/ReplicaStamps.ts"
+import { requestKind } from "../../../cluster/requests/RequestKind.ts"
+import { revisionKind } from "../../../config/stored/Revision.ts"
+import { invariant } from "../../../otp/invariant.ts"
+import { untilNone } from "../../../otp/until.ts"
+import type { SessionServices } from "../../../session/SessionServices.ts"
+import { awaitBatch } from "../../../store/awaitBatch.ts"
+import type { HandOver } from "../../../store/StoredState.ts"
+import type { ClusteredNode } from "../ClusteredNode.ts"
+
+type Stamped = Pick<Replica<unknown>, "requestStamps" | "stampListeners" | "stamps">
+type Entry = readonly [key: string, stamp: Stamp & { readonly deleted: boolean }]
+
+/** The response is true when all changes so far are committed, and false if the store fails. */
+const commit = requestKind<undefined, boolean>("commit")
+const bucketsAtOnce = 64
+
+const isCovered = ([key, own]: Entry, stamps: ReadonlyMap<string, Stamp>): boolean => {
+  const theirs = stamps.get(key)
+  if (theirs === undefined) return own.deleted
+  return theirs.stamp > own.stamp || (theirs.stamp === own.stamp && theirs.node >= own.node)
+}
+
+export const replicaHandOvers = (
+  { cluster, later, later: { records, retained }, links, requests }: ClusteredNode,
+  { journal, settings: { cluster: { takeoverTimeoutMillis: limitMillis } } }: SessionServices
+) => {
+  invariant(records !== undefined && retained !== undefined, "the replication has started")
+  const committed = Effect.gen(function* () {
+    // The other kinds may need the streams, bridges and limits of the stored settings.
+    yield* later.broker?.nodeSettings.applyLatest() ?? Effect.void
+    yield* awaitBatch(journal, journal.barrier())
+  })
+  requests.serve(commit, () => Effect.runPromise(Effect.isSuccess(committed)))
+
+  /** Returns true when the peer has committed these entries. Its stamps also make the replica send what it lacks. */
+  const verify = Effect.fnUntraced(function* (replica: Stamped, peer: string, buckets: Array<ReadonlyArray<Entry>>) {
+    const asked = new Set<number>()
+    const listener = (from: string, bucket: number, stamps: ReadonlyMap<string, Stamp>) => {
+      if (from !== peer) return
+      buckets[bucket] = buckets[bucket]?.filter((entry) => !isCovered(entry, stamps)) ?? []
+      asked.delete(bucket)
+    }
+    const askAndCount = () => {
+      if (asked.size === 0) {
+        for (const [at, { length }] of buckets.entries()) if (length > 0 && asked.size < bucketsAtOnce) asked.add(at)
+        if (asked.size > 0) cluster.post(() => replica.requestStamps(peer, asked))
+      }
+      return buckets.reduce((sum, { length }) => sum + length, 0)
+    }
+    replica.stampListeners.add(listener)
+    const hasAll = yield* untilNone(askAndCount, limitMillis)
+    replica.stampListeners.delete(listener)
+    if (!hasAll) return false
+    const result = yield* Effect.promise(() => requests.ask(commit, peer, undefined, { limitMillis }))
+    return "response" in result ? result.response : result.error === "unsupported"
+  })
+
+  const handOverOf = (replica: Stamped, selects: (entry: Entry) => boolean): HandOver => {
+    /** The last receiver, and the changes that it has committed. */
+    let confirmed: { readonly by: Peer; readonly stamps: WeakSet<Stamp> } | undefined
+    const entries = (isOpen: (stamp: Entry[1]) => boolean) =>
+      Array.from(
+        { length: bucketCount },
+        (_, at) => [...replica.stamps.bucket(at)].filter((entry) => selects(entry) && isOpen(entry[1]))
+      )
+    // After the confirmation, a change of another member is the concern of that member.
+    const isHeld = (stamp: Stamp) =>
+      confirmed === undefined || (stamp.node === links.self.name && !confirmed.stamps.has(stamp))
+    return {
+      held: () => entries(isHeld).flat().length,
+      move: Effect.fnUntraced(function* (receivers) {
+        const former = confirmed
+        confirmed = undefined
+        for (const by of receivers().flatMap((name) => links.peers.get(name) ?? [])) {
+          const stamps = former?.by === by ? former.stamps : new WeakSet<Stamp>()
+          const open = entries((stamp) => !stamps.has(stamp))
+          if (open.some(({ length }) => length > 0) && !(yield* verify(replica, by.name, [...open]))) continue
+          // The receiver may have restarted, or begun its own leave.
+          if (links.peers.get(by.name) !== by || !receivers().includes(by.name)) continue
+          for (const [, stamp] of open.flat()) stamps.add(stamp)
+          confirmed = { by, stamps }
+          return
+        }
+        yield* Effect.fail({ message: "no member confirms that it has stored all of them" })
+      })
+    }
+  }
+  const isSetting = (key: string) => key.startsWith(revisionKind)
+  return {
+    retained: handOverOf(retained, () => true),
+    // A member may keep a revision that this node has deleted.
+    settings: handOverOf(records, ([key, { deleted }]) => isSetting(key) && !deleted),
+    access: handOverOf(records, ([key]) => !isSetting(key))
+  }
+}

@@ -1,0 +1,113 @@
+// A leave that cannot move everything. test/state/ has the leave that can.
+import { Effect } from "effect"
+import { afterEach, expect, it, vi } from "vitest"
+import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import { withService } from "../messageRules/withService.ts"
+import { bridgeSettings } from "../support/bridgedBrokers.ts"
+import { freePort } from "../support/freePort.ts"
+import { BrokerCluster, until } from "./BrokerCluster.ts"
+
+let cluster: BrokerCluster
+afterEach(() => cluster.stop())
+
+/** Each key is a node. Its value has the tables that differ from the defaults. */
+const start = async (tablesOf) => {
+  cluster = new BrokerCluster((settings) => {
+    for (const [name, table] of Object.entries(tablesOf[settings.node.name])) {
+      settings[name] = Array.isArray(table) ? table : { ...settings[name], ...table }
+    }
+    return settings
+  })
+  const nodes = await cluster.start(...Object.keys(tablesOf))
+  for (const { broker } of nodes) broker.clusteredNode.shareSettings(broker.currentSettings)
+  const { details } = nodes[0].broker.clusteredNode.introductions
+  await until("the settings are known", () => nodes.every(({ name }) => details.get(name)?.settings.size > 0))
+  return nodes
+}
+
+const leave = ({ broker }, force = false) => Effect.runPromise(broker.clusteredNode.leaving.leave({ notTo: [], force }))
+const stateOf = ({ broker }) => broker.clusteredNode.state
+const leftover = (kind, reason) => ({ kind, count: 1, reason: expect.stringContaining(reason) })
+
+it("the last node keeps its clients, and leaves only by force", async () => {
+  const [a] = await start({ a: { cluster: { peers: [] } } })
+  const client = await a.durable("meter")
+  expect(await leave(a)).toContainEqual(leftover("sessions", "no other member"))
+  await client.subscribe("still/here", 1)
+  expect(await leave(a, true)).toContainEqual(leftover("sessions", "no other member"))
+  expect(stateOf(a)).toBe("left")
+})
+
+it("a member without a disk gets sessions only by force", async () => {
+  const [a, b] = await start({ a: {}, b: { store: { durability: "memory" } } })
+  await a.durable("meter")
+  expect(await leave(a)).toContainEqual(leftover("sessions", "b keeps its data only in memory"))
+  expect(await leave(a, true)).toEqual([])
+  expect(b.broker.sessions.clientCount).toBe(1)
+})
+
+it("a member with a full store gets nothing", async () => {
+  const [a, b] = await start({ a: {}, b: {} })
+  await a.durable("meter")
+  vi.spyOn(b.broker.services.journal, "isOverQuota", "get").mockReturnValue(true)
+  await until("a knows it", () => a.remote.stores.full.has("b"))
+  expect(await leave(a)).toContainEqual(leftover("sessions", "b has a full store"))
+})
+
+it("a node serves clients again after a refusal, and takes the state of another leave", async () => {
+  const [a, b] = await start({ a: {}, b: { session: { maxSessions: 1 } } })
+  await Promise.all([a.durable("meter"), b.durable("other")])
+  expect(await leave(a)).toEqual([leftover("sessions", "session.max_sessions")])
+  expect((await a.durable("meter")).connack.sessionPresent).toBe(true)
+  await until("b knows it", () => !b.broker.clusteredNode.introductions.details.get("a").isLeaving)
+  expect(await leave(b)).toEqual([])
+})
+
+it("two nodes that leave at once give everything to the third", async () => {
+  const [a, b, c] = await start({ a: {}, b: {}, c: {} })
+  for (let serial = 0; serial < 10; serial++) await [a, b][serial % 2].durable(`meter-${serial}`)
+  expect(await Promise.all([leave(a), leave(b)])).toEqual([[], []])
+  expect(c.broker.sessions.clientCount).toBe(10)
+})
+
+it("the last two nodes do not both leave", async () => {
+  const [a, b] = await start({ a: {}, b: {} })
+  await Promise.all([a.durable("one"), b.durable("two")])
+  await Promise.all([leave(a), leave(b)])
+  const members = [a, b].filter((node) => stateOf(node) === "member")
+  expect(members.reduce((sum, { broker }) => sum + broker.sessions.clientCount, 0)).toBe(2)
+})
+
+it("a node stays until another one has its retained message", async () => {
+  const [a, b] = await start({ a: { cluster: { takeoverTimeoutMillis: 500 } }, b: {} })
+  const refusal = vi.spyOn(b.broker.services.retainer, "storeAccepted").mockReturnValue(false)
+  await (await a.connect(5)).publish("state", "on", { qos: 1, retain: true })
+  expect(await leave(a)).toContainEqual(leftover("retained", "no member confirms"))
+  refusal.mockRestore()
+  while (stateOf(a) !== "left") await leave(a)
+  expect(b.broker.services.retainer.get("state")).toBeDefined()
+})
+
+it("the queue of a bridge does not go to a member without that bridge", async () => {
+  const bridges = [bridgeSettings("cloud", `mqtt://127.0.0.1:${await freePort()}`, [{ filter: "plant/#", qos: 1 }])]
+  const [a] = await start({ a: { bridges }, b: {} })
+  await until("the bridge runs", () => a.broker.sessions.get("bridge:cloud")?.subscriptions?.size === 1)
+  await (await a.connect(5)).publish("plant/a", "reading", { qos: 1 })
+  expect(await leave(a)).toEqual([leftover("bridge_queues", `no other member has "cloud"`)])
+})
+
+it("dead letters of a message rule move", () =>
+  withService((_, response) => response.writeHead(400).end(), async (url) => {
+    const tables = {
+      sinks: [{ ...sinkDefaults, name: "web", type: "http", url }],
+      message_rules: [{ ...messageRuleDefaults, name: "copy", sql: `SELECT payload FROM "plant/#"`, sink: "web" }]
+    }
+    const [a, b] = await start({ a: tables, b: tables })
+    const lettersOf = ({ broker }) => broker.messageRules.current.setAsideOf("copy").map(({ result }) => result.id)
+    await (await a.connect(5)).publish("plant/a", "reading", { qos: 1 })
+    await until("the sink has refused it", () => lettersOf(a).length === 1)
+    const letters = lettersOf(a)
+    expect(await leave(a)).toEqual([])
+    expect([lettersOf(a), lettersOf(b)]).toEqual([[], letters])
+  }))
