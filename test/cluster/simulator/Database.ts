@@ -33,6 +33,8 @@ export class Database {
   readonly server: DatabaseServer
   readonly members = new Map<string, Member>()
   readonly owners = new Map<string, OwnerRow>()
+  /** The schemas that nodes have used before they joined. */
+  readonly namedStores = new Map<string, StoreContent>()
   private readonly onOwnerChange: (clientId: string) => void
   private lastLease = 0
   private lastToken = 0
@@ -84,7 +86,7 @@ export class Database {
       }
       this.members.set(name, {
         writer: 0,
-        content: before?.content ?? new StoreContent(),
+        content: before?.content ?? this.namedStores.get(name) ?? new StoreContent(),
         ...before,
         row,
         holder: connection

@@ -23,7 +23,7 @@ export class Disk {
   /** Added to each access, in ms. */
   slowness = 0
   private readonly world: World
-  private readonly content = new StoreContent()
+  readonly content = new StoreContent()
   private readonly usualMillis: number
 
   constructor(world: World) {

@@ -32,7 +32,7 @@ export interface Site {
   beforeStored?: (settings: Settings) => Settings
 }
 
-const flagsOf = (name: string, { database, names, network: { world } }: Site) => ({
+const flagsOf = (name: string, { network: { world } }: Site) => ({
   "log.level": world.trace === null ? "error" : "info",
   "http.enabled": false,
   "node.name": name,
@@ -42,7 +42,10 @@ const flagsOf = (name: string, { database, names, network: { world } }: Site) =>
   "router.topic_cache": 256,
   "sys.interval": 0,
   "listeners.tcp.address": "127.0.0.1",
-  "listeners.tcp.port": mqttPort,
+  "listeners.tcp.port": mqttPort
+})
+
+const clusterFlagsOf = (name: string, { database, names }: Site) => ({
   "cluster.secret": "the secret of the simulated cluster",
   "cluster.listen": `${name}:4370`,
   "cluster.advertise": `${name}:4370`,
@@ -85,6 +88,8 @@ export class Machine {
   broker: Broker | undefined
   /** The broker and the stand-ins of the process, each with the function to call at its end. */
   readonly brokers = new Map<Broker, () => void>()
+  /** True: the next start is without a cluster. */
+  isAlone = false
   onStandIn: () => void = () => {}
   private readonly site: Site
   private scope: Scope.Closeable
@@ -187,9 +192,9 @@ export class Machine {
   /** Does what app/startNode.ts and cli/start.ts do. */
   private readonly startNode = Effect.gen({ self: this }, function* () {
     const { name, site, site: { database } } = this
-    const loaded = loadFlags({ ...flagsOf(name, site), ...site.flags })
+    const loaded = loadFlags({ ...flagsOf(name, site), ...!this.isAlone && clusterFlagsOf(name, site), ...site.flags })
     const settings = site.beforeStored ? { ...loaded, settings: site.beforeStored(loaded.settings) } : loaded.settings
-    if (database === undefined) {
+    if (database === undefined || this.isAlone) {
       this.broker = yield* Broker.start(settings, Effect.sync(() => this.disk.open()))
       return
     }

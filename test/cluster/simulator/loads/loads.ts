@@ -1,9 +1,10 @@
 // The loads by their names in the variable LOADS.
 import { delayed } from "./delayed.ts"
+import { foreign } from "./foreign.ts"
 import { groups } from "./groups.ts"
 import { joins } from "./joins.ts"
 import { settings } from "./settings.ts"
 import { skew } from "./skew.ts"
 import { streams } from "./streams.ts"
 
-export const loads = { skew, settings, joins, groups, delayed, streams }
+export const loads = { skew, settings, foreign, joins, groups, delayed, streams }
