@@ -306,7 +306,7 @@ export interface BrokerSettings {
     readonly filters?: ReadonlyArray<string> | undefined
     /** Older messages are deleted, "1s" to "3650d". "never" = only max_bytes applies. */
     readonly max_age?: string | number | undefined
-    /** The size of the stream on each node, "1MiB" to "16TiB". Above it, the oldest messages are deleted. Each worker of a node gets an equal part. */
+    /** The size of the stream on each node, "1MiB" to "16TiB". Above it, the oldest messages are deleted. The workers of a node share it. */
     readonly max_bytes?: string | number | undefined
     /** Subscriptions that read the stream on one node or worker, 1 to 10,000,000, including those of absent clients. Further ones are refused with 0x97. A tenth more is reserved for users and addresses that have few. */
     readonly max_readers?: number | undefined

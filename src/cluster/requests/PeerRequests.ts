@@ -210,6 +210,11 @@ export class PeerRequests implements BusPart {
     })
   }
 
+  /** True for a linked peer of a release without named requests. */
+  isOlder(peer: string): boolean {
+    return this.takesNames.get(peer) === false
+  }
+
   /** A peer that takes named requests says so before its introduction. */
   introduced(peer: string): void {
     if (this.takesNames.has(peer)) return
