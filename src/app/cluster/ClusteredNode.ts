@@ -13,6 +13,7 @@ import type { ClusterFailed } from "./ClusterFailed.ts"
 import type { ClusterTransport } from "./makeClusterTransport.ts"
 import type { Target } from "../../cluster/links/Dialer.ts"
 import type { Links } from "../../cluster/links/Links.ts"
+import type { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
 import type { RecordReplica } from "../../cluster/replicas/RecordReplica.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
@@ -68,6 +69,7 @@ export interface ClusteredNode {
   readonly bridges: BridgePlaces
   /** Makes the tokens under which nodes hold sessions and bridges, and the stamps of replicated changes. */
   readonly tokens: HybridClock
+  readonly time: ClusterTime
   /** Nodes ask each other through this. */
   readonly requests: PeerRequests
   readonly clocks: PeerClocks

@@ -145,6 +145,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     introductions,
     bridges,
     tokens,
+    time,
     requests,
     clocks,
     apiRequests,

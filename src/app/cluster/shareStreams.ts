@@ -17,18 +17,20 @@ import type { ClusteredNode } from "./ClusteredNode.ts"
  */
 const startMillis = 5_000
 const lookMillis = 50
+/** A start continues after the newest stored timestamp. A greater lead than this ends when all nodes have stopped. */
+const mostStoredLeadMillis = 600_000
 
 /** A former release ignores the questions. Without this, each reader would wait for their time limit. */
 const formerRelease: LogSource = { ask: () => Effect.fail({ reason: "its version has no streams" }) }
 
 /** Reads the cluster's time once in a millisecond, so a message costs one look at a clock. */
-const timeOf = ({ tokens }: ClusteredNode, system: () => number) => {
+const timeOf = (node: ClusteredNode, system: () => number) => {
   let [readAt, time] = [0, 0]
   return () => {
     const now = system()
     if (now === readAt) return time
     readAt = now
-    const { millis } = tokens
+    const millis = node.time.now()
     // A lead of 1 ms comes from rounding.
     return time = millis > now + 1 ? Math.floor(millis) : now
   }
@@ -42,6 +44,10 @@ export const shareStreams = Effect.fnUntraced(function* (
   const { cluster, introductions, links, membership, otherNodes, routes } = node
   // The workers of a single node share the system clock, and follow it back.
   if (isOnNetwork(settings.cluster)) {
+    const latest = streams.parts.now() + mostStoredLeadMillis
+    for (const { segments } of streams.all().flatMap(({ logs }) => [...logs.values()])) {
+      node.time.follow(segments.findLast(({ lastTime }) => lastTime < latest)?.lastTime ?? 0)
+    }
     streams.parts.now = timeOf(node, streams.parts.now)
     streams.local.hasClusterTime = true
   }
