@@ -100,6 +100,12 @@ export const wasMistaken = (run: Run, client: Client, payload: string): boolean 
     breaksOf(run, client).some(({ from, limit }) => limit === "older session" && from <= receipt.at)
   )
 
+/** True if the client's session may have been on a machine when that was lost. */
+export const hasLostDisk = ({ history: { lost } }: Run, { visits }: Client): boolean =>
+  visits.some(({ node }, index) =>
+    lost.has(node) && !visits.slice(index + 1).some(({ acceptedAt }) => acceptedAt < lost.get(node) - catchUpMillis)
+  )
+
 export const checkSession = (run: Run, client: Client): ReadonlyArray<Finding> =>
   accepted(client).flatMap((visit, index, all) => {
     if (index === 0 || visit.sessionPresent) return []
@@ -133,11 +139,9 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
 
   const excuseLoss = (sent: Sent): Limit | undefined => {
     for (const [node, at] of history.lost) {
-      const wasThere = (visit: Visit, index: number) =>
-        visit.node === node && !client.visits.slice(index + 1).some(({ acceptedAt }) => acceptedAt < at - catchUpMillis)
       if (
         sent.acknowledgedAt > at - 5_000 &&
-        (client.visits.some(wasThere) || sent.visits.some((visit) => visit.node === node))
+        (hasLostDisk(run, client) || sent.visits.some((visit) => visit.node === node))
       ) {
         return "lost disk"
       }

@@ -33,6 +33,22 @@ export const sabotages: Record<string, Sabotage> = {
   },
   // A node acknowledges messages of a peer before they are on disk.
   "early-ack": { file: "src/cluster/forward/Reception.ts", text: "if (batch > committed) break", replacement: "" },
+  // A reader of a stream is not told of a gap.
+  "no-notice": {
+    file: "src/session/streams/StreamReaders.ts",
+    text: "if (loss !== undefined) return this.lossNotice(reader, loss)",
+    replacement: ""
+  },
+  // The heir of delayed messages takes their deadlines for times of its own clock.
+  "no-shift": { file: "src/cluster/DelayedHandOver.ts", text: "topics, shift)", replacement: "topics, 0)" },
+  // A member of a group that is away gives its messages back to nobody.
+  "no-return": {
+    file: "src/session/groups/GiveBack.ts",
+    text: "if (!(group.messages ??= group.queue.beginReturn()).add(message, record)) return false",
+    replacement: ""
+  },
+  // After a split, the settings of one side replace those of the other.
+  "no-merge": { file: "src/app/settings/Revisions.ts", text: "get unmerged()", replacement: "unmerged = []; unused()" },
 
   // The others need MODE=database. A node takes a row although a later claim has followed.
   "any-token": {

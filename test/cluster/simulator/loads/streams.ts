@@ -1,7 +1,7 @@
 // A stream keeps the messages of two publishers. Durable readers follow it while they roam and sleep, and at the end a
 // new one reads `earliest..now`. A reader gets each message in order, or a notice if the message is really gone.
 import { removeMember } from "../../../../src/manage/cluster/removeMembers.ts"
-import { breaksOf, catchUpMillis, checkSession, type Finding, wasMistaken } from "../check.ts"
+import { breaksOf, catchUpMillis, checkSession, type Finding, hasLostDisk, wasMistaken } from "../check.ts"
 import { Client, type Receipt, type Sent } from "../Client.ts"
 import type { Limit } from "../modes.ts"
 import type { Run } from "../Run.ts"
@@ -41,7 +41,7 @@ export const streams = (run: Run): Load => {
       if (mayHaveExpired && (isTold || reader === fresh)) return history.count("load", "expired messages of streams")
       const isOnLostDisk = sent.visits.some(({ node }) => history.lost.has(node))
       const beginsAnew = breaks.some(({ limit, visit }) => limit === "new session" && visit.endedAt > sent.at)
-      const excuse = isOnLostDisk && isTold
+      const excuse = (isOnLostDisk && isTold) || hasLostDisk(run, reader)
         ? "lost disk"
         : (mayHaveExpired || isOnLostDisk) && beginsAnew
         ? "new session"
