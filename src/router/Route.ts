@@ -13,7 +13,7 @@ export interface Subscriber {
   /** Not null: messages with QoS 1 and 2 for this session are stored before the publisher gets its acknowledgement. */
   readonly durable?: object | null
   /** In a cluster, the later connection of a client id has the greater token. */
-  readonly token?: number
+  readonly inCluster?: { readonly token: number } | null
   // A shared group asks these two. Only subscribers other than sessions have them.
   hasRoom?(message?: Message): boolean
   readonly mayRead?: ((topic: string) => boolean) | null

@@ -24,8 +24,8 @@ export interface RemoteHoldings {
 export interface AdmittingRegistry {
   readonly services: SessionServices
   readonly claiming: { ownerOf(clientId: string): Owner | undefined }
+  readonly transfers: { current(clientId: string): Session | undefined }
   get(clientId: string): Session | undefined
-  current(clientId: string): Session | undefined
   request(request: OpenRequest): boolean
 }
 
@@ -58,7 +58,9 @@ export class Admission {
   refusesSession(request: OpenRequest): boolean {
     const { clientId, connection, expiryMillis } = request
     if (this.registry.services.journal.failing !== null && expiryMillis > 0) return refuse(request, storeIsClosed)
-    if (!isByUser(connection) || mayTakeOver(connection, this.registry.current(clientId)?.userName)) return false
+    if (!isByUser(connection) || mayTakeOver(connection, this.registry.transfers.current(clientId)?.userName)) {
+      return false
+    }
     refuseOtherUser(connection)
     return true
   }
@@ -66,7 +68,7 @@ export class Admission {
   /** A session of an earlier release has no owner, and counts as that of its next client. */
   ownPartOf(clientId: string, owner: Owner): OwnPart {
     if (this.registry.claiming.ownerOf(clientId) === owner) return { connections: true, sessions: true }
-    const session = this.registry.current(clientId)
+    const session = this.registry.transfers.current(clientId)
     const isOwn = session !== undefined && (session.owner === owner || session.owner === noOwner)
     return { connections: isOwn && session.holding.connections > 0, sessions: isOwn }
   }

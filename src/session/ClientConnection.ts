@@ -10,7 +10,6 @@ import type { Subscription } from "../router/Subscriber.ts"
 import type { AwaitingPubrel } from "./AwaitingPubrel.ts"
 import type { OutgoingAliases } from "./outgoing/OutgoingAliases.ts"
 import type { Outlet } from "./outgoing/Outlet.ts"
-import type { Readout } from "./move/RemoteSessions.ts"
 import type { SessionServices } from "./SessionServices.ts"
 import type { Translation } from "./Translation.ts"
 
@@ -131,13 +130,8 @@ export type SessionCommand =
     readonly packetIdentifier: number
     readonly reasonCodes: ReadonlyArray<number>
   }
-  /**
-   * The client has connected to another node, and the session moves there. The reply is null if the session ends
-   * instead, because there is nothing to move.
-   */
-  | { readonly _tag: "Depart"; readonly reply: (readout: Readout | null) => void }
-  /** Runs one step of a move between nodes in the session's turn. */
-  | { readonly _tag: "Step"; readonly run: () => void }
+  /** Runs in the session's turn. If the session ends before that, `onEnded` is called instead. */
+  | { readonly _tag: "Step"; readonly run: () => void; readonly onEnded?: () => void }
   /** The session ends now. Its client is disconnected with this reason. */
   | { readonly _tag: "End"; readonly reasonCode: number; readonly reason: string; readonly detail?: string }
 

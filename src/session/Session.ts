@@ -1,8 +1,8 @@
 // The session of one client: its subscriptions, the messages for the client, its will and its expiry. It may outlive
 // its connection. The router delivers to it, the attached connection hands it acknowledgements and requests, and the
 // registry (Sessions.ts) opens and ends it. The sections of this file follow the life of a session, from its inbox to
-// its end. In its own turn the registry also sets up a session, and calls `charge`, `returned`, `outdate` and
-// `forget`.
+// its end. In its own turn the registry also sets up a session, and calls `charge`, `returned` and `forget`.
+// All that a cluster adds is in move/, behind the field `move`.
 // Invariant: at most one connection is attached, and only the session's turn attaches or detaches it.
 import { Exit } from "effect"
 import { isOfClient, kindOf, type SessionKind } from "../config/sessionIds.ts"
@@ -13,10 +13,9 @@ import { Actor } from "../otp/Actor.ts"
 import { invariant } from "../otp/invariant.ts"
 import type { Timed, Timer } from "../otp/TimerWheel.ts"
 import type { RetainedReading } from "../retain/RetainedCursor.ts"
-import type { Place } from "../router/RemoteRoutes.ts"
 import { Route } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscriber.ts"
-import type { StoredSession } from "../store/Engine.ts"
+import type { SessionRow, StoredSession, SubscriptionRow } from "../store/Engine.ts"
 import { applyRulesToResumed, hasNothingToJudge, type JudgedSession, noteJudged } from "./access/applyRules.ts"
 import type { ClientIdentity } from "./access/ClientIdentity.ts"
 import { AwaitingPubrel } from "./AwaitingPubrel.ts"
@@ -30,9 +29,8 @@ import {
 import { DurableState, userColumns } from "./DurableState.ts"
 import { type HeldAnswer, HeldAnswers } from "./HeldAnswers.ts"
 import { Inbox } from "./Inbox.ts"
-import { type DepartingSession, SessionReadout } from "./move/SessionReadout.ts"
-import { type SessionHead, type SessionState, takenOverElsewhere } from "./move/RemoteSessions.ts"
-import { type MovingSession, SessionMove } from "./move/SessionMove.ts"
+import type { MovedMessages } from "./move/MovedMessages.ts"
+import { hasClusterColumns, type MovingSession, SessionMove } from "./move/SessionMove.ts"
 import { Outgoing } from "./outgoing/Outgoing.ts"
 import { countDrop } from "./outgoing/ZoneDrops.ts"
 import { countDropped, recordEnd } from "./reportEnd.ts"
@@ -44,17 +42,12 @@ import { subscribe, subscribed, type SubscribingSession, unsubscribe } from "./s
 import { storedSubscription, Subscriptions } from "./subscriptions/Subscriptions.ts"
 import { KeptWill } from "./will/KeptWill.ts"
 import { LastWill } from "./will/LastWill.ts"
-import type { WillCopy } from "./move/Reconciler.ts"
 
 /** The registry, as its sessions see it. */
 export interface SessionRegistry {
   /** True while all sessions are being stopped, because the broker stops. */
   readonly isStopping: boolean
   sessionEnded(session: Session): void
-  /**
-   * The other node has not taken the session. `done` is called in a turn of the registry, which has the session again.
-   */
-  stays(session: Session, done: () => void): void
   /** An Attach arrived after the session had ended. The registry opens another one. */
   reopen(attach: Attach, clientId: string): void
 }
@@ -77,9 +70,8 @@ const sentAway = ({ peer }: ClientConnection): ConnectionEvent => ({
 
 export const sameClientId = (peer: string): string => `the same client id connected from ${peer}`
 
-/** A session has 38 fields, including those of Actor. With a 39th, Bun needs 112 bytes more for each client. */
-export class Session extends Actor
-  implements DepartingSession, JudgedSession, MovingSession, SessionHandle, SubscribingSession, Timed {
+/** A session has 36 fields, including those of Actor. With a 39th, Bun needs 112 bytes more for each client. */
+export class Session extends Actor implements JudgedSession, MovingSession, SessionHandle, SubscribingSession, Timed {
   /** The id of the session. For nearly all clients this is the client id (config/sessionIds.ts). */
   readonly clientId: string
   readonly services: SessionServices
@@ -106,13 +98,11 @@ export class Session extends Actor
   expiryMillis = 0
   expiresAt = Infinity
   private timer: Timer<Timed> | undefined = undefined
-  /** The token of the clean start with which the session began. Null: it began otherwise. */
-  cleanToken: number | null = null
   /** True once the session has ended. The registry may not know this yet. */
   isFinished = false
   private isCleanedUp = false
 
-  private lastWill: LastWill | null = null
+  lastWill: LastWill | null = null
   private keptWill: KeptWill | null = null
   /** True after a crash of the broker, until the client is back. */
   private isCutOff = false
@@ -121,6 +111,8 @@ export class Session extends Actor
   lazyOutgoing: Outgoing | null = null
   private lazyAwaitingPubrel: AwaitingPubrel | null = null
   private lazyMove: SessionMove | null = null
+  /** `move` sets this while messages can come from another node too. A field, because each delivery reads it. */
+  movedMessages: MovedMessages | null = null
   /** How many deliveries are in the store and not in memory, as long as there is no `lazyOutgoing`. */
   private stored = 0
   /** CONNACK, SUBACK and UNSUBACK that wait for the store. */
@@ -135,14 +127,6 @@ export class Session extends Actor
   /** The client for which the session was checked last, and the serial number of the rules. */
   checkedFor: ClientIdentity | null = null
   checkedUnder = 0
-
-  /** The token of the client's last connection to this session (RemoteSessions.ts). 0: there was no cluster. */
-  token = 0
-  /**
-   * If the client subscribes while a node is absent, the session notes the message positions of all nodes here. Null:
-   * no node was absent.
-   */
-  subscribedAt: ReadonlyArray<Place> | null = null
   private crashes = 0
 
   constructor(clientId: string, services: SessionServices, registry: SessionRegistry) {
@@ -186,7 +170,17 @@ export class Session extends Actor
 
   /** Only the code that moves sessions between nodes uses this. */
   get move(): SessionMove {
-    return this.lazyMove ??= new SessionMove(this, this.services)
+    return this.lazyMove ??= new SessionMove(this)
+  }
+
+  /** Null without a cluster. */
+  get inCluster(): SessionMove | null {
+    return this.services.cluster.reconciler === null ? this.lazyMove : this.move
+  }
+
+  /** True while the session is on its way to another node. */
+  get isLeaving(): boolean {
+    return this.lazyMove?.isLeaving === true
   }
 
   /** How many messages wait for the client or are in flight. */
@@ -199,8 +193,8 @@ export class Session extends Actor
     return this.connection
   }
 
-  /** Lists the client's QoS 2 messages that still wait for PUBREL. The list is for another node. */
-  get openReceipts(): SessionHead["awaitingPubrel"] {
+  /** Lists the client's QoS 2 messages that still wait for PUBREL. */
+  get openReceipts(): ReturnType<AwaitingPubrel["toArray"]> {
     return this.lazyAwaitingPubrel?.toArray() ?? []
   }
 
@@ -281,7 +275,7 @@ export class Session extends Actor
     if (this.isFinished) return void this.services.counters.deliveries_dropped_session_ended_total++
     // A message of a shared group is always accepted, because no other member gets it. Other messages may have reached
     // the session on its new node.
-    if (this.lazyMove !== null && route.group === undefined && this.lazyMove.isElsewhere(message)) return
+    if (this.movedMessages !== null && route.group === undefined && this.movedMessages.isElsewhere(message)) return
     const { durable, inbox } = this
     const waiting = inbox.messageCount
     if (waiting >= this.services.settings.session.mailboxCapacity && !this.makesRoom(message, waiting)) return
@@ -300,7 +294,7 @@ export class Session extends Actor
    */
   private makesRoom(message: Message, waiting: number): boolean {
     const { counters, log, settings: { queue, session: { mailboxCapacity } } } = this.services
-    const isHolding = this.lazyMove?.isHolding === true
+    const isHolding = this.movedMessages?.isHolding === true
     if (waiting < (isHolding ? Math.max(mailboxCapacity * 2, queue.capacity) : mailboxCapacity * 2)) {
       if (waiting === mailboxCapacity) this.wakeNext()
       return true
@@ -371,7 +365,7 @@ export class Session extends Actor
     // [MQTT-3.2.0-1] [MQTT5-3.2.0-1] Nothing goes out before CONNACK. The connection wakes its session after it.
     if (this.isFinished || this.awaitsConnack) return
     if (this.connected) this.services.groups.wakeQueuesOf(this)
-    this.lazyMove?.runDeferred()
+    this.movedMessages?.runDeferred()
     this.takeMessages(this.messagesPerRun)
     if (this.timer !== undefined && !this.timer.active) {
       this.timer = undefined
@@ -388,7 +382,7 @@ export class Session extends Actor
   }
 
   private takeMessages(most = Infinity): void {
-    if (this.inbox.messageCount === 0 || this.lazyMove?.isHolding === true) return
+    if (this.inbox.messageCount === 0 || this.movedMessages?.isHolding === true) return
     this.inbox.deliverTo(this.outgoing, most)
     if (this.inbox.messageCount > 0) this.wake()
   }
@@ -425,8 +419,6 @@ export class Session extends Actor
         return unsubscribe(this, command.connection, command.packet)
       case "Unsubscribed":
         return this.answer({ connection: command.connection, event: command, replays: noReplays })
-      case "Depart":
-        return command.reply(this.depart())
       case "Step":
         return command.run()
       case "End":
@@ -437,12 +429,12 @@ export class Session extends Actor
   }
 
   /**
-   * The command came too late for this session. A connection that wanted to attach gets another session. A move and an
+   * The command came too late for this session. A connection that wanted to attach gets another session. A step and an
    * administrator learn that the session has ended. The other commands need no answer.
    */
   private refuse(command: SessionCommand): void {
     if (command._tag === "Attach") this.registry.reopen(command, this.clientId)
-    else if (command._tag === "Depart") command.reply(null)
+    else if (command._tag === "Step") command.onEnded?.()
     else if ("connection" in command && command.connection instanceof AdministratorRequest) {
       command.connection.post({
         _tag: "Close",
@@ -474,27 +466,23 @@ export class Session extends Actor
     const formerWill = takenOver ? this.lastWill : null
     invariant(this.connection === null, "at most one connection is attached to a session")
     this.connection = connection
-    if (this.lazyMove !== null) this.lazyMove.accepts = null
     this.userName = connection.subject.userName ?? null
     this.connected = true
     this.expiryMillis = expiryMillis
     this.expiresAt = Infinity
-    if (!sessionPresent) this.cleanToken = command.connect.cleanStart ? this.token : null
-    this.willChanges()
+    const { inCluster } = this
+    inCluster?.willChanges()
     // [MQTT-3.1.2-8] [MQTT-3.1.2-12] [MQTT5-3.1.2-7]
     this.lastWill = will === undefined
       ? null
-      : new LastWill(will, connection.subject, connection.mountpoint, this.token)
+      : new LastWill(will, connection.subject, connection.mountpoint, inCluster?.willOrigin)
     const { journal } = this.services
     if (journal.enabled && expiryMillis > 0 && this.durable === null) {
       invariant(this.inbox.messageCount === 0, "a session is durable before it gets its first message")
       this.durable = new DurableState(journal, journal.nextSession(), 0)
     }
-    if (this.services.cluster.reconciler?.isUnsettled === true && this.durable !== null) {
-      this.move.keepReceipts(sessionPresent ? undefined : { before: [], blocks: [] })
-    }
+    inCluster?.attached(sessionPresent, command.connect.cleanStart)
     this.save()
-    this.willChanges()
     this.keepWill()
     this.answer(
       { connection, event: { _tag: "Attached", session: this, sessionPresent }, replays: noReplays },
@@ -519,7 +507,7 @@ export class Session extends Actor
 
   /** The connection has written CONNACK. A new session has nothing that waits for that. */
   accepted(): void {
-    const hasWork = this.lazyOutgoing !== null || this.lazyMove !== null || this.timer !== undefined
+    const hasWork = this.lazyOutgoing !== null || this.movedMessages !== null || this.timer !== undefined
     if (hasWork || this.subscriptions !== null || this.inbox.messageCount > 0) this.wake()
   }
 
@@ -537,22 +525,30 @@ export class Session extends Actor
     if (this.connection !== connection) return
     this.loseConnection()
     if (expiryMillis !== undefined) this.expiryMillis = expiryMillis
-    this.willChanges()
+    this.inCluster?.willChanges()
     const now = this.scheduler.now
     if (!publishWill) this.lastWill = null // [MQTT-3.1.2-10] [MQTT5-3.1.2-10] DISCONNECT 0x00 removes the will
-    const { isWillInDoubt } = this
-    if (isWillInDoubt) this.lastWill?.armAt(now, this.expiryMillis, this.services)
+    const isDeferred = this.inCluster?.defersDeadlines === true
+    if (isDeferred) this.lastWill?.armAt(now, this.expiryMillis, this.services)
     else this.lastWill?.arm(this.services, this.clientId, now, this.expiryMillis)
     // [MQTT-4.1.0-1] [MQTT-4.1.0-2] [MQTT5-3.1.2-23] [MQTT5-4.1.0-1] [MQTT5-4.1.0-2] The session lives as long as its
     // connection, and then until it expires.
-    if (this.expiryMillis === 0 && !isWillInDoubt) return this.terminate(ReasonCode.Success, "")
+    if (this.expiryMillis === 0 && !isDeferred) return this.terminate(ReasonCode.Success, "")
     this.expiresAt = now + this.expiryMillis
     this.save()
-    if (isWillInDoubt) this.onDeadline()
+    if (isDeferred) this.onDeadline()
     else this.setTimer()
   }
 
-  private loseConnection(): void {
+  /** Closes the connection, as if it had broken. */
+  dismiss(reasonCode: number, reason: string): void {
+    const { connection } = this
+    if (connection === null) return
+    connection.post({ _tag: "Close", reasonCode, reason })
+    this.detach(connection, true, undefined)
+  }
+
+  loseConnection(): void {
     this.connection?.detached?.()
     this.connection = null
     this.connected = false
@@ -619,14 +615,15 @@ export class Session extends Actor
 
   // --- the store ---------------------------------------------------------------------------------------------------
 
+  get row(): Omit<SessionRow, "session"> {
+    const { clientId, connected, expiresAt, expiryMillis, services: { zone } } = this
+    const will = this.lastWill?.row(clientId) ?? null
+    return { clientId, expiryMillis, expiresAt, connected, will, zone, ...userColumns(this), ...this.lazyMove?.columns }
+  }
+
   /** Records the session as it is now, for the next start of the node. */
-  private save(): void {
-    const { clientId, connected, durable, expiresAt, expiryMillis } = this
-    if (durable === null) return
-    const { zone } = this.services
-    const will = this.willRow
-    const cluster = this.clusterColumns
-    durable.save({ clientId, expiryMillis, expiresAt, connected, will, zone, ...userColumns(this), ...cluster })
+  save(): void {
+    this.durable?.save(this.row)
   }
 
   /**
@@ -639,8 +636,7 @@ export class Session extends Actor
     this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence, stored.owedBytes)
     this.userName = row.userName
     this.changeOwner(parseOwner(row.owner))
-    this.token = row.token ?? 0
-    if (row.outdated === true) this.move.isOutdated = true
+    if (hasClusterColumns(row)) this.move.restore(row)
     this.expiryMillis = row.expiryMillis
     this.expiresAt = row.connected ? committedAt + row.expiryMillis : row.expiresAt
     this.setStored(stored.owed)
@@ -659,10 +655,10 @@ export class Session extends Actor
     if (this.isFinished) return
     this.isCutOff = hadClient
     if (hadClient) this.expiresAt = Math.max(this.expiresAt, this.lastWill?.awaitReturn(this.scheduler.now) ?? 0)
-    // The session ends before a client can resume it, but not while its will is in doubt.
+    // The session ends before a client can resume it.
     if (this.expiresAt <= this.scheduler.now) return this.command({ _tag: "Step", run: () => this.onDeadline() })
     if (hadClient) this.save()
-    if (!this.isOutdated) this.giveBack()
+    if (this.lazyMove?.isOutdated !== true) this.giveBack()
     this.setTimer()
   }
 
@@ -674,25 +670,32 @@ export class Session extends Actor
     if (this.isCutOff) this.lastWill = null
   }
 
-  // --- deadlines ---------------------------------------------------------------------------------------------------
-
-  /**
-   * True until the node knows whether the will is still valid. The session keeps the will meanwhile, so it stays in the
-   * store and on its executor, and a crash does not lose it.
-   */
-  private get isWillInDoubt(): boolean {
-    return this.lastWill !== null && this.services.cluster.reconciler?.isConsulting === true
+  /** Adds the subscriptions of another session of this client. Calls `done` when the router has them. */
+  takeSubscriptions(rows: ReadonlyArray<Omit<SubscriptionRow, "session">>, done: () => void): void {
+    const all = rows.flatMap(storedSubscription)
+    for (const subscription of all) {
+      ;(this.subscriptions ??= new Subscriptions(this)).set(subscription)
+      this.durable?.subscribed(subscription)
+    }
+    this.readStreams()
+    if (all.length === 0) done()
+    else this.route(all, done)
   }
+
+  /** If the mailbox of the router is full, the session asks again. */
+  route(subscriptions: ReadonlyArray<Subscription>, done: () => void): void {
+    if (this.services.router.subscribe(this, subscriptions, done)) return
+    this.command({ _tag: "Step", run: () => this.route(subscriptions, done) })
+  }
+
+  // --- deadlines ---------------------------------------------------------------------------------------------------
 
   private onDeadline(): void {
     if (this.isLeaving) return
-    if (this.isWillInDoubt) {
-      const again: SessionCommand = { _tag: "Step", run: () => this.onDeadline() }
-      return this.services.cluster.reconciler?.afterConsultation(() => this.command(again))
-    }
+    if (this.inCluster?.defersDeadlines === true) return this.move.defer(() => this.onDeadline())
     const { now } = this.scheduler
     if (this.lastWill !== null && this.lastWill.dueAt <= now) {
-      this.willChanges()
+      this.inCluster?.willChanges()
       this.lastWill.publish(this.services, this.clientId)
       this.save()
     }
@@ -711,182 +714,11 @@ export class Session extends Actor
       this.connection.version !== 5
   }
 
-  private setTimer(): void {
+  setTimer(): void {
     const retryAt = this.retries ? this.scheduler.now + this.services.settings.session.retryIntervalMillis : Infinity
     const next = Math.min(this.expiresAt, this.lastWill?.dueAt ?? Infinity, retryAt)
     if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
     this.timer = next === Infinity || this.isLeaving ? undefined : this.services.wheel.schedule(next, this)
-  }
-
-  // --- the move to another node, and from one ----------------------------------------------------------------------
-
-  /** After a clean start, the client does not want messages that another node still has for it. */
-  get startedClean(): boolean {
-    return this.cleanToken !== null
-  }
-
-  get isOutdated(): boolean {
-    return this.lazyMove?.isOutdated === true
-  }
-
-  /** If a client has two sessions, the one with the higher rank stays. */
-  get rank(): number {
-    return this.isOutdated ? 0 : this.token
-  }
-
-  /** True if the session has moved a short time ago. */
-  get mayHaveCopies(): boolean {
-    return this.lazyMove !== null && this.lazyMove.receipts !== null
-  }
-
-  get clusterColumns(): DepartingSession["clusterColumns"] {
-    const { token } = this
-    return this.isOutdated ? { token, outdated: true } : token === 0 ? {} : { token }
-  }
-
-  get willRow(): DepartingSession["willRow"] {
-    return this.lastWill?.row(this.clientId) ?? null
-  }
-
-  get willCopy(): WillCopy | undefined {
-    return this.lastWill?.copy(this.services, this.clientId, this.expiryMillis)
-  }
-
-  /** Another node keeps a copy of the will. The cluster reads the will after this turn. */
-  private willChanges(): void {
-    if (this.lastWill !== null) this.services.cluster.reconciler?.willChanged(this.clientId)
-  }
-
-  /** The client has a newer session on another node. The registry may call this in its own turn. */
-  outdate(): void {
-    if (!this.isOfClient || this.isOutdated || this.services.cluster.reconciler === null) return
-    this.move.isOutdated = true
-    // Other nodes have kept no messages for it since the client left. So later positions say nothing about what it has.
-    this.move.keepReceipts()
-    this.willChanges()
-    if (this.lastWill?.content !== undefined && !this.isLeaving) this.services.counters.wills_outdated_total++
-    this.lastWill = null
-    this.save()
-  }
-
-  /** Closes the connection, as if it had broken. */
-  dismiss(reasonCode: number, reason: string): void {
-    const { connection } = this
-    if (connection === null) return
-    connection.post({ _tag: "Close", reasonCode, reason })
-    this.detach(connection, true, undefined)
-  }
-
-  get isLeaving(): boolean {
-    return this.lazyMove?.isLeaving === true
-  }
-
-  /**
-   * The client has connected to another node [MQTT-3.1.4-2] [MQTT5-3.1.4-3]. Returns null if nothing of the session
-   * outlives its connection.
-   */
-  private depart(): SessionReadout | null {
-    const { clientId, connection, services } = this
-    const { counters, scheduler } = services
-    if (connection !== null && this.isOfClient) counters.sessions_taken_over_total++
-    if (this.expiryMillis === 0 || this.isLeaving) {
-      this.terminate(ReasonCode.SessionTakenOver, takenOverElsewhere)
-      return null
-    }
-    const { move } = this
-    move.stopHolding()
-    move.keepReceipts()
-    this.willChanges()
-    const will = connection === null ? null : this.lastWill
-    if (connection !== null) {
-      this.lastWill = null
-      connection.post({ _tag: "Close", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
-      this.loseConnection()
-      this.expiresAt = scheduler.now + this.expiryMillis
-    }
-    move.isLeaving = true
-    this.save()
-    this.setTimer()
-    will?.arm(services, clientId, scheduler.now, Infinity)
-    return new SessionReadout(this, services)
-  }
-
-  /** The other node has not taken the session, so it stays here. */
-  stay(done: () => void): void {
-    const { move } = this
-    invariant(move.isLeaving, "only a session that was leaving can stay")
-    move.isLeaving = move.isLingering = false
-    this.willChanges()
-    this.setTimer()
-    // It may have left its shared groups already.
-    const shared = [...this.subscriptions?.values() ?? []].filter(({ group }) => group !== undefined)
-    if (shared.length > 0) this.route(shared, () => {})
-    this.registry.stays(this, done)
-  }
-
-  /**
-   * The other node has the complete session. Here it ends without publishing its will and without handing over
-   * messages. Returns the batch of its end.
-   */
-  departed(): number {
-    invariant(this.isLeaving, "a session ends without its will only if it has moved")
-    this.services.counters.sessions_moved_out_total++
-    this.lastWill = null
-    this.services.log.history.record(this.clientId, { event: "session_left" })
-    this.lazyOutgoing?.release()
-    this.lazyOutgoing = null
-    this.setStored(0)
-    // The end has to be on disk soon: until then a crash would bring back a session that is on another node.
-    const batch = this.durable?.end() ?? 0
-    this.conclude()
-    return batch
-  }
-
-  /**
-   * Recreates the session as it was on another node, before its client attaches. When the router has its subscriptions,
-   * `done` gets the batch that stores it.
-   */
-  install(state: SessionState, done: (batch: number) => void): void {
-    invariant(
-      this.connection === null && this.owed === 0,
-      "a session from another node starts without a connection and without messages"
-    )
-    const { awaitingPubrel, row, subscriptions } = state
-    const { counters, journal } = this.services
-    counters.sessions_moved_in_total++
-    this.services.log.history.record(this.clientId, { event: "session_arrived" })
-    this.userName = row.userName
-    this.changeOwner(parseOwner(row.owner))
-    this.expiryMillis = row.expiryMillis
-    this.expiresAt = row.expiresAt
-    this.move.isOutdated = row.outdated === true
-    if (row.will !== null) this.lastWill = LastWill.restore(row.will, row, this.services, state.from.node)
-    this.willChanges()
-    if (journal.enabled) this.durable = new DurableState(journal, journal.nextSession(), 0)
-    this.save()
-    if (awaitingPubrel.length > 0) this.awaitingPubrel.takeOver(awaitingPubrel)
-    this.move.install(state)
-    this.setTimer()
-    const { batch } = journal
-    this.takeSubscriptions(subscriptions, () => done(batch))
-  }
-
-  /** Calls `done` when the router has the subscriptions. */
-  takeSubscriptions(rows: SessionHead["subscriptions"], done: () => void): void {
-    const all = rows.flatMap(storedSubscription)
-    for (const subscription of all) {
-      ;(this.subscriptions ??= new Subscriptions(this)).set(subscription)
-      this.durable?.subscribed(subscription)
-    }
-    this.readStreams()
-    if (all.length === 0) done()
-    else this.route(all, done)
-  }
-
-  /** If the mailbox of the router is full, the session asks again. */
-  private route(subscriptions: ReadonlyArray<Subscription>, done: () => void): void {
-    if (this.services.router.subscribe(this, subscriptions, done)) return
-    this.command({ _tag: "Step", run: () => this.route(subscriptions, done) })
   }
 
   // --- the end -----------------------------------------------------------------------------------------------------
@@ -895,17 +727,25 @@ export class Session extends Actor
    * Ends the session and removes its subscriptions. A waiting will is published [MQTT5-3.1.2-8]. Messages of shared
    * subscriptions go back to their groups.
    */
-  private terminate(reasonCode: number, reason: string, detail = reason): void {
-    const { reconciler } = this.services.cluster
-    if (reconciler !== null && (reconciler.isUnsettled || this.mayHaveCopies) && this.isOfClient && !this.isOutdated) {
-      reconciler.ended(this.clientId, this.token)
-    }
+  terminate(reasonCode: number, reason: string, detail = reason): void {
+    this.inCluster?.ends()
     if (this.connection !== null) {
       this.connection.post({ _tag: "Close", reasonCode, reason, detail })
       this.loseConnection()
     } else if (this.inbox.messageCount > 0) this.inbox.deliverTo(this.outgoing)
     recordEnd(this, reasonCode, detail)
     this.conclude()
+  }
+
+  /** Ends the session without its will and without giving messages back. Returns the batch of its end. */
+  discard(): number {
+    this.lastWill = null
+    this.lazyOutgoing?.release()
+    this.lazyOutgoing = null
+    this.setStored(0)
+    const batch = this.durable?.end() ?? 0
+    this.conclude()
+    return batch
   }
 
   private conclude(): void {
@@ -930,11 +770,11 @@ export class Session extends Actor
     // The most important steps come first, because a later step may throw.
     if (!this.leavesShared) this.durable?.leave()
     this.keptWill?.forget()
-    this.lazyMove?.end()
+    this.movedMessages?.end()
     this.registry.sessionEnded(this)
     const late = this.inbox.takeCommands()
     if (late !== null) this.leaveUnhandled(late)
-    this.lazyMove?.runDeferred()
+    this.movedMessages?.runDeferred()
     this.services.groups.sessionEnded(this)
     this.services.groups.takeBack(this, () => this.dropMessages())
     if (this.subscriptions !== null) {
@@ -942,7 +782,7 @@ export class Session extends Actor
       this.subscriptions = null
       this.chargeReaders()
     }
-    this.willChanges()
+    this.inCluster?.willChanges()
     this.lastWill?.publish(this.services, this.clientId)
     if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
     this.timer = undefined

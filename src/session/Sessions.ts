@@ -16,48 +16,17 @@ import type { StoredSession } from "../store/Engine.ts"
 import { Admission, type AdmittingRegistry } from "./Admission.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import type { ClientConnection, SessionCommand } from "./ClientConnection.ts"
-import { applyFact } from "./move/applyFact.ts"
-import { type GrantedToken, tokenOfConnection } from "./move/outdatedConnect.ts"
-import type { ClientFact } from "./move/Reconciler.ts"
-import type { Claimed, Readout, RemoteSessions, SessionState } from "./move/RemoteSessions.ts"
-import type { SessionMove } from "./move/SessionMove.ts"
-import { decodeTaken, takenKind } from "./move/TakenDeliveries.ts"
+import type { RemoteSessions } from "./move/RemoteSessions.ts"
 import { type TransferringRegistry, Transfers } from "./move/Transfers.ts"
 import { type ConnectingRegistry, WaitingConnects } from "./move/WaitingConnects.ts"
 import type { OpenRequest } from "./OpenRequest.ts"
-import { userOf } from "./sameUser.ts"
 import { sameClientId, Session, type SessionRegistry } from "./Session.ts"
 import type { SessionServices } from "./SessionServices.ts"
-import { userDigest } from "./userDigest.ts"
 
 export type SessionsMessage =
   | OpenRequest
-  | { readonly _tag: "Claimed"; readonly clientId: string; readonly claimed: Claimed }
-  /** Another node has claimed the client id. With `end`, the session only has to end here. */
-  | {
-    readonly _tag: "Yield"
-    readonly clientId: string
-    readonly end: boolean
-    readonly reply: (readout: Readout | null) => void
-  }
-  /** Another node wants the session for this user (userDigest.ts). */
-  | {
-    readonly _tag: "Judge"
-    readonly clientId: string
-    readonly mark: string
-    readonly reply: (may: boolean) => void
-  }
-  /** Runs in the turn of the session. Undefined: there is no session of this client id. */
-  | { readonly _tag: "With"; readonly clientId: string; readonly run: (move: SessionMove | undefined) => void }
-  /** A session comes from another node, although no client waits for it here. */
-  | { readonly _tag: "Adopt"; readonly state: SessionState; readonly done: (batch: number) => void }
-  | { readonly _tag: "Early"; readonly state: SessionState }
-  /** The cluster has a new fact about this client id. Without `fact`, the reconciler has it. */
-  | { readonly _tag: "Reconcile"; readonly clientId: string; readonly fact: ClientFact | undefined }
-  | { readonly _tag: "Stays"; readonly session: Session; readonly done: () => void }
+  | { readonly _tag: "Step"; readonly run: () => void }
   | { readonly _tag: "Ended"; readonly session: Session }
-  /** The reports about the end of the client's last connection have arrived. */
-  | { readonly _tag: "Reported"; readonly clientId: string }
   | { readonly _tag: "End"; readonly clientId: string; readonly reasonCode: number; readonly reason: string }
 
 export type MakeSession = (clientId: string, services: SessionServices, owner: SessionRegistry) => Session
@@ -66,9 +35,6 @@ const makeSession: MakeSession = (clientId, services, owner) => new Session(clie
 
 const mailboxCapacity = 1_048_576
 
-/** A CONNECT needs no claim if this node holds its client id. */
-const unclaimed: GrantedToken = { token: 0 }
-
 export class Sessions extends MailboxActor<SessionsMessage>
   implements AdmittingRegistry, ConnectingRegistry, SessionRegistry, TransferringRegistry {
   readonly bridges: BridgeRegister
@@ -76,7 +42,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
   private readonly supervisor: Supervisor
   private serial = 0
   /** The connection whose CONNECT is being handled. After a crash it gets a refusal instead of waiting for ever. */
-  private opening: ClientConnection | null = null
+  opening: ClientConnection | null = null
   private readonly byClientId = new Map<string, Session>()
   /** The ids in `byClientId` that belong to bridges and message rules. */
   private readonly ownIds = new Set<string>()
@@ -113,7 +79,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
   /** How many sessions are leaving for other nodes, without copies that only relay messages. */
   get departingCount(): number {
     let count = 0
-    for (const { move } of this.transfers.all()) if (!move.isLingering) count++
+    for (const { move } of this.transfers.all()) if (!move.messages.isLingering) count++
     return count
   }
 
@@ -126,28 +92,16 @@ export class Sessions extends MailboxActor<SessionsMessage>
   }
 
   get isBridgeDeparting(): boolean {
-    return [...this.transfers.all()].some(({ kind, move }) => !move.isLingering && kind === "bridge")
+    return [...this.transfers.all()].some(({ kind, move }) => !move.messages.isLingering && kind === "bridge")
   }
 
   get(clientId: string): Session | undefined {
     return this.byClientId.get(clientId)
   }
 
-  /** Also finds a session that is on its way to another node. */
-  current(clientId: string): Session | undefined {
-    const session = this.byClientId.get(clientId)
-    if (session?.isFinished === false) return session
-    return this.transfers.of(clientId).find(({ isFinished, isOutdated }) => !isFinished && !isOutdated)
-  }
-
   /** Takes a client id from outside. It never finds the session of a bridge or a rule. */
   ofClient(clientId: string): Session | undefined {
     return this.byClientId.get(sessionIdOf(clientId))
-  }
-
-  /** True while a CONNECT waits for its claim, or the answer waits in the mailbox. */
-  isClaiming(clientId: string): boolean {
-    return this.claiming.connectionOf(clientId) !== undefined
   }
 
   /** All sessions with their subscriptions, from which a router that has crashed rebuilds its table. */
@@ -195,7 +149,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
   resumableIds(): ReadonlyArray<string> {
     const found = [...this.claiming.clientIds()]
     for (const session of this.withDeparting()) {
-      if (session.isOfClient && session.expiryMillis > 0 && !session.isOutdated) found.push(session.clientId)
+      if (session.isOfClient && session.expiryMillis > 0 && !session.move.isOutdated) found.push(session.clientId)
     }
     return found
   }
@@ -207,16 +161,13 @@ export class Sessions extends MailboxActor<SessionsMessage>
     return true
   }
 
-  claimed(clientId: string, claimed: Claimed): void {
-    this.cast({ _tag: "Claimed", clientId, claimed })
+  /** Runs the task in the registry's turn. Returns false if the mailbox is full. */
+  inTurn(run: () => void): boolean {
+    return this.cast({ _tag: "Step", run })
   }
 
   sessionEnded(session: Session): void {
     this.cast({ _tag: "Ended", session })
-  }
-
-  stays(session: Session, done: () => void): void {
-    this.cast({ _tag: "Stays", session, done })
   }
 
   reopen(attach: Extract<SessionCommand, { readonly _tag: "Attach" }>, clientId: string): void {
@@ -230,40 +181,6 @@ export class Sessions extends MailboxActor<SessionsMessage>
     })
   }
 
-  /**
-   * The client has connected to another node. The reply is null if there is nothing to move. With `end`, the session
-   * only has to end here.
-   */
-  yieldTo(clientId: string, end: boolean, reply: (readout: Readout | null) => void): void {
-    if (!this.cast({ _tag: "Yield", clientId, end, reply })) reply(null)
-  }
-
-  /**
-   * Asks whether another node may have the session for this user (userDigest.ts). A registry that is too busy says no.
-   */
-  judge(clientId: string, mark: string, reply: (may: boolean) => void): void {
-    if (!this.cast({ _tag: "Judge", clientId, mark, reply })) reply(false)
-  }
-
-  /** Runs in the turn of the session. Undefined: there is no session of this client id. */
-  with(clientId: string, run: (move: SessionMove | undefined) => void): void {
-    this.cast({ _tag: "With", clientId, run })
-  }
-
-  /** Takes a session from another node, although no client waits for it here. `done` gets the batch that has it. */
-  adopt(state: SessionState, done: (batch: number) => void): void {
-    this.cast({ _tag: "Adopt", state, done })
-  }
-
-  /** Takes an early part of a bridge's long queue from another node. Returns false if the mailbox is full. */
-  takeEarly(state: SessionState): boolean {
-    return this.cast({ _tag: "Early", state })
-  }
-
-  reconcile(clientId: string, fact?: ClientFact): void {
-    if (this.byClientId.has(clientId)) this.cast({ _tag: "Reconcile", clientId, fact })
-  }
-
   protected handle(message: SessionsMessage): void {
     switch (message._tag) {
       case "Open":
@@ -271,36 +188,14 @@ export class Sessions extends MailboxActor<SessionsMessage>
         this.onOpen(message)
         this.opening = null
         return
-      case "Claimed":
-        this.opening = this.claiming.connectionOf(message.clientId) ?? null
-        this.claiming.answered(message.clientId, message.claimed)
-        this.opening = null
-        if (this.remote?.tokenOf(message.clientId) !== 0) this.releaseIfUnused(message.clientId)
-        return
-      case "Yield":
-        return this.transfers.yieldUp(message.clientId, message.end, message.reply)
-      case "Judge":
-        return message.reply(this.isUsers(message.clientId, message.mark))
-      case "With":
-        return this.runWith(message.clientId, message.run)
-      case "Adopt":
-        return this.transfers.install(message.state, this.servicesOf(message.state.row.zone ?? ""), message.done)
-      case "Early":
-        return this.takeEarlyPart(message.state)
-      case "Reconcile":
-        return applyFact(this.byClientId.get(message.clientId), message.fact)
-      case "Stays":
-        this.transfers.stayed(message.session)
-        return message.done()
+      case "Step":
+        return message.run()
       case "Ended":
         if (this.transfers.delete(message.session)) return
         if (this.byClientId.get(message.session.clientId) === message.session) {
           this.remove(message.session.clientId)
-          this.releaseIfUnused(message.session.clientId)
+          this.claiming.releaseIfUnused(message.session.clientId)
         }
-        return
-      case "Reported":
-        if (this.remote?.tokenOf(message.clientId) !== 0) this.releaseIfUnused(message.clientId)
         return
       case "End":
         this.byClientId.get(message.clientId)?.command(message)
@@ -319,16 +214,14 @@ export class Sessions extends MailboxActor<SessionsMessage>
   // --- a client connects -------------------------------------------------------------------------------------------
 
   private onOpen(request: OpenRequest): void {
-    if (this.needsClaim(request.clientId)) return this.claiming.add(request)
+    if (this.remote !== null) return this.claiming.add(request)
     const added = this.admission.admit(request)
-    if (added !== undefined) this.open(request, added.owner, unclaimed)
+    if (added !== undefined) this.open(request, added.owner)
   }
 
-  open(request: OpenRequest, owner: Owner, granted: GrantedToken): void {
+  open(request: OpenRequest, owner: Owner): Session {
     const { clientId, connect, expiryMillis, connection } = request
-    const { cluster: { reconciler }, counters } = this.services
-    if (granted.isFinal !== true) applyFact(this.byClientId.get(clientId))
-    const outdated = reconciler === null ? undefined : this.transfers.takeOutdated(clientId)
+    const { counters } = this.services
     const present = this.byClientId.get(clientId)
     let session = present?.isFinished === true ? undefined : present
     // [MQTT-3.1.4-3] [MQTT5-3.1.4-4] [MQTT-3.1.2-6] [MQTT5-3.1.2-4] A clean start ends the present session. Any CONNECT
@@ -349,7 +242,6 @@ export class Sessions extends MailboxActor<SessionsMessage>
     if (!resume && present !== undefined) batch = present.forget()
     if (session === undefined) {
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-6] [MQTT31-8] There is no session, so the client gets a new one.
-      this.transfers.outdate(clientId)
       session = this.create(clientId, connection.services, owner)
       session.userName = connection.subject.userName ?? null
       // Another CONNECT may come before the session's first turn. Setting the expiry now keeps that CONNECT from ending
@@ -362,51 +254,9 @@ export class Sessions extends MailboxActor<SessionsMessage>
     }
     session.changeOwner(owner)
     session.charge("connection")
-    if (this.remote !== null) session.token = tokenOfConnection(reconciler, this.remote, session, granted)
-    if (reconciler?.isUnsettled === true && session.isOfClient) {
-      reconciler.connected(clientId, session.token, connect.cleanStart)
-    }
     // [MQTT-3.2.2-1] [MQTT-3.2.2-2] [MQTT-3.2.2-3] [MQTT5-3.2.2-2] [MQTT5-3.2.2-3] session present
     session.command({ _tag: "Attach", connection, connect, expiryMillis, sessionPresent: resume, batch })
-    if (outdated !== undefined) this.transfers.mergeAtHome(outdated)
-  }
-
-  // --- other nodes -------------------------------------------------------------------------------------------------
-
-  private needsClaim(clientId: string): boolean {
-    return this.remote !== null && (this.isClaiming(clientId) || !this.remote.holds(clientId))
-  }
-
-  /** An open claim may have got the client id already, so the end of an older session must not release it. */
-  private releaseIfUnused(clientId: string): void {
-    if (this.byClientId.has(clientId) || this.isClaiming(clientId)) return
-    const { pendingEnds } = this.services
-    // As long as this node holds the client id, another node has to ask here before it accepts the client.
-    if (pendingEnds.has(clientId)) {
-      pendingEnds.after(clientId, () => this.cast({ _tag: "Reported", clientId }))
-    } else this.remote?.ended(clientId)
-  }
-
-  /**
-   * Returns true if the session belongs to this user or to nobody. If a client waits here for the session, the session
-   * counts as that client's.
-   */
-  isUsers(clientId: string, mark: string): boolean {
-    const session = this.current(clientId)
-    const waiting = this.claiming.connectionOf(clientId)
-    const userName = session !== undefined ? session.userName : waiting === undefined ? undefined : userOf(waiting)
-    return userName === undefined || userDigest(userName) === mark
-  }
-
-  private takeEarlyPart(state: SessionState): void {
-    const { clientId, zone = "" } = state.row
-    this.transfers.installEarly(state, this.claiming.connectionOf(clientId)?.services ?? this.servicesOf(zone))
-  }
-
-  private runWith(clientId: string, run: (move: SessionMove | undefined) => void): void {
-    const session = this.byClientId.get(clientId)
-    if (session === undefined || session.isFinished) return run(undefined)
-    session.command({ _tag: "Step", run: () => run(session.move) })
+    return session
   }
 
   // --- the start of the broker -------------------------------------------------------------------------------------
@@ -422,17 +272,6 @@ export class Sessions extends MailboxActor<SessionsMessage>
     return session
   }
 
-  /** Before the broker listens, restores what a session has taken from sessions of other nodes. */
-  restoreTaken(number: string, value: Uint8Array): void {
-    const { clientId, notes } = decodeTaken(value)
-    // The record has no zone, which `sessionIdOfRow` would need.
-    const session = [clientId, sessionIdOf(clientId)]
-      .flatMap((id) => [this.get(id), ...this.transfers.of(id)])
-      .find((one) => String(one?.durable?.number) === number)
-    if (session !== undefined) session.move.restoreTaken(notes)
-    else this.services.journal.deleteRecordLazily(takenKind, number)
-  }
-
   /** Gives new settings of the node to all sessions and groups. */
   changeSettings(settings: Settings): void {
     this.services.settings = settings
@@ -441,7 +280,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
   }
 
   /** If this node's settings do not have the zone, the limits of the node apply. */
-  private servicesOf(zone: string): SessionServices {
+  servicesOf(zone: string): SessionServices {
     if (zone === "") return this.services
     const known = this.zones.get(zone)
     if (known !== undefined) return known

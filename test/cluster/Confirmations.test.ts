@@ -10,7 +10,7 @@ const setUp = (state = {}) => {
   const confirmations = new Confirmations({
     self: "b",
     answer: (_, __, isWanted) => answers.push(isWanted),
-    sessions: { get: () => state.session },
+    sessions: { get: () => state.session && { move: state.session } },
     directory: { isClaiming: () => state.isClaiming === true, isClaimingForUser: () => state.hasMark === true },
     arrivals: { isAwaited: ({ token }) => token === state.awaited }
   })

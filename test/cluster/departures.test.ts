@@ -63,7 +63,7 @@ const departing = (...others: ReadonlyArray<string>) => {
     isBlocked: () => false,
     onStep: () => {},
     sessions: {
-      yieldTo: (_, __, reply) => reply(readout),
+      transfers: { yieldTo: (_, __, reply) => reply(readout) },
       services: { pendingEnds: { after: (_, run) => run() } }
     },
     signals: {
@@ -72,10 +72,10 @@ const departing = (...others: ReadonlyArray<string>) => {
     }
   }
   const departures = new Departures(options)
-  const client = { connected: false, isOfClient: true, token: 5 }
+  const client = { connected: false, isOfClient: true, move: { token: 5 } }
   const orders = new Orders({
     bus: a,
-    sessions: { get: () => client, isClaiming: () => false },
+    sessions: { get: () => client, claiming: new Set() },
     directory: { gaveUp: () => {}, tokenOf: () => 4 },
     takeover: { departures },
     reconciler: { absences: { isUnsettled: true } }
@@ -116,7 +116,7 @@ describe("Departures", () => {
       if (kind === FrameKind.AskWanted) asked.push(readWantedQuestion(Buffer.from(body)).connection)
     }
     departures.order(other)
-    client.token = 6
+    client.move.token = 6
     orders.answered({ peer: "b", clientId: "d", token: 9 }, true)
     assert.deepStrictEqual([asked, departures.has("d")], [[5, 6], false])
     orders.answered({ peer: "b", clientId: "d", token: 9 }, true)

@@ -89,10 +89,11 @@ describe("a node that returns", () => {
     const cast = sessions.cast.bind(sessions)
     const held = []
     sessions.cast = (message) =>
-      message._tag === "Claimed" ? held.push(message) > 0 : [...held.splice(0), message].every(cast)
+      message._tag === "Step" ? held.push(message) > 0 : [...held.splice(0), message].every(cast)
     b.durable("s").catch(() => {})
     await until("the claim is answered", () => held.length > 0)
     const second = await b.durable("s")
+    sessions.cast = cast
     await cluster.start("a")
     await second.receive("publish", { payload: "kept" })
   })

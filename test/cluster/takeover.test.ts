@@ -248,7 +248,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
       await client.disconnect()
       sessions.remote = remote
       nodes.takeover(name).ownership.begin()
-      expect(sessions.get("s")?.token).toBe(0)
+      expect(sessions.get("s")?.move.token).toBe(0)
     }
     const client = await nodes.of("b").durable(5, "s")
     expect(client.connack.sessionPresent).toBe(true)
@@ -256,7 +256,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     await nodes.until(() => names.filter((name) => nodes.of(name).broker.sessions.get("s") !== undefined).length === 1)
     await nodes.until(() => names.every((name) => nodes.takeover(name).moving === 0))
     expect(nodes.of("b").broker.sessions.get("s")?.connected).toBe(true)
-    expect(nodes.of("b").broker.sessions.get("s")?.token).toBeGreaterThan(0)
+    expect(nodes.of("b").broker.sessions.get("s")?.move.token).toBeGreaterThan(0)
   })
 
   it("a claim does not wait for a session without a link, and the session follows later", async () => {

@@ -30,7 +30,7 @@ describe("a token is kept with its session", { timeout: 300_000 }, () => {
     const third = await again.durable("s")
     assert.isTrue(third.connack.sessionPresent)
     const back = await cluster.startOne("c")
-    assert.isAbove(again.broker.sessions.get("s")?.token ?? 0, back.broker.sessions.get("s")?.token ?? 0)
+    assert.isAbove(again.broker.sessions.get("s")?.move.token ?? 0, back.broker.sessions.get("s")?.move.token ?? 0)
     await until("one has it", () => [again, back].filter((node) => filtersOf(node) !== undefined).length === 1)
     await cluster.settled()
     assert.isTrue(again.broker.sessions.get("s")?.connected)

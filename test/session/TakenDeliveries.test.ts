@@ -90,9 +90,11 @@ describe("a session that is offered again by the node that it was taken from", (
     from: { node: "a", session: 7 }
   })
   const take = (given: SessionState) =>
-    new Promise<number>((resolve) => durable.broker.sessions.adopt(given, resolve)).then(() => settled())
+    new Promise<number>((resolve) => durable.broker.sessions.transfers.adopt(given, resolve)).then(() => settled())
   const settled = () =>
-    new Promise<void>((resolve) => durable.broker.sessions.with("s", (session) => (session?.release(), resolve())))
+    new Promise<void>((resolve) =>
+      durable.broker.sessions.transfers.with("s", (session) => (session?.release(), resolve()))
+    )
   const owed = () => durable.broker.sessions.get("s")?.owed
   /** Its client takes what it is owed, to the end. */
   const received = async (count: number) => {
@@ -131,7 +133,7 @@ describe("a session that is offered again by the node that it was taken from", (
     journal.onRecord = (kind, key, value) => value === null && deleted.push(`${kind} ${key}`)
     const number = durable.broker.sessions.get("s")?.durable?.number
     for (const from of [{ node: "a", session: 7 }, { node: "c", session: 4 }]) {
-      durable.broker.sessions.with("s", (session) => session?.forgetTaken(from))
+      durable.broker.sessions.transfers.with("s", (session) => session?.forgetTaken(from))
     }
     await settled()
     expect(deleted).toEqual([`session_taken ${number}`])

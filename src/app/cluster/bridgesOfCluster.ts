@@ -15,7 +15,7 @@ export const placementInCluster = (
   sessions: Pick<Sessions, "get">,
   runsBridges: boolean
 ): Placement => {
-  bridges.heldSince = (bridge) => sessions.get(bridgeClientId(bridge, 0))?.token ?? 0
+  bridges.heldSince = (bridge) => sessions.get(bridgeClientId(bridge, 0))?.move.token ?? 0
   return {
     nodeOf: (bridge) => bridges.nodeOf(bridge),
     runsHere: (bridge) => bridges.nodeOf(bridge) === membership.self,

@@ -125,9 +125,9 @@ export const sessionKnowledge = ({ services: { cluster }, sessions }: Core): Ses
   mayLack: (clientId, place, isAgain) => {
     const session = sessions.get(clientId)
     // A session with receipts skips by itself what it has had.
-    if (!isAgain || (session?.move.receipts ?? null) !== null) return true
+    if (!isAgain || session?.move.mayHaveCopies === true) return true
     // Any other session has got the original, unless it has subscribed to something since then.
-    return session?.subscribedAt?.some((last) => last.node === place.node && !isAfter(place, last)) === true
+    return session?.move.subscribedAt?.some((last) => last.node === place.node && !isAfter(place, last)) === true
   }
 })
 

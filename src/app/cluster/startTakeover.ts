@@ -78,7 +78,7 @@ export const startTakeover = Effect.fnUntraced(function* (
     topics: services.topics,
     now,
     clientsOf: (keys) => routes.gaps.clientsOf(keys),
-    renewReceipts: (clientId) => sessions.get(clientId)?.move.renewReceipts() === true,
+    renewReceipts: (clientId) => sessions.get(clientId)?.move.messages.renewReceipts() === true,
     deliver: (message, clientIds, place) => routes.fillGap(message, clientIds, place)
   })
   ownership.start(takeover)

@@ -152,7 +152,7 @@ const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine:
     if (page.length === 0) break
     yield* progress
   }
-  yield* eachRecord(engine, takenKind, ({ key, value }) => sessions.restoreTaken(key, value))
+  yield* eachRecord(engine, takenKind, ({ key, value }) => sessions.transfers.restoreTaken(key, value))
 })
 
 const restoreRetained = Effect.fnUntraced(function* ({ expired, progress, read, services }: Recovery, engine: Engine) {

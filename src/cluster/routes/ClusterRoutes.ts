@@ -51,7 +51,10 @@ export interface LocalRouter {
   /** Delivers to these sessions only, if they have a matching subscription. */
   publishTo(message: Message, clientIds: ClientIds): void
   match(topicName: TopicName): Pick<Matches, "forwardedRoutes">
-  durableSubscribers(filter: string, most: number): ReadonlyArray<Pick<Subscriber, "clientId" | "token">> | undefined
+  durableSubscribers(
+    filter: string,
+    most: number
+  ): ReadonlyArray<Pick<Subscriber, "clientId" | "inCluster">> | undefined
   levelOf(filter: string): number
   filters(): Iterable<string>
   sharedGroups(): Iterable<SharedGroup>
@@ -241,7 +244,10 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       bus,
       journal,
       holdersOf: (filter, most) =>
-        this.router.durableSubscribers(filter, most)?.map(({ clientId, token = 0 }) => ({ clientId, token }))
+        this.router.durableSubscribers(filter, most)?.map(({ clientId, inCluster }) => ({
+          clientId,
+          token: inCluster?.token ?? 0
+        }))
     })
     this.absent = new AbsentSubscribers({
       bus,

@@ -45,7 +45,7 @@ const sessionIdIn = ({ clientId, head }: MoveName & Partial<Pick<Arrival, "head"
 
 export interface ArrivalsOptions extends MovesOptions {
   readonly bus: Bus
-  readonly sessions: Pick<Sessions, "adopt" | "get" | "takeEarly" | "with">
+  readonly sessions: Sessions
   readonly ownership: () => Pick<Ownership, "arrivalDone" | "decideArrival" | "keeps">
   readonly backlogs?: Pick<Backlogs, "comesFrom" | "goesTo"> | undefined
   readonly journal: Journal
@@ -168,7 +168,7 @@ export class Arrivals {
     while (deliveries.length >= 2 * earlyPart && (isHere || answer !== null)) {
       move.merges ??= isHere
       const part = { ...head, subscriptions, deliveries: deliveries.slice(0, earlyPart), from: { node: peer, session } }
-      if (!sessions.takeEarly(part)) return
+      if (!sessions.transfers.takeEarly(part)) return
       deliveries.splice(0, earlyPart)
     }
   }
@@ -221,7 +221,7 @@ export class Arrivals {
   /** Gives the session to the registry. `onStored` is called when it is on disk. */
   store(state: SessionState, onStored: () => void, onEntered?: () => void): void {
     const { journal, post, sessions } = this.options
-    sessions.adopt({ ...state, row: { ...state.row, clientId: sessionIdOfRow(state.row) } }, (batch) => {
+    sessions.transfers.adopt({ ...state, row: { ...state.row, clientId: sessionIdOfRow(state.row) } }, (batch) => {
       if (onEntered !== undefined) post(onEntered)
       whenCommitted(journal, batch, () => post(onStored))
     })
@@ -289,7 +289,7 @@ export class Arrivals {
     for (const move of this.of(name)) if (move.phase === "catching up") this.moves.progressed(move)
     if (hasEnded(clientId, token)) return taken(0)
     const isSettled = !this.has(clientId)
-    sessions.with(sessionIdIn(this.of(name)[0] ?? name), (found) => {
+    sessions.transfers.with(sessionIdIn(this.of(name)[0] ?? name), (found) => {
       // If the session has ended in the meantime, its late messages are not needed.
       if (found === undefined) {
         return post(() => deliveries.length > 0 && hasMovedOn(clientId) ? signals.refuse(name) : taken(0))
@@ -341,7 +341,7 @@ export class Arrivals {
       release: (move) => {
         // Another node may still be sending late messages for this client.
         if (this.moves.of(move.clientId).some(({ phase }) => phase !== "receiving")) return
-        sessions.with(sessionIdIn(move), (session) => session?.release())
+        sessions.transfers.with(sessionIdIn(move), (session) => session?.release())
       },
       settle: (move) => {
         // The registry has to open the session before the next claim can take it away.

@@ -35,7 +35,7 @@ interface Departure extends Order {
 
 export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   readonly members: Pick<Members, "present">
-  readonly sessions: Pick<Sessions, "services" | "yieldTo">
+  readonly sessions: Sessions
   readonly ownership: () => Pick<Ownership, "decideOrder" | "keeps" | "orderDone">
   readonly gaps?: Pick<SessionGaps, "hasLeft" | "leaves" | "stayed"> | undefined
   readonly backlogs?: Pick<Backlogs, "comesFrom"> | undefined
@@ -242,7 +242,7 @@ export class Departures {
   /** Takes the session out of the registry, or ends it. `reply` gets null if there is nothing to move. */
   private detach({ clientId, wanted }: Departure, reply: (readout: Readout | null) => void): void {
     const { sessions } = this.options
-    sessions.yieldTo(
+    sessions.transfers.yieldTo(
       clientId,
       wanted === Wanted.End,
       (readout) => sessions.services.pendingEnds.after(clientId, () => reply(readout))

@@ -51,7 +51,7 @@ export class MoveSignals {
     const routes = flushRoutes()
     const session = sessions.get(clientId)
     if (merges) listAgain?.(session?.subscriptions?.topicFilters() ?? [])
-    gaps?.cameIn(clientId, merges, session?.subscribedAt ?? null)
+    gaps?.cameIn(clientId, merges, session?.move.subscribedAt ?? null)
     for (const peer of bus.peers.keys()) this.send(FrameKind.Fence, { clientId, peer, token }, from)
     afterMessages(from, () => this.send(FrameKind.SessionTaken, move, "", routes))
   }

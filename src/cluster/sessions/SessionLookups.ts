@@ -11,7 +11,7 @@ import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 export interface SessionLookupsOptions {
   readonly bus: Bus
   readonly now: () => number
-  readonly sessions: Pick<Sessions, "admission" | "current" | "isUsers">
+  readonly sessions: Sessions
   readonly limitMillis: number
 }
 
@@ -89,9 +89,11 @@ export class SessionLookups implements BusPart {
     const { bus, sessions } = this.options
     const [clientId, mark, owner] = [reader.text(), reader.text(), parseOwner(reader.data().toString())]
     const own = sessions.admission.ownPartOf(clientId, owner)
-    const exists = sessions.current(clientId) !== undefined
+    const exists = sessions.transfers.current(clientId) !== undefined
     const body = this.body.reset().uint32(number)
-    for (const flag of [exists, mark !== "" && !sessions.isUsers(clientId, mark), own.connections, own.sessions]) {
+    for (
+      const flag of [exists, mark !== "" && !sessions.claiming.isUsers(clientId, mark), own.connections, own.sessions]
+    ) {
       body.uint8(flag ? 1 : 0)
     }
     bus.send(peer, FrameKind.LookedUp, body.written())

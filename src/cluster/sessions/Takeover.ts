@@ -160,8 +160,8 @@ export class Takeover implements BusPart {
   private outdateCopies(clientId: string): void {
     const { bus, reconciler, sessions } = this.options
     const session = sessions.get(clientId)
-    if (session?.isOfClient !== true || session.isOutdated) return
-    reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
+    if (session?.isOfClient !== true || session.move.isOutdated) return
+    reconciler?.facts.record(clientId, { node: bus.self.name, token: session.move.token })
   }
 
   /** True while a part of the session is on its way, or an order for it waits. */
@@ -271,7 +271,7 @@ export class Takeover implements BusPart {
       }
       case FrameKind.SessionEnded: {
         const { sessions } = this.options
-        return sessions.with(clientId, (session) => session?.forgetTaken({ node: peer.name, session: token }))
+        return sessions.transfers.with(clientId, (session) => session?.forgetTaken({ node: peer.name, session: token }))
       }
       case FrameKind.FencePassed:
         return this.fencePassed(peer.name, clientId, token, from)
@@ -338,7 +338,7 @@ export class Takeover implements BusPart {
 
   private onOffer(from: string, clientId: string): void {
     const { bus, isFull, sessions } = this.options
-    const isNew = sessions.get(clientId) === undefined && !sessions.isClaiming(clientId)
+    const isNew = sessions.get(clientId) === undefined && !sessions.claiming.has(clientId)
     if (isNew && isFull?.() === true) bus.send(from, FrameKind.OfferRefused, writeNames([clientId]))
     else this.ownership.claimOffered(clientId, from)
   }

@@ -1,421 +1,173 @@
-// Takes deliveries from other nodes into a session, and skips the messages that the session gets on another node. A
-// session gets this part when it begins to move, or when another node sends something for it. Without a cluster, no
-// session has this part. The methods run in the session's turn, but the registry sets up an arriving session in its
-// own turn, and the cluster renews and ends receipts in its turn.
-// Invariants: the session gets no message twice, although a message can arrive in two ways. While deliveries of the
-// other node are arriving, messages of the router wait in the inbox, so they come after those deliveries.
+// The cluster's state of one session: its token, whether it is outdated or leaving, and the doubts about its will. The
+// session reports the events of its life here. Without a cluster, no session has this part. The methods run in the
+// session's turn, but the registry calls `outdate` and `applyFact` in its own.
+// Invariant: no client resumes an outdated session, and its will is not published.
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Place } from "../../router/RemoteRoutes.ts"
-import { Route } from "../../router/Route.ts"
-import type { Subscriber } from "../../router/Subscriber.ts"
-import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
-import { messageOf } from "../../store/storedMessage.ts"
-import type { DurableState } from "../DurableState.ts"
-import type { Inbox } from "../Inbox.ts"
-import type { Outgoing } from "../outgoing/Outgoing.ts"
+import type { SessionRow } from "../../store/Engine.ts"
+import type { SessionCommand } from "../ClientConnection.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import type { SessionState } from "./RemoteSessions.ts"
-import { SameMessages } from "./SameMessages.ts"
-import { TakenDeliveries, type TakenFrom, takenKind, type TakenRange } from "./TakenDeliveries.ts"
-import type { Message } from "../../mqtt/Message.ts"
-import { placeIn, recordedPlace, setPlace, withPlace } from "../../store/messagePlace.ts"
-import { isShared } from "../subscriptions/isShared.ts"
-import { Receipts, type ReceiptsState } from "./Receipts.ts"
-import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+import type { LastWill } from "../will/LastWill.ts"
+import { MovedMessages, type ReceivingSession } from "./MovedMessages.ts"
+import type { ClientFact, Reconciler, WillCopy, WillOrigin } from "./Reconciler.ts"
+import { takenOverElsewhere } from "./RemoteSessions.ts"
 
 /** The session, as its move sees it. */
-export interface MovingSession extends Subscriber {
-  readonly durable: DurableState | null
-  readonly inbox: Inbox
-  readonly subscriptions: Subscriptions | null
-  readonly isFinished: boolean
-  /** The attached client has not got its CONNACK yet. */
-  readonly awaitsConnack: boolean
-  /** The session began with a clean start, so it takes nothing of an older session. */
-  readonly startedClean: boolean
-  readonly outgoing: Outgoing
-  readonly keepsExchanges: boolean
-  /** False for the sessions of bridges and message rules. */
-  readonly isOfClient: boolean
-  giveBack(): void
-  wake(): void
+export interface MovingSession extends ReceivingSession {
+  readonly services: SessionServices
+  readonly expiryMillis: number
+  lastWill: LastWill | null
+  movedMessages: MovedMessages | null
+  command(command: SessionCommand): void
+  dismiss(reasonCode: number, reason: string): void
+  save(): void
 }
 
+type ClusterColumns = Pick<SessionRow, "outdated" | "token">
+
+export const hasClusterColumns = ({ outdated, token = 0 }: ClusterColumns): boolean => token > 0 || outdated === true
+
+/** Every session in a cluster has one, so all that only a move needs is in `messages`. */
 export class SessionMove {
+  /** The token of the client's last connection to this session (RemoteSessions.ts). 0: there was no cluster. */
+  token = 0
+  /** The token of the clean start with which the session began. Null: it began otherwise. */
+  cleanToken: number | null = null
+  /** The message positions of all nodes when the client subscribed. Null: no node was absent then. */
+  subscribedAt: ReadonlyArray<Place> | null = null
   /** True from the order to leave until the session is on the other node or the move is cancelled. */
   isLeaving = false
-  /** True while the session is on the other node, and this copy only relays messages. */
-  isLingering = false
   /** True if the client has a newer session. No client may resume this one, but the newer one gets its messages. */
   isOutdated = false
-  /** True if the session was made for the early parts of a long queue. Its subscriptions come with the last part. */
-  awaitsSubscriptions = false
-  /** Null: the session does not record which messages it gets. */
-  receipts: Receipts | null = null
-  /** The places of the messages that wait in the inbox while the session holds messages back. */
-  private held: Set<string> | null = null
-  /** True while deliveries of another node are on their way: messages of the router wait in the inbox. */
-  isHolding = false
-  /** True if the session holds messages back for another node, and not only for a merge on this one. */
-  awaitsNode = false
-  /**
-   * While the session is leaving, it takes only messages of nodes for which this returns true. All other nodes send to
-   * its new node. The origin "" is this node. Null: the session takes messages of all nodes. This field may be set in
-   * any turn.
-   */
-  accepts: ((origin: string) => boolean) | null = null
   private readonly session: MovingSession
-  private readonly services: SessionServices
-  /**
-   * On its former node, the session got the messages of each node up to these positions. The same messages may reach
-   * this node later.
-   */
-  private seen: ReadonlyArray<Place> | null = null
-  /** The deliveries that came from the other node while the session was holding its messages. */
-  private came: SameMessages | null = null
-  /** True if another user had the session on the other node: nothing of it is taken. */
-  private refusesAll = false
-  private taken: TakenDeliveries | null = null
-  /** Steps that wait for CONNACK. */
-  private deferred: Array<() => void> | null = null
 
-  constructor(session: MovingSession, services: SessionServices) {
+  constructor(session: MovingSession) {
     this.session = session
-    this.services = services
   }
 
-  // --- messages that other nodes have for the session --------------------------------------------------------------
-
-  /**
-   * Returns true if the session must skip this message of the router, because it gets or got the message on another
-   * node.
-   */
-  isElsewhere(message: Message): boolean {
-    if (this.comesAnotherWay()) return true
-    const { receipts } = this
-    const place = receipts === null ? undefined : this.services.cluster.reconciler?.placeOf(message)
-    if (receipts === null || place === undefined) return false
-    if (receipts.isEarlier(place) || !receipts.add(place)) return true
-    if (this.isHolding) (this.held ??= new Set()).add(keyOf(place))
-    return false
-  }
-
-  private comesAnotherWay(): boolean {
-    if (this.accepts === null && this.seen === null) return false
-    const { remote } = this.services.router
-    const { origin } = remote
-    if (origin === undefined) return false
-    if (this.accepts?.(origin ?? "") === false) return true
-    if (this.seen === null) return false
-    if (remote.wasSeen(this.seen)) return true
-    const behind = remote.behind(this.seen)
-    this.seen = behind.length === 0 ? null : behind
-    return false
-  }
-
-  /** The last position of each node whose messages the session has got. */
-  get places(): ReadonlyArray<Place> {
-    const { remote } = this.services.router
-    const places = remote.places()
-    if (this.seen === null) return places
-    // The session has got messages on its former node that have not reached this node yet.
-    const ahead = remote.behind(this.seen)
-    return [...places.filter(({ node }) => ahead.every((one) => one.node !== node)), ...ahead]
-  }
-
-  get takenRanges(): ReadonlyArray<TakenRange> {
-    return this.taken?.all ?? []
-  }
-
-  /**
-   * The session records its messages from now on, if it does not do so already. `state` has the messages that it has
-   * received before.
-   */
-  keepReceipts(state?: ReceiptsState): void {
-    const { durable, isOfClient, keepsExchanges } = this.session
-    if (durable === null || !(isOfClient || keepsExchanges)) return
-    const { cluster: { reconciler }, journal } = this.services
-    if (reconciler === null) return
-    reconciler.receipts.add(this)
-    if (this.receipts !== null) return
-    this.receipts = new Receipts(
-      state ?? { before: this.places, blocks: [] },
-      durable.number,
-      journal,
-      reconciler.receipts
-    )
-    this.receipts.save()
-  }
-
-  /**
-   * Keeps the receipts for another full period, as if the session had just moved. Returns false if there are none. It
-   * may be called in any turn.
-   */
-  renewReceipts(): boolean {
-    if (this.receipts !== null) this.keepReceipts()
-    return this.receipts !== null
-  }
-
-  endReceipts(): void {
-    if (this.receipts === null) return
-    this.services.cluster.reconciler?.receipts.remove(this)
-    this.receipts.end()
-    this.receipts = null
-  }
-
-  /**
-   * True if this session has taken the deliveries of the given session. Always true if that session is in no store,
-   * because nothing is remembered about it.
-   */
-  hasTaken({ node, session }: TakenFrom): boolean {
-    return session === 0 || this.takenRanges.some((range) => range.node === node && range.session === session)
-  }
-
-  /** True if this session continues the given session of another node. */
-  descendsFrom({ node, session }: TakenFrom): boolean {
-    return this.takenRanges.some((range) => range.descends && range.node === node && range.session === session)
-  }
-
-  // --- what comes from another node --------------------------------------------------------------------------------
-
-  /** Begins this session as it was on another node. It holds the router's messages back until `release`. */
-  install({ deliveries, from, received, seen, taken }: SessionState): void {
-    this.keepReceipts(received ?? { before: seen, blocks: [] })
-    for (const delivery of deliveries) {
-      const place = placeOfRow(delivery)
-      if (place !== undefined) this.receipts?.add(place)
-      this.take(delivery)
-    }
-    this.note(taken, from, deliveries, true)
-    const behind = this.services.router.remote.behind(seen)
-    if (behind.length > 0 && this.receipts === null) this.seen = behind
-    this.isHolding = this.awaitsNode = true
-  }
-
-  /**
-   * Takes the messages that reached the other node after the client had left it. `done` gets the batch of the store
-   * that has these messages.
-   */
-  arrive(from: TakenFrom, rows: ReadonlyArray<StoredDelivery>, done: (batch: number) => void): void {
-    if (this.defers(() => this.arrive(from, rows, done))) return
-    const { isFinished, startedClean } = this.session
-    if (!isFinished && !startedClean && !this.refusesAll && rows.length > 0) {
-      const came = this.came ??= new SameMessages()
-      this.takeUnknown({ from, deliveries: rows }, (row, isSure) => {
-        if (!isSure) came.add(messageOf(row.stored, this.services.topics))
-        this.take(row)
-      })
-      this.note([], from, rows, false)
-    }
-    done(this.came === null ? 0 : this.services.journal.barrier())
-  }
-
-  /**
-   * Takes the messages of another session of this client id, which this node did not know. The client was told that
-   * there is no such session, so its open exchanges start again with new identifiers. `done` gets the batch of the
-   * store that has all messages.
-   */
-  merge(state: SessionState, done: (batch: number) => void): void {
-    const { deliveries, from, isPartial, received, restored, subscriptions, taken } = state
+  get messages(): MovedMessages {
     const { session } = this
-    if (!session.isFinished && !this.isLeaving) {
-      if (!this.isHolding) this.beginHolding()
-      if (from.node !== this.services.settings.node.name) this.awaitsNode = true
-    }
-    if (this.defers(() => this.merge(state, done))) return
-    if (!session.isFinished && !session.startedClean) {
-      this.taken?.offered(from, restored)
-      let owed: SameMessages | undefined
-      this.takeUnknown(state, (row, isSure) => {
-        if (!isSure) owed ??= this.owedMessages()
-        if (session.keepsExchanges && row.state !== DeliveryState.Queued) return this.take(row)
-        if (row.state === DeliveryState.AwaitingPubcomp) return
-        if (!isSure && owed?.take(messageOf(row.stored, this.services.topics)) === true) return
-        this.take({ ...row, state: DeliveryState.Queued, packetIdentifier: 0 })
-      })
-      this.note(taken, from, deliveries, false)
-      if (received !== undefined && isPartial !== true) {
-        const theirs = new Set(subscriptions.map(({ topicFilter }) => topicFilter))
-        this.receipts?.include(received, session.subscriptions?.topicFilters().every((one) => theirs.has(one)) ?? false)
-      }
-    }
-    done(this.services.journal.barrier())
-    session.wake()
+    return session.movedMessages ??= new MovedMessages(session, session.services)
   }
 
-  /** Messages may wait in the inbox already, for example for CONNACK. Later ones must not overtake them. */
-  private beginHolding(): void {
-    this.isHolding = true
-    for (const { recorded } of this.session.inbox.unsharedMessages) {
-      const place = recordedPlace(recorded)
-      if (place !== undefined) (this.held ??= new Set()).add(keyOf(place))
+  /** After a clean start, the client does not want messages that another node still has for it. */
+  get startedClean(): boolean {
+    return this.cleanToken !== null
+  }
+
+  /** If a client has two sessions, the one with the higher rank stays. */
+  get rank(): number {
+    return this.isOutdated ? 0 : this.token
+  }
+
+  /** True if the session keeps receipts, because it has moved a short time ago. */
+  get mayHaveCopies(): boolean {
+    return (this.session.movedMessages?.receipts ?? null) !== null
+  }
+
+  get columns(): ClusterColumns {
+    const { token } = this
+    return this.isOutdated ? { token, outdated: true } : token === 0 ? {} : { token }
+  }
+
+  private get reconciler(): Reconciler | null {
+    return this.session.services.cluster.reconciler
+  }
+
+  // --- the life of the session -------------------------------------------------------------------------------------
+
+  restore({ outdated = false, token = 0 }: ClusterColumns): void {
+    this.token = token
+    this.isOutdated = outdated
+  }
+
+  attached(sessionPresent: boolean, cleanStart: boolean): void {
+    const { durable, movedMessages } = this.session
+    if (movedMessages !== null) movedMessages.accepts = null
+    if (!sessionPresent) this.cleanToken = cleanStart ? this.token : null
+    if (this.reconciler?.isUnsettled === true && durable !== null) {
+      this.messages.keepReceipts(sessionPresent ? undefined : { before: [], blocks: [] })
     }
+    this.willChanges()
+  }
+
+  subscribed(): void {
+    this.subscribedAt = this.session.services.router.remote.placesInTrouble() ?? this.subscribedAt
+  }
+
+  /** Copies of the session on other nodes have to end too. */
+  ends(): void {
+    const { reconciler, session: { clientId, isOfClient } } = this
+    if (reconciler === null || !isOfClient || this.isOutdated) return
+    if (reconciler.isUnsettled || this.mayHaveCopies) reconciler.ended(clientId, this.token)
+  }
+
+  // --- the will ----------------------------------------------------------------------------------------------------
+
+  get willOrigin(): WillOrigin {
+    return { token: this.token, node: undefined }
+  }
+
+  /** Another node keeps a copy of the will. The cluster reads `willCopy` after this turn. */
+  willChanges(): void {
+    if (this.session.lastWill !== null) this.reconciler?.willChanged(this.session.clientId)
+  }
+
+  /** Undefined if there is no will to publish. */
+  get willCopy(): WillCopy | undefined {
+    const { clientId, expiryMillis, lastWill, services } = this.session
+    const row = lastWill?.row(clientId) ?? null
+    if (lastWill === null || row === null) return undefined
+    const isArmed = row.dueAt < Infinity
+    const delayMillis = isArmed ? row.dueAt - services.scheduler.now : lastWill.delayMillis(services, expiryMillis)
+    return { token: lastWill.origin.token, packet: row.packet, by: row.by ?? "", isArmed, delayMillis }
   }
 
   /**
-   * Takes an early part of a bridge's long queue. The last part comes through `merge`. The session remembers these rows
-   * only by their sequence, because receipts for so many rows would displace all other receipts.
+   * True until the node knows whether the will is still valid. The session keeps the will meanwhile, so it stays in the
+   * store and on its executor, and a crash does not lose it.
    */
-  takeEarly(state: SessionState): void {
-    if (this.defers(() => this.takeEarly(state)) || this.session.isFinished) return
-    const { deliveries, from, received } = state
-    const { receipts } = this
-    if (receipts !== null) this.keepReceipts()
-    const known = this.takenRanges.find(({ node, session }) => node === from.node && session === from.session)
-    for (const row of deliveries) {
-      const place = placeOfRow(row)
-      const isCopy = place !== undefined && receipts !== null &&
-        (receipts.has(place) || receipts.isEarlier(place, received))
-      if (!isCopy && row.sequence > (known?.sequence ?? 0)) this.take(row)
+  get defersDeadlines(): boolean {
+    return this.session.lastWill !== null && this.reconciler?.isConsulting === true
+  }
+
+  /** Calls `run` in the session's turn, when `defersDeadlines` has become false. */
+  defer(run: () => void): void {
+    this.reconciler?.afterConsultation(() => this.session.command({ _tag: "Step", run }))
+  }
+
+  // --- the client has been on another node -------------------------------------------------------------------------
+
+  /** The client has a newer session on another node. */
+  outdate(): void {
+    const { session } = this
+    if (!session.isOfClient || this.isOutdated || this.reconciler === null) return
+    this.isOutdated = true
+    // Other nodes have kept no messages for it since the client left. So later positions say nothing about what it has.
+    this.messages.keepReceipts()
+    this.willChanges()
+    if (session.lastWill?.content !== undefined && !this.isLeaving) session.services.counters.wills_outdated_total++
+    session.lastWill = null
+    session.save()
+  }
+
+  /** The session or its will may be outdated. The fact `given` comes from the database. Otherwise the reconciler has it. */
+  applyFact(given?: ClientFact): void {
+    const { reconciler, session, session: { clientId }, token } = this
+    if (reconciler === null || session.isFinished || !session.isOfClient) return
+    const fact = given ?? reconciler.factOf(clientId)
+    const dismiss = (reasonCode: number, reason: string) =>
+      session.command({ _tag: "Step", run: () => session.dismiss(reasonCode, reason) })
+    if (token < fact.endedBefore) {
+      if (token < fact.token) this.outdate()
+      this.isOutdated = true
+      session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
+    } else if (token < fact.token && fact.node !== reconciler.node) {
+      // A crash can lose the token of the last connection. So with a database, only the row outdates a stored session.
+      if (given !== undefined || session.connected || !reconciler.hasDatabase) this.outdate()
+      dismiss(ReasonCode.SessionTakenOver, takenOverElsewhere)
+    } else if (token < fact.willsBefore || reconciler.hasWillOvertaken(clientId, token)) {
+      dismiss(ReasonCode.UnspecifiedError, "another node has published its will while this node was out of reach")
     }
-    this.note([], from, deliveries, false)
-  }
-
-  /**
-   * Calls `take` for each row that is new to the session. `isSure` is false if the receipts cannot tell whether it is
-   * new. A message that also waits in the inbox is taken from the rows and removed from the inbox, because the rows
-   * have the right order.
-   */
-  private takeUnknown(
-    { deliveries: rows, from, received }: Pick<SessionState, "deliveries" | "from" | "received">,
-    take: (row: StoredDelivery, isSure: boolean) => void
-  ): void {
-    const hadReceipts = this.receipts !== null
-    this.keepReceipts({ before: [], blocks: [] })
-    const { held, receipts, session } = this
-    const untaken = new Set(this.taken?.unknown(from, rows) ?? rows)
-    const overtaken = new Set<string>()
-    for (const row of rows) {
-      const place = placeOfRow(row)
-      const isNew = place !== undefined && receipts?.isEarlier(place, received) === false && receipts.add(place)
-      if (place === undefined || !hadReceipts) {
-        if (untaken.has(row)) take(row, false)
-      } else if (isNew) take(row, true)
-      else if (held?.delete(keyOf(place)) === true) {
-        overtaken.add(keyOf(place))
-        take(row, true)
-      }
-    }
-    if (held === null || rows.length === 0) return
-    session.inbox.placeBehind(session.durable, ({ recorded }) => {
-      const place = recordedPlace(recorded)
-      return place !== undefined && overtaken.delete(keyOf(place))
-    })
-  }
-
-  /** The messages that were held back move with the session, even if other messages are still missing. */
-  stopHolding(): void {
-    this.isHolding = this.awaitsNode = false
-    this.held = null
-  }
-
-  /** Until `release`, nothing that comes from the other node is taken. */
-  keepOut(): void {
-    this.refusesAll = true
-  }
-
-  /**
-   * The other node has sent everything. The session continues with the waiting messages, except those that it has also
-   * got from there.
-   */
-  release(): void {
-    const { came, session } = this
-    if (session.isFinished || this.defers(() => this.release())) return
-    if (came !== null && !this.isLeaving) session.inbox.placeBehind(session.durable, (message) => came.take(message))
-    this.came = null
-    this.stopHolding()
-    this.refusesAll = false
-    if (!session.connected && !this.isOutdated) session.giveBack()
-    session.wake()
-  }
-
-  private owedMessages(): SameMessages {
-    const { inflight, queue } = this.session.outgoing
-    const owed = new SameMessages()
-    for (const { message } of inflight.inOrder()) if (message !== null) owed.add(message)
-    for (const { message } of queue.toArray()) owed.add(message)
-    return owed
-  }
-
-  /** An open exchange keeps its packet identifier, because the client knows it. */
-  private take(row: StoredDelivery): void {
-    const { durable, outgoing } = this.session
-    const { journal, topics } = this.services
-    const message = messageOf(row.stored, topics)
-    const route = Route.stored(this.session, row)
-    const record = durable?.deliver(message, route, row.retain) ?? null
-    setPlace(message, placeIn(row.stored.publisher))
-    if (row.state === DeliveryState.Queued) return outgoing.takeOver(message, route, record)
-    if (record !== null) journal.exchange(record, row.state, row.packetIdentifier)
-    if (!outgoing.resume(message, route, record, row)) outgoing.takeOver(message, route, record)
-  }
-
-  // --- steps that wait for CONNACK ---------------------------------------------------------------------------------
-
-  /** [MQTT-3.2.0-1] [MQTT5-3.2.0-1] Nothing may go out before CONNACK. Returns true if the step will run after it. */
-  private defers(step: () => void): boolean {
-    if (!this.session.awaitsConnack) return false
-    this.deferred ??= []
-    this.deferred.push(step)
-    return true
-  }
-
-  /** CONNACK was sent, or the client has gone. */
-  runDeferred(): void {
-    const steps = this.deferred
-    this.deferred = null
-    for (const step of steps ?? []) step()
-  }
-
-  // --- which deliveries were taken, for the store ------------------------------------------------------------------
-
-  /** Restores the ranges that the session had taken. Called before the broker listens. */
-  restoreTaken(ranges: ReadonlyArray<TakenRange>): void {
-    this.taken = new TakenDeliveries(ranges)
-  }
-
-  /** The session on the other node has ended, so nothing of it is offered again. */
-  forgetTaken(from: TakenFrom): void {
-    if (this.taken?.forget(from) === true) this.saveTaken()
-    if (this.taken?.all.length === 0) this.taken = null
-  }
-
-  /** The session has ended. */
-  end(): void {
-    this.endReceipts()
-    const { durable } = this.session
-    if (durable !== null && this.taken !== null) {
-      this.services.journal.deleteRecordLazily(takenKind, String(durable.number))
-    }
-    this.taken = null
-  }
-
-  /** `descends` means that this session continues the one on the other node. */
-  private note(
-    known: ReadonlyArray<TakenRange>,
-    from: TakenFrom,
-    rows: ReadonlyArray<StoredDelivery>,
-    descends: boolean
-  ): void {
-    const sequence = rows[rows.length - 1]?.sequence ?? 0
-    const isFrom = from.session > 0
-    if (known.length === 0 && !isFrom) return
-    this.taken ??= new TakenDeliveries([])
-    for (const one of known) this.taken.add(one, one.sequence, descends && one.descends)
-    if (isFrom) this.taken.add(from, sequence, descends)
-    this.saveTaken()
-  }
-
-  private saveTaken(): void {
-    const { clientId, durable } = this.session
-    if (durable !== null) this.taken?.save(this.services.journal, clientId, durable.number)
   }
 }
-
-const keyOf = (place: Place): string => withPlace("", place)
-
-/**
- * Deliveries of shared subscriptions have no place, because the session may also get the message for another
- * subscription.
- */
-const placeOfRow = ({ stored, topicFilter }: StoredDelivery): Place | undefined =>
-  isShared(topicFilter) ? undefined : placeIn(stored.publisher)

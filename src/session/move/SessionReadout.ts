@@ -1,22 +1,19 @@
 // Reads a session out, page by page, so that the cluster can move it to another node. The client has gone, but the
-// session still takes messages. A durable session is read from the store, others from memory. Made by the Session in
-// its turn. Invariants: no page repeats a delivery of an earlier one. Until `finish` the session is complete and can
+// session still takes messages. A durable session is read from the store, others from memory.
+// Invariants: no page repeats a delivery of an earlier one. Until `finish` the session is complete and can
 // still stay on this node.
-import type { Owner } from "../../ledger/Owner.ts"
 import { Message } from "../../mqtt/Message.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { invariant } from "../../otp/invariant.ts"
 import type { Route } from "../../router/Route.ts"
 import { DeliveryState, hasMore, type StoredDelivery } from "../../store/Engine.ts"
 import { contentOf } from "../../store/storedMessage.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
-import type { SessionCommand } from "../ClientConnection.ts"
-import { type DurableState, userColumns } from "../DurableState.ts"
-import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
-import type { Readout, SessionHead } from "./RemoteSessions.ts"
-import type { SessionMove } from "./SessionMove.ts"
-import type { SessionServices } from "../SessionServices.ts"
-import { subscriptionRow, type Subscriptions } from "../subscriptions/Subscriptions.ts"
-import type { Subscriber } from "../../router/Subscriber.ts"
+import type { Session } from "../Session.ts"
+import type { MovedMessages } from "./MovedMessages.ts"
+import { type Readout, type SessionHead, takenOverElsewhere } from "./RemoteSessions.ts"
+import { subscriptionRow } from "../subscriptions/Subscriptions.ts"
 import { isShared } from "../subscriptions/isShared.ts"
 
 const smallPage = 128
@@ -24,41 +21,44 @@ const smallPage = 128
 const largePage = 1_024
 const longQueue = 10_000
 
-/** The session, as its readout sees it. */
-export interface DepartingSession extends Subscriber {
-  readonly clientId: string
-  readonly userName: string | null | undefined
-  readonly owner: Owner
-  readonly expiresAt: number
-  readonly expiryMillis: number
-  readonly subscriptions: Subscriptions | null
-  readonly openReceipts: SessionHead["awaitingPubrel"]
-  readonly durable: DurableState | null
-  readonly move: SessionMove
-  readonly outgoing: Outgoing
-  readonly services: Pick<SessionServices, "groups" | "zone">
-  command(command: SessionCommand): void
-  /** The token and the flag `outdated` for the session's row. */
-  readonly clusterColumns: Pick<SessionHead["row"], "outdated" | "token">
-  /** A will that waits for its delay moves with the session. */
-  readonly willRow: SessionHead["row"]["will"]
-  /** Another node has the session now. */
-  outdate(): void
-  /** All of the session is on the other node, so it ends here. Returns the batch of the store that has its end. */
-  departed(): number
-  /**
-   * The move has failed, so the session stays and a client may attach again. `done` is called in a turn of the
-   * registry, which has the session again.
-   */
-  stay(done: () => void): void
+/** Gives a session that could not leave back to the registry. `done` is called in a turn of the registry. */
+type OnStay = (done: () => void) => void
+
+/**
+ * The client has connected to another node [MQTT-3.1.4-2] [MQTT5-3.1.4-3]. Runs in the session's turn. Returns null if
+ * nothing of the session outlives its connection.
+ */
+export const beginReadout = (session: Session, onStay: OnStay): Readout | null => {
+  const { client, clientId, move, services, services: { counters, scheduler } } = session
+  if (client !== null && session.isOfClient) counters.sessions_taken_over_total++
+  if (session.expiryMillis === 0 || move.isLeaving) {
+    session.terminate(ReasonCode.SessionTakenOver, takenOverElsewhere)
+    return null
+  }
+  move.messages.stopHolding()
+  move.messages.keepReceipts()
+  move.willChanges()
+  // A will that waits for its delay moves with the session.
+  const will = client === null ? null : session.lastWill
+  if (client !== null) {
+    session.lastWill = null
+    client.post({ _tag: "Close", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
+    session.loseConnection()
+    session.expiresAt = scheduler.now + session.expiryMillis
+  }
+  move.isLeaving = true
+  session.save()
+  session.setTimer()
+  will?.arm(services, clientId, scheduler.now, Infinity)
+  return new SessionReadout(session, onStay)
 }
 
 /** The cluster or the registry calls the methods. They post steps to the session, which does not answer after its end. */
-export class SessionReadout implements Readout {
+class SessionReadout implements Readout {
   readonly head: SessionHead
   readonly session: number
-  private readonly departing: DepartingSession
-  private readonly services: Pick<SessionServices, "journal" | "reads" | "router">
+  private readonly departing: Session
+  private readonly onStay: OnStay
   /** For a durable session, the sequence of the last delivery that was read out. */
   private after = 0
   /** Deliveries up to this sequence are read out. */
@@ -68,16 +68,16 @@ export class SessionReadout implements Readout {
   private begun = false
   private over = false
   /** The origins whose messages the session still took after an earlier move. Null: all. */
-  private readonly accepted: SessionMove["accepts"]
+  private readonly accepted: MovedMessages["accepts"]
   /** Steps that wait until the session has left its shared groups. */
   private afterSeal: Array<() => void> | null = null
 
-  constructor(session: DepartingSession, services: Pick<SessionServices, "journal" | "reads" | "router">) {
+  constructor(session: Session, onStay: OnStay) {
     this.head = headOf(session)
     this.session = session.durable?.number ?? 0
     this.departing = session
-    this.accepted = session.move.accepts
-    this.services = services
+    this.accepted = session.move.messages.accepts
+    this.onStay = onStay
     this.marked = session.durable?.lastSequence ?? 0
   }
 
@@ -85,7 +85,7 @@ export class SessionReadout implements Readout {
     this.step(() => {
       const { durable } = this.departing
       if (durable === null) return reply(this.readMemory(), false)
-      const { journal, reads } = this.services
+      const { journal, reads } = this.departing.services
       const { lastSequence } = durable
       const pageSize = this.departing.outgoing.owed > longQueue ? largePage : smallPage
       whenCommitted(journal, Math.max(durable.changedIn, durable.deliveredIn), () => {
@@ -114,8 +114,8 @@ export class SessionReadout implements Readout {
     if (this.over) return
     // If the session has skipped messages of an origin, later ones would overtake them on the other node.
     const { accepted } = this
-    this.departing.move.accepts = accepted === null ? origin : (name) => accepted(name) && origin(name)
-    this.step(() => this.departing.outdate())
+    this.departing.move.messages.accepts = accepted === null ? origin : (name) => accepted(name) && origin(name)
+    this.step(() => this.departing.move.outdate())
   }
 
   seal(): void {
@@ -129,7 +129,7 @@ export class SessionReadout implements Readout {
       this.afterSeal = null
       for (const run of steps) this.step(run)
     }
-    this.services.router.unsubscribe(departing, shared, () => departing.services.groups.bequeath(departing, goOn))
+    departing.services.router.unsubscribe(departing, shared, () => departing.services.groups.bequeath(departing, goOn))
   }
 
   get hasUnread(): boolean {
@@ -140,22 +140,34 @@ export class SessionReadout implements Readout {
   }
 
   lingers(): void {
-    this.departing.move.isLingering = true
+    this.departing.move.messages.isLingering = true
   }
 
   finish(done?: (batch: number) => void): void {
     this.step(() => {
       this.over = true
-      const batch = this.departing.departed()
+      const { clientId, isLeaving, services: { counters, log } } = this.departing
+      invariant(isLeaving, "a session ends without its will only if it has moved")
+      counters.sessions_moved_out_total++
+      log.history.record(clientId, { event: "session_left" })
+      // The end has to be on disk soon: until then a crash would bring back a session that is on another node.
+      const batch = this.departing.discard()
       done?.(batch)
     })
   }
 
-  /** The other node does not answer, so the session stays as it is. */
   abort(done: () => void): void {
     this.step(() => {
       this.over = true
-      this.departing.stay(done)
+      const { departing, departing: { move, subscriptions } } = this
+      invariant(move.isLeaving, "only a session that was leaving can stay")
+      move.isLeaving = move.messages.isLingering = false
+      move.willChanges()
+      departing.setTimer()
+      // It may have left its shared groups already.
+      const shared = [...subscriptions?.values() ?? []].filter(({ group }) => group !== undefined)
+      if (shared.length > 0) departing.route(shared, () => {})
+      this.onStay(done)
     })
   }
 
@@ -191,38 +203,14 @@ export class SessionReadout implements Readout {
   }
 }
 
-const headOf = (
-  {
-    clientId,
-    clusterColumns,
-    durable,
-    expiresAt,
-    expiryMillis,
-    move,
-    openReceipts,
-    owner,
-    services,
-    subscriptions,
-    userName,
-    willRow
-  }: DepartingSession
-): SessionHead => ({
-  row: {
-    clientId,
-    expiryMillis,
-    expiresAt,
-    connected: false,
-    will: willRow,
-    zone: services.zone,
-    ...userColumns({ owner, userName }),
-    ...clusterColumns
-  },
+const headOf = ({ durable, move: { messages }, openReceipts, row, subscriptions }: Session): SessionHead => ({
+  row,
   subscriptions: Array.from(subscriptions?.values() ?? [], subscriptionRow),
   awaitingPubrel: openReceipts,
   restored: durable?.storedSequence ?? 0,
-  seen: move.places,
-  taken: move.takenRanges,
-  received: move.receipts?.state
+  seen: messages.places,
+  taken: messages.takenRanges,
+  received: messages.receipts?.state
 })
 
 /** A placeholder for a message whose PUBREC has come. After PUBREC only the packet identifier is needed. */

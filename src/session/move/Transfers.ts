@@ -1,20 +1,31 @@
 // Puts the sessions of other nodes into the registry, takes leaving ones out, and merges two sessions of one client. A
-// part of the registry, in its turns.
+// part of the registry, in its turns. The cluster calls the methods of the first section in its own turn.
 // Invariant: if the store has two sessions of one client and the messages of both count, one is marked as outdated. So
 // a crash during a move or a merge loses none of them.
+import { sessionIdOf } from "../../config/sessionIds.ts"
+import { parseOwner } from "../../ledger/Owner.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { invariant } from "../../otp/invariant.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../store/whenCommitted.ts"
+import type { ClientConnection } from "../ClientConnection.ts"
+import { DurableState } from "../DurableState.ts"
 import type { Session } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { applyFact } from "./applyFact.ts"
+import { LastWill } from "../will/LastWill.ts"
 import { mergeInto } from "./mergeInto.ts"
-import { mergeOnNode } from "./mergeOnNode.ts"
+import type { MovedMessages } from "./MovedMessages.ts"
+import type { ClientFact } from "./Reconciler.ts"
 import { type Readout, type RemoteSessions, type SessionState, takenOverElsewhere } from "./RemoteSessions.ts"
+import { beginReadout } from "./SessionReadout.ts"
+import { decodeTaken, takenKind } from "./TakenDeliveries.ts"
 
 /** The registry, as the transfers see it. */
 export interface TransferringRegistry {
   readonly services: SessionServices
   readonly remote: RemoteSessions | null
+  readonly claiming: { connectionOf(clientId: string): ClientConnection | undefined }
+  inTurn(run: () => void): boolean
+  servicesOf(zone: string): SessionServices
   get(clientId: string): Session | undefined
   create(clientId: string, services: SessionServices): Session
   enter(session: Session): void
@@ -40,6 +51,46 @@ export class Transfers {
     return this.departing.get(clientId) ?? none
   }
 
+  /** Finds the session that its client may resume, even on its way to another node. */
+  current(clientId: string): Session | undefined {
+    return this.living(clientId) ?? this.of(clientId).find(({ isFinished, move }) => !isFinished && !move.isOutdated)
+  }
+
+  // --- requests of the cluster -------------------------------------------------------------------------------------
+
+  /** The client has connected to another node. With `end`, the session only ends. Null: there is nothing to move. */
+  yieldTo(clientId: string, end: boolean, reply: (readout: Readout | null) => void): void {
+    if (!this.registry.inTurn(() => this.yieldUp(clientId, end, reply))) reply(null)
+  }
+
+  /** Takes a session from another node, although no client waits for it here. `done` gets the batch that has it. */
+  adopt(state: SessionState, done: (batch: number) => void): void {
+    this.registry.inTurn(() => this.install(state, this.registry.servicesOf(state.row.zone ?? ""), done))
+  }
+
+  /** Takes an early part of a bridge's long queue. Returns false if the registry's mailbox is full. */
+  takeEarly(state: SessionState): boolean {
+    return this.registry.inTurn(() => {
+      const session = this.living(state.row.clientId) ?? this.beginEmpty(state)
+      session.command({ _tag: "Step", run: () => session.move.messages.takeEarly(state) })
+    })
+  }
+
+  /** Runs in the turn of the session. Undefined: there is no session of this client id. */
+  with(clientId: string, run: (messages: MovedMessages | undefined) => void): void {
+    this.registry.inTurn(() => {
+      const session = this.living(clientId)
+      if (session === undefined) run(undefined)
+      else session.command({ _tag: "Step", run: () => run(session.move.messages) })
+    })
+  }
+
+  /** The cluster has a new fact about this client id. Without `fact`, the reconciler has it. */
+  reconcile(clientId: string, fact?: ClientFact): void {
+    const { registry } = this
+    if (registry.get(clientId) !== undefined) registry.inTurn(() => registry.get(clientId)?.move.applyFact(fact))
+  }
+
   // --- a session comes ---------------------------------------------------------------------------------------------
 
   /** `done` gets the batch that has the session. */
@@ -47,45 +98,38 @@ export class Transfers {
     const { registry } = this
     const { clientId, outdated, token } = state.row
     const present = this.living(clientId)
-    applyFact(present)
     if (present !== undefined) {
-      const isNewer = present.isOutdated || (present.isOfClient && outdated !== true && (token ?? 0) > present.token)
+      present.move.applyFact()
+      const isNewer = present.move.isOutdated ||
+        (present.isOfClient && outdated !== true && (token ?? 0) > present.move.token)
       if (!isNewer) return this.merge(present, state, done)
-      present.outdate()
+      present.move.outdate()
       registry.remove(clientId)
     }
     if (outdated !== true) this.outdate(clientId)
     const session = registry.create(clientId, services)
-    session.token = (session.isOfClient ? token : undefined) ?? registry.remote?.tokenOf(clientId) ?? 0
-    session.install(state, done)
-    applyFact(session)
+    session.move.token = (session.isOfClient ? token : undefined) ?? registry.remote?.tokenOf(clientId) ?? 0
+    recreate(session, state, done)
+    session.move.applyFact()
     if (present !== undefined) this.mergeAtHome(present)
   }
 
-  /**
-   * Takes an early part of a bridge's long queue. A new session begins without subscriptions, so new messages still
-   * join the end of the queue on the other node.
-   */
-  installEarly(state: SessionState, services: SessionServices): void {
-    const session = this.living(state.row.clientId) ?? this.beginEmpty(state, services)
-    session.command({ _tag: "Step", run: () => session.move.takeEarly(state) })
-  }
-
-  private beginEmpty(state: SessionState, services: SessionServices): Session {
-    const { clientId } = state.row
+  /** The session begins without subscriptions, so new messages still join the end of the queue on the other node. */
+  private beginEmpty(state: SessionState): Session {
+    const { clientId, zone = "" } = state.row
+    const services = this.registry.claiming.connectionOf(clientId)?.services ?? this.registry.servicesOf(zone)
     const nothing = { subscriptions: [], deliveries: [], seen: [], received: undefined, from: { node: "", session: 0 } }
     const session = this.registry.create(clientId, services)
-    session.token = this.registry.remote?.tokenOf(clientId) ?? 0
-    session.install({ ...state, ...nothing }, () => {})
-    session.move.stopHolding()
-    session.move.awaitsSubscriptions = true
+    session.move.token = this.registry.remote?.tokenOf(clientId) ?? 0
+    recreate(session, { ...state, ...nothing }, () => {})
+    session.move.messages.stopHolding()
+    session.move.messages.awaitsSubscriptions = true
     return session
   }
 
   // --- a session goes ----------------------------------------------------------------------------------------------
 
-  /** With `end`, the session only ends. The reply is null if there is nothing to move. */
-  yieldUp(clientId: string, end: boolean, reply: (readout: Readout | null) => void): void {
+  private yieldUp(clientId: string, end: boolean, reply: (readout: Readout | null) => void): void {
     const session = this.living(clientId)
     if (session === undefined) return reply(null)
     this.registry.remove(clientId)
@@ -93,24 +137,33 @@ export class Transfers {
     // Until its end is on disk, a crash would bring the session and its will back. A will alone is no reason to make the
     // client wait for a store that is down.
     const wait = session.durable === null ? whenCommittedOrStalled : whenCommitted
-    const isStored = session.durable !== null || session.details.will !== null
+    const isStored = session.durable !== null || session.lastWill !== null
     const ended = () => wait(journal, isStored ? journal.barrier() : 0, () => reply(null))
     if (end) {
       session.returned()
       session.forget()
       session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
     }
+    this.depart(session, (readout) => readout === null ? ended() : reply(readout))
+  }
+
+  private depart(session: Session, reply: (readout: Readout | null) => void): void {
+    const onStay = (done: () => void) =>
+      this.registry.inTurn(() => {
+        this.stayed(session)
+        done()
+      })
     this.add(session)
-    session.command({ _tag: "Depart", reply: (readout) => readout === null ? ended() : reply(readout) })
+    session.command({ _tag: "Step", run: () => reply(beginReadout(session, onStay)), onEnded: () => reply(null) })
   }
 
   /** The session could not leave. If its client has come back meanwhile, the new session gets its messages. */
-  stayed(session: Session): void {
+  private stayed(session: Session): void {
     if (!this.delete(session) || session.isFinished) return
-    applyFact(session)
+    session.move.applyFact()
     const present = this.living(session.clientId)
     if (present === undefined) return this.registry.enter(session)
-    if (!present.isOutdated || session.isOutdated) return this.mergeAtHome(session)
+    if (!present.move.isOutdated || session.move.isOutdated) return this.mergeAtHome(session)
     this.registry.remove(session.clientId)
     this.registry.enter(session)
     this.mergeAtHome(present)
@@ -135,21 +188,21 @@ export class Transfers {
 
   /** The client gets another session on this node, although a former one has not finished its move. */
   outdate(clientId: string): void {
-    for (const session of this.of(clientId)) if (session.isLeaving) session.outdate()
+    for (const session of this.of(clientId)) if (session.isLeaving) session.move.outdate()
   }
 
   /** Removes the session of this client id from the registry if no client may resume it. */
   takeOutdated(clientId: string): Session | undefined {
     const session = this.living(clientId)
-    if (session?.isOutdated !== true) return undefined
+    if (session?.move.isOutdated !== true) return undefined
     this.registry.remove(clientId)
     return session
   }
 
   /** The store has two sessions of one client, and the registry has the later one. */
   restoredTwice(earlier: Session, later: Session): void {
-    if (earlier.isOutdated || (earlier.kind === "bridge" && earlier.token > 0)) return this.add(earlier)
-    if (later.isOutdated) {
+    if (earlier.move.isOutdated || (earlier.kind === "bridge" && earlier.move.token > 0)) return this.add(earlier)
+    if (later.move.isOutdated) {
       this.registry.remove(later.clientId)
       this.registry.enter(earlier)
       return this.add(later)
@@ -158,60 +211,105 @@ export class Transfers {
     earlier.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: "" })
   }
 
+  /** Before the broker listens, restores what a session has taken from sessions of other nodes. */
+  restoreTaken(number: string, value: Uint8Array): void {
+    const { clientId, notes } = decodeTaken(value)
+    // The record has no zone, which `sessionIdOfRow` would need.
+    const session = [clientId, sessionIdOf(clientId)]
+      .flatMap((id) => [this.registry.get(id), ...this.of(id)])
+      .find((one) => String(one?.durable?.number) === number)
+    if (session !== undefined) session.move.messages.restoreTaken(notes)
+    else this.registry.services.journal.deleteRecordLazily(takenKind, number)
+  }
+
   /** Begins the merges that the end of the former process has interrupted. Called once the facts are restored. */
   mergeRestored(): void {
     for (const session of [...this.all()]) if (!session.isLeaving) this.stayed(session)
   }
 
-  /** Merges a session that is not in the registry into the one that its client has now. */
+  /**
+   * Merges a session that is not in the registry into the one that its client has now, page by page. The older session
+   * ends only after all its deliveries are stored for the newer one. If the newer one leaves or ends before that, the
+   * older one goes back to the registry.
+   */
   mergeAtHome(older: Session): void {
     const { clientId } = older
     const newer = this.registry.get(clientId)
     if (newer === undefined) return
-    this.add(older)
-    mergeOnNode({
-      older,
-      newer,
-      isCurrent: () => this.living(clientId) === newer,
-      merge: (state, done) => this.merge(newer, state, done),
-      stayed: () => this.registry.remote?.stayed(clientId)
+    const isCurrent = () => this.living(clientId) === newer
+    const stayed = () => this.registry.remote?.stayed(clientId)
+    const { journal, settings } = older.services
+    const inNewer = (run: () => void) => newer.command({ _tag: "Step", run })
+
+    const mergePage = (readout: Readout, isFirst: boolean): void =>
+      readout.read((deliveries, more) => {
+        if (!isCurrent()) return readout.abort(stayed)
+        const from = { node: settings.node.name, session: readout.session }
+        this.merge(newer, { ...readout.head, deliveries, from, isPartial: more }, (batch) =>
+          whenCommitted(journal, batch, () => {
+            // The newer session may have got its subscriptions only with the first page.
+            const readsAgain = isFirst && readout.head.received !== undefined
+            if (readsAgain) {
+              if (!isCurrent()) {
+                return readout.abort(stayed)
+              }
+              readout.seal()
+              readout.mark()
+            }
+            if (more || readsAgain) {
+              return mergePage(readout, false)
+            }
+            inNewer(() => {
+              if (!newer.move.messages.awaitsNode) {
+                newer.move.messages.release()
+              }
+            })
+            readout.finish((ended) =>
+              whenCommitted(journal, ended, () =>
+                inNewer(() =>
+                  newer.move.messages.forgetTaken(from)
+                ))
+            )
+          }))
+      })
+
+    this.depart(older, (readout) => {
+      if (readout !== null) mergePage(readout, true)
     })
   }
 
   private merge(present: Session, state: SessionState, done: (batch: number) => void): void {
-    if (this.isAnothers(present, state)) return this.giveUp(present, state, done)
-    present.command({ _tag: "Step", run: () => mergeInto(present, state, done) })
-  }
-
-  private isAnothers({ userName }: Session, { row }: SessionState): boolean {
-    return this.registry.services.settings.authentication.takeover === "same_user" && row.userName !== undefined &&
-      userName !== undefined && row.userName !== userName
-  }
-
-  /**
-   * Two users had a session of this client id while their nodes did not see each other. Neither gets the messages of
-   * the other.
-   */
-  private giveUp(present: Session, { deliveries, row }: SessionState, done: (batch: number) => void): void {
-    const { counters, journal, log } = this.registry.services
-    counters.deliveries_dropped_denied_total += deliveries.length
-    log.warning("session of another user dropped: its client id was taken meanwhile", () => ({
-      client_id: row.clientId,
-      user_name: row.userName ?? undefined,
-      current_user_name: present.userName ?? undefined,
-      deliveries: deliveries.length
-    }))
-    present.command({
-      _tag: "Step",
-      run: () => {
-        present.move.keepOut()
-        done(journal.barrier())
-      }
-    })
+    mergeInto(present, state, this.registry.services.settings.authentication.takeover === "same_user", done)
   }
 
   private living(clientId: string): Session | undefined {
     const session = this.registry.get(clientId)
     return session?.isFinished === false ? session : undefined
   }
+}
+
+/**
+ * Makes a new session what it was on another node, before its client attaches. When the router has its subscriptions,
+ * `done` gets the batch that stores it.
+ */
+const recreate = (session: Session, state: SessionState, done: (batch: number) => void): void => {
+  invariant(!session.connected && session.owed === 0, "an arriving session has no connection and no messages")
+  const { awaitingPubrel, from, row, subscriptions } = state
+  const { clientId, move, services, services: { counters, journal, log } } = session
+  counters.sessions_moved_in_total++
+  log.history.record(clientId, { event: "session_arrived" })
+  session.userName = row.userName
+  session.changeOwner(parseOwner(row.owner))
+  session.expiryMillis = row.expiryMillis
+  session.expiresAt = row.expiresAt
+  move.isOutdated = row.outdated === true
+  if (row.will !== null) session.lastWill = LastWill.restore(row.will, row, services, from.node)
+  move.willChanges()
+  if (journal.enabled) session.durable = new DurableState(journal, journal.nextSession(), 0)
+  session.save()
+  if (awaitingPubrel.length > 0) session.awaitingPubrel.takeOver(awaitingPubrel)
+  move.messages.install(state)
+  session.setTimer()
+  const { batch } = journal
+  session.takeSubscriptions(subscriptions, () => done(batch))
 }

@@ -1,4 +1,5 @@
-// The CONNECTs that wait until the cluster has granted their client id. A part of the registry, in its turns.
+// In a cluster, a CONNECT waits here until this node holds its client id. This part also releases unused client ids. It
+// belongs to the registry, and runs in its turns.
 // Invariants: a client id has one claim at a time, and only its last CONNECT waits. Each CONNECT is answered once.
 import type { Owner } from "../../ledger/Owner.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -6,10 +7,11 @@ import type { Admission } from "../Admission.ts"
 import type { ClientConnection, ConnectionEvent } from "../ClientConnection.ts"
 import type { OpenRequest } from "../OpenRequest.ts"
 import { isByUser, refuseOtherUser, userOf } from "../sameUser.ts"
+import type { Session } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { Holding } from "../SessionTallies.ts"
 import { userDigest } from "../userDigest.ts"
-import { type GrantedToken, judgeGrant, needsOwnClaim } from "./outdatedConnect.ts"
+import { type GrantedToken, judgeGrant, needsOwnClaim, tokenOfConnection } from "./outdatedConnect.ts"
 import { type Claimed, type Grant, type RemoteSessions, takenOverElsewhere } from "./RemoteSessions.ts"
 import type { Transfers } from "./Transfers.ts"
 
@@ -17,11 +19,12 @@ import type { Transfers } from "./Transfers.ts"
 export interface ConnectingRegistry {
   readonly services: SessionServices
   readonly remote: RemoteSessions | null
-  readonly transfers: Pick<Transfers, "install">
+  readonly transfers: Transfers
   readonly admission: Pick<Admission, "admit" | "refusesSession">
-  open(request: OpenRequest, owner: Owner, granted: GrantedToken): void
-  /** Passes the answer to `WaitingConnects.answered` in a later turn. */
-  claimed(clientId: string, claimed: Claimed): void
+  opening: ClientConnection | null
+  get(clientId: string): Session | undefined
+  open(request: OpenRequest, owner: Owner): Session
+  inTurn(run: () => void): boolean
 }
 
 type Waiting = OpenRequest & { readonly askedAt: number }
@@ -42,6 +45,9 @@ const superseded: ConnectionEvent = {
   reason: takenOverElsewhere
 }
 
+/** A CONNECT needs no claim if this node holds its client id. */
+const unclaimed: GrantedToken = { token: 0 }
+
 export class WaitingConnects {
   private readonly registry: ConnectingRegistry
   private readonly claims = new Map<string, Claim>()
@@ -52,6 +58,11 @@ export class WaitingConnects {
 
   get size(): number {
     return this.claims.size
+  }
+
+  /** True while a CONNECT waits for its claim, or the answer waits in the mailbox. */
+  has(clientId: string): boolean {
+    return this.claims.has(clientId)
   }
 
   /** The connection that waits for this client id. */
@@ -68,8 +79,42 @@ export class WaitingConnects {
     return this.claims.get(clientId)?.reserved.owner
   }
 
+  /**
+   * Returns true if the session belongs to this user or to nobody. If a client waits here for the session, the session
+   * counts as that client's.
+   */
+  isUsers(clientId: string, mark: string): boolean {
+    const session = this.registry.transfers.current(clientId)
+    const waiting = this.connectionOf(clientId)
+    const userName = session !== undefined ? session.userName : waiting === undefined ? undefined : userOf(waiting)
+    return userName === undefined || userDigest(userName) === mark
+  }
+
+  /** Another node wants the session for this user (userDigest.ts). A registry that is too busy says no. */
+  judge(clientId: string, mark: string, reply: (may: boolean) => void): void {
+    if (!this.registry.inTurn(() => reply(this.isUsers(clientId, mark)))) reply(false)
+  }
+
+  /** An open claim may have got the client id already, so the end of an older session must not release it. */
+  releaseIfUnused(clientId: string): void {
+    const { registry, registry: { remote, services: { pendingEnds } } } = this
+    if (remote === null || registry.get(clientId) !== undefined || this.has(clientId)) return
+    if (!pendingEnds.has(clientId)) return remote.ended(clientId)
+    // As long as this node holds the client id, another node has to ask here before it accepts the client.
+    pendingEnds.after(clientId, () => registry.inTurn(() => this.releaseIfHeld(clientId)))
+  }
+
+  private releaseIfHeld(clientId: string): void {
+    if (this.registry.remote?.tokenOf(clientId) !== 0) this.releaseIfUnused(clientId)
+  }
+
   add(request: OpenRequest): void {
-    this.enter({ ...request, askedAt: this.registry.services.cluster.reconciler?.arrivalToken() ?? 0 })
+    const { admission, remote, services: { cluster } } = this.registry
+    if (this.has(request.clientId) || remote?.holds(request.clientId) === false) {
+      return this.enter({ ...request, askedAt: cluster.reconciler?.arrivalToken() ?? 0 })
+    }
+    const added = admission.admit(request)
+    if (added !== undefined) this.open(request, added.owner, unclaimed)
   }
 
   private enter(waiting: Waiting): void {
@@ -98,13 +143,16 @@ export class WaitingConnects {
     claim.others.set(user, waiting)
   }
 
-  answered(clientId: string, claimed: Claimed): void {
+  private answered(clientId: string, claimed: Claimed): void {
     const claim = this.claims.get(clientId)
     if (claim === undefined) return
+    this.registry.opening = claim.last.connection
     this.claims.delete(clientId)
     this.registry.services.tallies.release(claim.reserved)
     this.conclude(claim, claimed)
     claim.others?.forEach((other) => this.enter(other))
+    this.registry.opening = null
+    this.releaseIfHeld(clientId)
   }
 
   private conclude(claim: Claim, claimed: Claimed): void {
@@ -148,7 +196,7 @@ export class WaitingConnects {
       askedAt,
       isDurable: expiryMillis > 0,
       isAbandoned: () => this.connectionOf(clientId)?.hasClosed === true
-    }, (claimed) => registry.claimed(clientId, claimed))
+    }, (claimed) => registry.inTurn(() => this.answered(clientId, claimed)))
   }
 
   private granted({ first, last: waiting, reserved }: Claim, grant: Grant): void {
@@ -158,6 +206,21 @@ export class WaitingConnects {
     if (state !== null) registry.transfers.install(state, connection.services, installed)
     const verdict = judgeGrant(registry.services.cluster.reconciler, first, waiting, grant)
     if (verdict === "outdated") connection.post(superseded)
-    else if (!registry.admission.refusesSession(waiting)) registry.open(waiting, reserved.owner, verdict)
+    else if (!registry.admission.refusesSession(waiting)) this.open(waiting, reserved.owner, verdict)
+  }
+
+  /** The connection attaches in a later turn, so the session has its token by then. */
+  private open(request: OpenRequest, owner: Owner, granted: GrantedToken): void {
+    const { registry, registry: { remote, services: { cluster: { reconciler } }, transfers } } = this
+    const { clientId, connect } = request
+    const present = registry.get(clientId)
+    if (granted.isFinal !== true) present?.move.applyFact()
+    const outdated = transfers.takeOutdated(clientId)
+    const session = registry.open(request, owner)
+    if (session !== present) transfers.outdate(clientId)
+    const { isOfClient, move } = session
+    if (remote !== null) move.token = tokenOfConnection(reconciler, remote, session, granted)
+    if (reconciler?.isUnsettled === true && isOfClient) reconciler.connected(clientId, move.token, connect.cleanStart)
+    if (outdated !== undefined) transfers.mergeAtHome(outdated)
   }
 }

@@ -67,13 +67,13 @@ export const judgeGrant = (
 export const tokenOfConnection = (
   facts: Facts | null,
   remote: Pick<RemoteSessions, "attached">,
-  session: { readonly clientId: string; readonly token: number },
+  session: { readonly clientId: string; readonly move: { readonly token: number } },
   { isFinal, token }: GrantedToken
 ): number => {
   if (isFinal === true) return token
   const fact = facts?.factOf(session.clientId)
-  const latest = Math.max(session.token, fact?.token ?? 0, fact?.endedBefore ?? 0)
-  return token > latest ? token : Math.max(session.token, token, remote.attached(session.clientId))
+  const latest = Math.max(session.move.token, fact?.token ?? 0, fact?.endedBefore ?? 0)
+  return token > latest ? token : Math.max(session.move.token, token, remote.attached(session.clientId))
 }
 
 /** True if the claim has brought no session because a later connection on another node has it. */

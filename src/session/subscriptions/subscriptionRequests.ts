@@ -3,7 +3,6 @@
 // the session is durable.
 import type { Subscribe, Unsubscribe } from "../../mqtt/Packet.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { Place } from "../../router/RemoteRoutes.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"
 import { type ClientIdentity, isSameClient } from "../access/ClientIdentity.ts"
 import { awaitedPermissions } from "../access/deniedSubscriptions.ts"
@@ -17,6 +16,7 @@ import {
 import type { DurableState } from "../DurableState.ts"
 import type { HeldAnswer } from "../HeldAnswers.ts"
 import { unmountedFilter } from "../mountpoint.ts"
+import type { SessionMove } from "../move/SessionMove.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { withStreamRequests } from "../streams/streamRequests.ts"
@@ -34,7 +34,7 @@ export interface SubscribingSession extends Subscriber, SubscriptionHolder {
   readonly outgoing: Outgoing
   readonly lazyOutgoing: Outgoing | null
   subscriptions: Subscriptions | null
-  subscribedAt: ReadonlyArray<Place> | null
+  readonly inCluster: SessionMove | null
   command(command: SessionCommand): void
   giveBack(): void
   /** Sends the answer once the store has the changes of the session. */
@@ -73,7 +73,7 @@ export const subscribed = (
   command: Extract<SessionCommand, { readonly _tag: "Subscribed" }>
 ): void => {
   const { granted, connection, packetIdentifier, reasonCodes, replays } = command
-  session.subscribedAt = session.services.router.remote.placesInTrouble() ?? session.subscribedAt
+  session.inCluster?.subscribed()
   const topicFilters: Array<string> = []
   for (const subscription of granted) {
     topicFilters.push(subscription.topicFilter)

@@ -24,10 +24,9 @@ export class KeptWill {
   /** Returns null if there is no will or no store. */
   static of(
     { journal, zone }: Pick<SessionServices, "journal" | "zone">,
-    { clientId, owner, token, userName }: {
+    { clientId, owner, userName }: {
       readonly clientId: string
       readonly owner: Owner
-      readonly token: number
       readonly userName: string | null | undefined
     },
     lastWill: LastWill | null
@@ -41,7 +40,7 @@ export class KeptWill {
       clientId,
       will,
       zone,
-      token,
+      token: lastWill?.origin.token ?? 0,
       ...ends,
       ...userColumns({ owner, userName })
     })

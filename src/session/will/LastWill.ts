@@ -16,7 +16,7 @@ import type { SessionRow } from "../../store/Engine.ts"
 import { contentOf, readableMessage } from "../../store/storedMessage.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { storedNode, storedSubject, subjectText, withNode } from "../../publish/storedSubject.ts"
-import type { WillCopy } from "../move/Reconciler.ts"
+import type { WillOrigin } from "../move/Reconciler.ts"
 
 /**
  * Returns the shape of a packet from `Message.make`. The shape omits the expiry, because the expiry of a will starts
@@ -26,6 +26,8 @@ const willShape = (packet: Uint8Array): number => Shape.Version5 | ((packet[0] ?
 
 /** After a crash of the broker, its clients have this long to return before their wills are published, in ms. */
 const returnMillis = 3_000
+
+const noOrigin: WillOrigin = { token: 0, node: undefined }
 
 export class LastWill {
   /** The will. Undefined after it was published. */
@@ -39,17 +41,15 @@ export class LastWill {
 
   private readonly mountpoint: string
 
-  /** In a cluster, the token of the will's connection. */
-  readonly token: number
-  /** The node of that connection. Undefined: this node. */
-  node: string | undefined
+  /** Only a cluster reads it. */
+  readonly origin: WillOrigin
 
   /**
    * `subject` is the client of the will, for the access rules. Undefined: only the client id is known. The topic
    * contains the mount point.
    */
-  constructor(will: Will, subject: Subject | undefined, mountpoint: string, token: number) {
-    this.token = token
+  constructor(will: Will, subject: Subject | undefined, mountpoint: string, origin = noOrigin) {
+    this.origin = origin
     this.will = will
     this.subject = subject
     this.mountpoint = mountpoint
@@ -75,15 +75,15 @@ export class LastWill {
     if (message === undefined) return null
     const { payload, properties, qos, retain, topic } = message
     const { mountpoint, subject } = storedSubject(row.by ?? "", shownId(clientId))
+    const node = storedNode(row.by ?? "") ?? from
     const will = new LastWill(
       { topic, payload, qos, retain, properties, delayIntervalSeconds: row.delaySeconds },
       subject,
       mountpoint,
-      token
+      token === 0 && node === undefined ? noOrigin : { token, node }
     )
     will.packet = row.packet
     will.dueAt = row.dueAt
-    will.node = storedNode(row.by ?? "") ?? from
     return will
   }
 
@@ -99,26 +99,19 @@ export class LastWill {
     const { payload, properties, qos, retain, topic } = will
     this.packet ??=
       contentOf(Message.make({ topic, payload, qos, retain, properties, publisher: clientId, now: 0 })).packet
-    const by = withNode(subjectText(this.subject, this.mountpoint, will), this.node)
+    const by = withNode(subjectText(this.subject, this.mountpoint, will), this.origin.node)
     const row = { packet: this.packet, delaySeconds: will.delayIntervalSeconds, dueAt }
     return by === "" ? row : { ...row, by }
   }
 
-  /** Returns the will for another node, or undefined after it was published. */
-  copy({ scheduler, settings }: SessionServices, clientId: string, expiryMillis: number): WillCopy | undefined {
-    const row = this.row(clientId)
-    if (row === null) return undefined
-    const isArmed = row.dueAt < Infinity
-    const delayMillis = isArmed
-      ? row.dueAt - scheduler.now
-      : Math.min(row.delaySeconds * 1000, settings.will.maxDelayMillis, expiryMillis)
-    return { token: this.token, packet: row.packet, by: row.by ?? "", isArmed, delayMillis }
+  /** The time from the end of the connection to the will. `expiryMillis` says how long the session stays. */
+  delayMillis({ settings }: Pick<SessionServices, "settings">, expiryMillis: number): number {
+    return Math.min((this.will?.delayIntervalSeconds ?? 0) * 1000, settings.will.maxDelayMillis, expiryMillis)
   }
 
   /** Sets the deadline of a will whose connection ended at `at`. It does not publish the will. */
-  armAt(at: number, expiryMillis: number, { settings }: Pick<SessionServices, "settings">): void {
-    const delay = (this.will?.delayIntervalSeconds ?? 0) * 1000
-    this.dueAt = at + Math.min(delay, settings.will.maxDelayMillis, expiryMillis)
+  armAt(at: number, expiryMillis: number, services: Pick<SessionServices, "settings">): void {
+    this.dueAt = at + this.delayMillis(services, expiryMillis)
   }
 
   /**
@@ -136,7 +129,7 @@ export class LastWill {
    */
   arm(services: SessionServices, clientId: string, now: number, expiryMillis: number): void {
     if (this.will === undefined) return
-    const delay = Math.min(this.will.delayIntervalSeconds * 1000, services.settings.will.maxDelayMillis, expiryMillis)
+    const delay = this.delayMillis(services, expiryMillis)
     if (delay <= 0) this.publish(services, clientId)
     else this.dueAt = now + delay
   }
@@ -174,7 +167,7 @@ export class LastWill {
       })
     const { reconciler } = services.cluster
     if (reconciler === null) publish()
-    else reconciler.passWill(message, this, publish)
+    else reconciler.passWill(message, this.origin, publish)
   }
 
   private published(

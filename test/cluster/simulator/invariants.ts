@@ -71,10 +71,10 @@ export const checkCluster = (brokers, database): void => {
     )
     same(counts.subscriptions.total, sum([...sessions.all()], (one) => one.subscriptions?.size ?? 0), "charged filters")
     same(sessions.claiming.size, 0, `the number of unanswered claims on ${self}`)
-    for (const { clientId, connected, isOutdated, lazyMove, lazyOutgoing } of sessions.all()) {
+    for (const { clientId, connected, lazyOutgoing, move: { isOutdated }, movedMessages } of sessions.all()) {
       if (lazyOutgoing !== null) checkOutgoing(lazyOutgoing)
       rule(!(connected && isOutdated), `${clientId} has no outdated session`)
-      rule(lazyMove?.isHolding !== true, `${clientId} holds no messages back after its move`)
+      rule(movedMessages?.isHolding !== true, `${clientId} holds no messages back after its move`)
       const owner = database === undefined
         ? holderInDirectory(nodes, self, clientId)
         : database.owners.get(clientId)?.node
@@ -106,7 +106,8 @@ export const checkOwner = (brokers, { members, owners }, clientId: string): void
   for (const { engine: { lease }, sessions } of brokers) {
     const session = sessions.get(clientId)
     if (row === undefined || session === undefined || members.get(lease.name)?.row.epoch !== lease.epoch) continue
-    const isInUse = session.connected && session.expiryMillis > 0 && !session.isOutdated && session.token >= row.began
+    const isInUse = session.connected && session.expiryMillis > 0 && !session.move.isOutdated &&
+      session.move.token >= row.began
     rule(!isInUse || row.node === lease.name, `only the owner serves ${clientId}`)
   }
 }

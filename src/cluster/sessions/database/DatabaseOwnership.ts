@@ -193,7 +193,7 @@ export class DatabaseOwnership implements Ownership {
   private isOverruled({ clientId, peer, token, wanted }: Order): boolean {
     const { checks: { held }, options: { bus, sessions }, takeover } = this
     const session = sessions.get(clientId)
-    if (token < Math.max(held.get(clientId) ?? 0, session?.token ?? 0) && kindOf(clientId) !== "rule") return true
+    if (token < Math.max(held.get(clientId) ?? 0, session?.move.token ?? 0) && kindOf(clientId) !== "rule") return true
     if (wanted === Wanted.End) return false
     if (wanted === Wanted.Idle && session?.connected === true && session.isOfClient && !takeover.isOffering) return true
     return !bus.peers.has(peer) || (wanted === Wanted.Merge && held.has(clientId))
@@ -229,7 +229,7 @@ export class DatabaseOwnership implements Ownership {
     const answer = (may: boolean) =>
       may ? takeover.departures.order({ ...order, to }) : bus.send(to, FrameKind.OwnerRefused, writeOwnerOrder(order))
     if (order.mark === null) answer(true)
-    else sessions.judge(order.clientId, order.mark, (may) => takeover.post(() => answer(may)))
+    else sessions.claiming.judge(order.clientId, order.mark, (may) => takeover.post(() => answer(may)))
   }
 
   /** A move between the two nodes may have broken off, or a clean start may have ended a session here. */

@@ -12,7 +12,7 @@ import { mostChanges, type OwnerBatches } from "./OwnerBatches.ts"
 
 export interface OwnerChecksOptions {
   readonly bus: Bus
-  readonly sessions: Pick<Sessions, "all" | "clientIds" | "get" | "isClaiming" | "reconcile">
+  readonly sessions: Sessions
   readonly takeover: Pick<Takeover, "departures" | "isMoving">
   readonly batches: OwnerBatches
   readonly isClaiming: (clientId: string) => boolean
@@ -49,7 +49,9 @@ export class OwnerChecks {
   addAll(): void {
     const { sessions } = this.options
     this.sweep = (function* () {
-      for (const session of sessions.all()) if (session.isOutdated || session.mayHaveCopies) yield session.clientId
+      for (const session of sessions.all()) {
+        if (session.move.isOutdated || session.move.mayHaveCopies) yield session.clientId
+      }
       yield* sessions.clientIds()
     })()
   }
@@ -78,13 +80,13 @@ export class OwnerChecks {
     if (session === undefined) return "ended"
     // The messages of a bridge are never dropped, and no CONNECT resumes a session without an expiry.
     const mayEnd = session.isOfClient && !(isOwned && session.expiryMillis === 0)
-    if (mayEnd && session.token < (row?.began ?? Infinity)) {
-      const endedBefore = row?.began ?? session.token + 1
-      sessions.reconcile(clientId, { node: "", token: row?.began ?? 0, endedBefore, willsBefore: 0 })
+    if (mayEnd && session.move.token < (row?.began ?? Infinity)) {
+      const endedBefore = row?.began ?? session.move.token + 1
+      sessions.transfers.reconcile(clientId, { node: "", token: row?.began ?? 0, endedBefore, willsBefore: 0 })
       return "ended"
     }
     if (row === undefined || isOwned) return "current"
-    sessions.reconcile(clientId, { node: row.node, token: row.token + 1, endedBefore: 0, willsBefore: 0 })
+    sessions.transfers.reconcile(clientId, { node: row.node, token: row.token + 1, endedBefore: 0, willsBefore: 0 })
     return "outdated"
   }
 
@@ -97,7 +99,7 @@ export class OwnerChecks {
 
   private isBusy(clientId: string): boolean {
     const { isClaiming, sessions, takeover } = this.options
-    return isClaiming(clientId) || sessions.isClaiming(clientId) || takeover.isMoving(clientId)
+    return isClaiming(clientId) || sessions.claiming.has(clientId) || takeover.isMoving(clientId)
   }
 
   /** Returns false if the check has to wait. Only one batch of checks is open, so claims do not queue behind them. */
@@ -121,7 +123,7 @@ export class OwnerChecks {
       return token === undefined ? { _tag: "Read", clientId } : { _tag: "Release", clientId, token }
     }
     if (!this.unentered.has(clientId)) return { _tag: "Read", clientId }
-    return { _tag: "Enter", clientId, token: session.token, begins: true }
+    return { _tag: "Enter", clientId, token: session.move.token, begins: true }
   }
 
   private answered({ _tag, clientId }: OwnerChange, row: OwnerRow | undefined): void {

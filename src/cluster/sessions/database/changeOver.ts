@@ -81,14 +81,14 @@ const awaitMembers = Effect.fnUntraced(function* (
 
 /** If gossip has left two sessions of one client, the later one wins, and the first check merges the other into it. */
 const enterSessions = Effect.fnUntraced(function* ({ clock, database: { batches }, sessions, takeover }: Changeover) {
-  const current = [...sessions.all()].filter(({ isOutdated, kind }) => !isOutdated && kind !== "rule")
+  const current = [...sessions.all()].filter(({ kind, move }) => !move.isOutdated && kind !== "rule")
   for (let at = 0; at < current.length; at += mostChanges) {
     const slice = current.slice(at, at + mostChanges)
     yield* Effect.callback<void>((resume) => {
       let open = slice.length
       const done = () => --open === 0 && resume(Effect.void)
       takeover.post(() => {
-        for (const { clientId, token } of slice) {
+        for (const { clientId, move: { token } } of slice) {
           clock.observe(token)
           batches.add({ _tag: "Enter", clientId, token, begins: false }, done)
         }

@@ -65,8 +65,8 @@ export class Confirmations {
   private hasNewerSession(peer: string, { clientId, connection }: WantedQuestion): boolean {
     const { self, sessions } = this.options
     const session = sessions.get(clientId)
-    if (session === undefined || session.isOutdated) return false
-    return session.token === connection ? self > peer : session.token > connection
+    if (session === undefined || session.move.isOutdated) return false
+    return session.move.token === connection ? self > peer : session.move.token > connection
   }
 
   /** Checks the waiting questions again. Call this after the answer to a claim, and at each tick. */

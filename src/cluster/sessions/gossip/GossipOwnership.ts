@@ -96,7 +96,7 @@ export class GossipOwnership implements Ownership {
   /** Takes the sessions of the store, before the first link is up. */
   begin(): void {
     this.directory.restored(
-      Array.from(this.options.sessions.all(), ({ clientId, rank }) => ({ clientId, token: rank }))
+      Array.from(this.options.sessions.all(), ({ clientId, move }) => ({ clientId, token: move.rank }))
     )
   }
 
@@ -111,7 +111,7 @@ export class GossipOwnership implements Ownership {
     if (!directory.isSureOf(clientId) || this.ending.has(clientId) || takeover.mustConsult(clientId)) return false
     // If there is a session here already, an arriving one is merged into it.
     const session = this.options.sessions.get(clientId)
-    return session === undefined ? !takeover.arrivals.has(clientId) : !session.isOutdated
+    return session === undefined ? !takeover.arrivals.has(clientId) : !session.move.isOutdated
   }
 
   tokenOf(clientId: string): number {
@@ -262,7 +262,7 @@ export class GossipOwnership implements Ownership {
 
   keeps(clientId: string): void {
     const session = this.options.sessions.get(clientId)
-    if (session !== undefined) this.directory.keeps(clientId, session.rank)
+    if (session !== undefined) this.directory.keeps(clientId, session.move.rank)
   }
 
   // --- questions of the parts --------------------------------------------------------------------------------------
@@ -278,11 +278,11 @@ export class GossipOwnership implements Ownership {
 
   private hasResumableSession(clientId: string): boolean {
     const { reconciler, sessions } = this.options
-    return reconciler?.isConsulting === false && sessions.get(clientId)?.isOutdated === false
+    return reconciler?.isConsulting === false && sessions.get(clientId)?.move.isOutdated === false
   }
 
   private judgeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
-    this.options.sessions.judge(clientId, mark, (may) => this.takeover.post(() => reply(may)))
+    this.options.sessions.claiming.judge(clientId, mark, (may) => this.takeover.post(() => reply(may)))
   }
 
   /** True if the directory has the client id, or will learn of it when a claim, a move or an end is complete. */

@@ -14,7 +14,7 @@ import type { Directory } from "./Directory.ts"
 
 export interface OrdersOptions {
   readonly bus: Bus
-  readonly sessions: Pick<Sessions, "get" | "isClaiming">
+  readonly sessions: Sessions
   readonly directory: Pick<Directory, "gaveUp" | "raise" | "tokenOf">
   readonly takeover: Pick<Takeover, "departures" | "isOffering">
   readonly reconciler?: Pick<ClusterReconciler, "absences" | "facts"> | undefined
@@ -82,7 +82,7 @@ export class Orders {
     const { directory, reconciler, sessions } = this.options
     if (reconciler?.absences.isUnsettled !== true) return 0
     // The registry may serve a waiting CONNECT just before it gets the order.
-    return this.connected(clientId)?.token ?? (sessions.isClaiming(clientId) ? directory.tokenOf(clientId) : 0)
+    return this.connected(clientId)?.move.token ?? (sessions.claiming.has(clientId) ? directory.tokenOf(clientId) : 0)
   }
 
   /** Returns true if the client is connected here. Then this node holds its client id with a new token. */
@@ -99,7 +99,7 @@ export class Orders {
     const { bus, reconciler } = this.options
     const session = this.connected(clientId)
     if (session === undefined) return
-    reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
+    reconciler?.facts.record(clientId, { node: bus.self.name, token: session.move.token })
     reconciler?.facts.remind(peer, clientId)
   }
 

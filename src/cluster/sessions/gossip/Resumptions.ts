@@ -128,7 +128,7 @@ export class Resumptions {
 
   private isResumable(clientId: string): boolean {
     const session = this.options.sessions.get(clientId)
-    return session !== undefined && !session.isFinished && !session.isOutdated && session.expiryMillis > 0
+    return session !== undefined && !session.isFinished && !session.move.isOutdated && session.expiryMillis > 0
   }
 }
 

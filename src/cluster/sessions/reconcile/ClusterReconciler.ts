@@ -59,7 +59,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
       counts: counters,
       rememberMillis: cluster.forgetAfterMillis,
       mostFacts: cluster.maxFacts,
-      onNews: (clientId) => sessions.reconcile(clientId)
+      onNews: (clientId) => sessions.transfers.reconcile(clientId)
     })
     this.awaited = new AwaitedMembers({ ...options, facts })
     this.consultation = new Consultation({
@@ -72,7 +72,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
     this.copies = new WillCopies({
       ...options,
       clientIds: () => sessions.clientIds(),
-      willOf: (clientId) => sessions.get(clientId)?.willCopy
+      willOf: (clientId) => sessions.get(clientId)?.move.willCopy
     })
     const executor = new WillExecutor({
       ...options,
@@ -87,7 +87,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
     const { services: { journal }, sessions } = this.options
     for (const session of sessions.withDeparting()) {
       const number = session.durable?.number ?? 0
-      if (states.has(number)) session.move.keepReceipts(states.get(number))
+      if (states.has(number)) session.move.messages.keepReceipts(states.get(number))
       states.delete(number)
     }
     for (const [number, state] of states) new Receipts(state, number, journal, this.receipts).end()

@@ -6,7 +6,7 @@ import { noRemoteRoutes } from "../../src/router/RemoteRoutes.ts"
 import { Route } from "../../src/router/Route.ts"
 import { Inbox } from "../../src/session/Inbox.ts"
 import { ReceiptKeepers } from "../../src/session/move/ReceiptKeepers.ts"
-import { SessionMove } from "../../src/session/move/SessionMove.ts"
+import { MovedMessages } from "../../src/session/move/MovedMessages.ts"
 import { DeliveryState } from "../../src/store/Engine.ts"
 import { withPlace } from "../../src/store/messagePlace.ts"
 import { contentOf } from "../../src/store/storedMessage.ts"
@@ -35,14 +35,17 @@ const setUp = () => {
     inbox: new Inbox(),
     isFinished: false,
     awaitsConnack: false,
-    startedClean: false,
+    move: { startedClean: false },
     outgoing: client.outgoing,
     deliver: () => {},
     wake: () => {}
   }
   const remote = { ...noRemoteRoutes }
   const journal = { barrier: () => 0 }
-  const move = new SessionMove(session, { journal, router: { remote }, topics: new TopicTable({ slots: 64 }) } as never)
+  const move = new MovedMessages(
+    session,
+    { journal, router: { remote }, topics: new TopicTable({ slots: 64 }) } as never
+  )
   let sequence = 0
   const row = (payload: string) => {
     sequence++
@@ -73,7 +76,7 @@ const setUp = () => {
   }
 }
 
-describe("SessionMove", () => {
+describe("MovedMessages", () => {
   it("each message arrives once, whichever ways it comes, and those of the other node come first (200 random moves)", () => {
     for (let seed = 0; seed < 200; seed++) {
       const r = new Random(seed)
@@ -153,7 +156,7 @@ describe("SessionMove", () => {
       const { arrive, deliver, install, move, session, turn } = setUp()
       install([])
       if (forbid === "keepOut") move.keepOut()
-      else session.startedClean = true
+      else session.move.startedClean = true
       arrive(["a"])
       deliver("b")
       move.release()
