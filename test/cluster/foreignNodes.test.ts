@@ -239,7 +239,11 @@ describe("a join", () => {
     }
     const startWorkers = (more: Record<string, string>) =>
       Promise.all(["2", "1"].map((worker) => start(`w-${worker}@t`, { ...ofNode, "node.worker": worker, ...more })))
-    const inCluster = { "cluster.listen": `unix:${folder}/w`, "cluster.peers": a.broker.currentSettings.cluster.listen }
+    const inCluster = {
+      "cluster.discovery_interval": "1s",
+      "cluster.listen": `unix:${folder}/w`,
+      "cluster.peers": a.broker.currentSettings.cluster.listen
+    }
     await startWorkers({ "cluster.listen": "" })
     await startWorkers(inCluster)
     await until("both are refused", () => refusedAt(a).length === 2)

@@ -67,7 +67,7 @@ export class JoinGuard implements BusPart, LinkGuard {
 
   /** True if this node has data from elsewhere, and no member has accepted it yet. */
   get isOutsider(): boolean {
-    return !wasMember(this.provenance)
+    return this.isFromOutside(this.provenance)
   }
 
   get refusals(): ReadonlyArray<JoinRefusal> {
@@ -136,6 +136,10 @@ export class JoinGuard implements BusPart, LinkGuard {
     return { ...this.provenance, marks: withMarks(this.provenance.marks, [], this.currentMarks) }
   }
 
+  private isFromOutside({ accepts, marks }: Provenance): boolean {
+    return accepts === undefined && !overlap(marks, this.currentMarks)
+  }
+
   private accept(name: string, theirs: Standing): void {
     this.peers.set(name, theirs)
     this.refusedNodes.delete(name)
@@ -167,9 +171,7 @@ export class JoinGuard implements BusPart, LinkGuard {
 
   /** Both nodes get the same text. */
   private advice(nodes: ReadonlyArray<readonly [string, Standing]>): string {
-    const [stranger, another] = nodes.filter(([, { accepts, marks }]) =>
-      accepts === undefined && !overlap(marks, this.currentMarks)
-    )
+    const [stranger, another] = nodes.filter(([, standing]) => this.isFromOutside(standing))
     const data = "settings, users, access rules or API keys"
     const problem = stranger !== undefined && another === undefined
       ? `${stranger[0]} has ${data} from outside this cluster. Stop it`
