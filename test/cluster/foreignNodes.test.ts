@@ -14,6 +14,7 @@ import { storedMemberRecord } from "../../src/store/workers/storedMember.ts"
 import { get, patch } from "../settings/calls.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { fromToml } from "../support/fromToml.ts"
+import { releaseOnly } from "../support/releaseCheck.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 
 describe("two nodes are foreign to each other", () => {
@@ -210,23 +211,27 @@ describe("a join", () => {
     })
   }
 
-  it("takes a pod that has served alone and a returning member, but no member of another cluster", async () => {
-    const [first, second, third] = ["1", "2", "3"].map((digit) => ({ "cluster.secret": digit.repeat(32) }))
-    await withRate(await start("a@t", "alone"), 100)
-    let a = await start("a@t", first)
-    a.broker.clusteredNode?.guard?.found()
-    const pod = await withRate(await start("p@t", first), 200)
-    assert.strictEqual(await link(pod, a), "")
-    await post(pod, "cluster/leave", { not_to: [] })
-    await withRate(await start("p@t", "alone"), 300)
-    a = await start("a@t", second)
-    assert.strictEqual(await link(await start("p@t", second), a), "")
+  it(
+    "takes a pod that has served alone and a returning member, but no member of another cluster",
+    releaseOnly,
+    async () => {
+      const [first, second, third] = ["1", "2", "3"].map((digit) => ({ "cluster.secret": digit.repeat(32) }))
+      await withRate(await start("a@t", "alone"), 100)
+      let a = await start("a@t", first)
+      a.broker.clusteredNode?.guard?.found()
+      const pod = await withRate(await start("p@t", first), 200)
+      assert.strictEqual(await link(pod, a), "")
+      await post(pod, "cluster/leave", { not_to: [] })
+      await withRate(await start("p@t", "alone"), 300)
+      a = await start("a@t", second)
+      assert.strictEqual(await link(await start("p@t", second), a), "")
 
-    await addKey(await start("x@t", third), "theirs")
-    assert.include(await link(await start("x@t", second), a), "x@t has settings")
-  })
+      await addKey(await start("x@t", third), "theirs")
+      assert.include(await link(await start("x@t", second), a), "x@t has settings")
+    }
+  )
 
-  it("is refused for each worker, also for a new one, until the stores of all are archived", async () => {
+  it("is refused for each worker, also for a new one, until the stores of all are archived", releaseOnly, async () => {
     const a = await withRate(await start("a@t"), 100)
     const { folder } = await withRate(await start("w@t", "alone"), 200)
     await stop("w@t")
