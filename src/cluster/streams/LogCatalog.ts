@@ -51,6 +51,8 @@ export class LogCatalog implements BusPart, MembersListener {
   private readonly changed = new Set<string>()
   private isSurveying = false
   private seconds = 0
+  /** Before the cluster runs, the stored members may not have been read, and would look removed. */
+  private hasStarted = false
 
   constructor(options: Options) {
     this.options = options
@@ -70,6 +72,10 @@ export class LogCatalog implements BusPart, MembersListener {
     this.upToDate.closeUnsafe()
     this.survey()
     this.options.streams.relist(name)
+  }
+
+  tick(): void {
+    this.hasStarted = true
   }
 
   linkDown(): void {}
@@ -92,7 +98,7 @@ export class LogCatalog implements BusPart, MembersListener {
         this.record({ ...one, logs: [], missing: [] })
       }
     }
-    if (streams.all().length > 0) this.survey()
+    if (this.hasStarted && streams.all().length > 0) this.survey()
   }
 
   private get isActive(): boolean {
