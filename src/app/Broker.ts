@@ -41,6 +41,7 @@ import { makeFoundation, withSettings } from "./makeFoundation.ts"
 import { makeListeners } from "./makeListeners.ts"
 import { ProgramParts } from "./ProgramParts.ts"
 import { hasHadStored, readDeferredHttp } from "./settings/appliedFile.ts"
+import { CatchUp } from "./settings/CatchUp.ts"
 import { loadStoredSettings, type StoredAtStart } from "./settings/loadStoredSettings.ts"
 import { NodeSettings } from "./settings/NodeSettings.ts"
 import { SettingsPeers } from "./settings/SettingsPeers.ts"
@@ -75,6 +76,7 @@ interface BrokerParts {
   readonly access: AccessControl
   readonly extensions: Extensions
   readonly clusteredNode: ClusteredNode | undefined
+  readonly catchUp: CatchUp
   readonly core: Core
   readonly http: HttpListeners | undefined
   readonly listeners: Listeners
@@ -131,6 +133,7 @@ export class Broker {
   /** The stored settings, and the same on the other nodes. */
   readonly nodeSettings: NodeSettings
   readonly settingsPeers: SettingsPeers
+  readonly catchUp: CatchUp
   private readonly access: AccessControl
   private readonly root: Supervisor
   private readonly sys: SystemTopics
@@ -177,6 +180,7 @@ export class Broker {
     this.shutdown = shutdown.run
     this.shutdownState = shutdown
     this.streams = shutdown.streams
+    this.catchUp = parts.catchUp
     this.nodeSettings = new NodeSettings(this, stored)
     this.settingsPeers = new SettingsPeers(this.nodeSettings, clusteredNode)
   }
@@ -226,7 +230,7 @@ export class Broker {
       if (http !== undefined) http.bans = access.bans
       const replicated = { ...access.builtIn, revisions: stored.revisions }
       const clusteredNode = yield* prepareCluster(foundation, store, replicated)
-      const coreParts = { foundation, store, access, clusteredNode }
+      const coreParts = { foundation, store, access, clusteredNode, catchUp: new CatchUp(clusteredNode, store) }
       const core = yield* startCore(coreParts)
       const extensions = yield* listExtensions(coreParts, core, (...state): void => sys.bridgeChanged(...state))
 
@@ -259,7 +263,7 @@ export class Broker {
       recordersOf(broker)
       if (clusteredNode !== undefined) clusteredNode.later.broker = broker
       clusteredNode?.serveApi(broker.settingsPeers.serve(lazyApi(broker, "refuse")))
-      yield* broker.settingsPeers.catchUp
+      yield* broker.catchUp.run(broker)
       yield* listeners.startAll
       store.losses.whenUnlocked(() => startDelayedPublisher(core, clusteredNode, shutdown))
       yield* broker.nodeSettings.follow
@@ -306,6 +310,7 @@ export class Broker {
   private get closedBecause(): string | undefined {
     if (this.shutdownState.isAnnounced) return "the broker shuts down"
     if (this.losses.isLocked) return lockReason
+    if (this.catchUp.closedBecause !== undefined) return this.catchUp.closedBecause
     if (this.clusteredNode !== undefined && this.clusteredNode.state !== "member") return "this node leaves its cluster"
     if (this.addresses.length === 0) return "no MQTT listener is open"
     const { worker } = this.settings.node

@@ -11,6 +11,7 @@ import { openFileLimit } from "../platform/openFileLimit.ts"
 import { lockReason } from "../store/Losses.ts"
 import { leavingReason } from "./cluster/ClusteredNode.ts"
 import { ProgramParts } from "./ProgramParts.ts"
+import type { CatchUp } from "./settings/CatchUp.ts"
 import type { Shutdown } from "./Shutdown.ts"
 import type { Core, CoreParts } from "./startCore.ts"
 
@@ -18,7 +19,9 @@ const connectionsOverHttp = (settings: Settings): number =>
   settings.node.worker > 1 ? 0 : httpConnections(settings, openFileLimit()) * enabledHttpListeners(settings).length
 
 export const makeListeners = Effect.fn("makeListeners")(function* (
-  { clusteredNode, foundation: { onCrash, settings }, store: { losses } }: CoreParts,
+  { catchUp, clusteredNode, foundation: { onCrash, settings }, store: { losses } }: CoreParts & {
+    readonly catchUp: CatchUp
+  },
   { overload, root, services, sessions }: Core,
   shutdown: Shutdown
 ): Effect.fn.Return<Listeners, never, Scope.Scope> {
@@ -27,6 +30,7 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
     if (shutdown.hasBegun) return unavailable("the server is shutting down")
     if (losses.isLocked) return unavailable(lockReason)
     if (clusteredNode === undefined) return undefined
+    if (catchUp.closedBecause !== undefined) return unavailable(catchUp.closedBecause)
     if (!clusteredNode.membership.seesMajority && settings.cluster.minority === "refuse") {
       return unavailable("this node sees no majority of its cluster")
     }

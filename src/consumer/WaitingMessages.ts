@@ -19,6 +19,11 @@ const goodForMillis = 5_000
 /** After this time in ms, the oldest message has probably been sent, so its age no longer counts. */
 const knownForMillis = 120_000
 
+export const queuedBytesOf = (session: Session): number => {
+  const { outgoing } = session.details
+  return (outgoing?.queue.bytes ?? 0) + (outgoing?.inflight.bytes ?? 0) + onDisk(session).bytes
+}
+
 export class WaitingMessages {
   private session: Session | undefined
   /** When the oldest message in the store was received. */
@@ -47,11 +52,7 @@ export class WaitingMessages {
   /** Never reads the store. */
   sizeOf(session: Session | undefined): WaitingSize {
     if (session === undefined) return { queuedMessages: 0, queuedBytes: 0 }
-    const { outgoing } = session.details
-    return {
-      queuedMessages: session.owed,
-      queuedBytes: (outgoing?.queue.bytes ?? 0) + (outgoing?.inflight.bytes ?? 0) + onDisk(session).bytes
-    }
+    return { queuedMessages: session.owed, queuedBytes: queuedBytesOf(session) }
   }
 
   private oldestOf(session: Session): number | undefined {

@@ -1167,7 +1167,7 @@ export interface BrokerSettings {
     readonly key?: string | undefined
     /** A PEM file with the authorities that sign the certificates of nodes. */
     readonly ca?: string | undefined
-    /** While this node can reach no more than half of the members: "serve" (it continues, and synchronises later) or "refuse" (it accepts no new clients). */
+    /** While this node can reach no more than half of the members: "serve" (it continues, and synchronises later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules). */
     readonly minority?: "serve" | "refuse" | undefined
     /** How long a dead member is remembered, with the messages that wait for it. "1m" to "3650d". */
     readonly forget_after?: string | number | undefined

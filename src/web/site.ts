@@ -48,6 +48,10 @@ export const site = (parts: SiteParts): HttpHandler => {
     if (parts.node.losses.isLocked) {
       return errorAnswer(503, "Locked", `Requests are refused, because ${lockReason}. ${lockAdvice}.`)
     }
+    const { closedBecause } = parts.node.catchUp
+    if (closedBecause !== undefined) {
+      return errorAnswer(503, "NotReady", `Requests are refused, because ${closedBecause}.`, { "retry-after": "1" })
+    }
     const rules = parts.settings().http
     const refused = refusePage(request, rules)
     if (refused !== undefined) return refused

@@ -27,7 +27,10 @@ const makeCluster = (change = (settings: Settings): Settings => settings, databa
 const settled = (nodes: ReadonlyArray<ClusteredBroker>) =>
   until(
     "the table is in use",
-    () => nodes.every((node) => ownershipOf(node).hasBegun && ownershipOf(node).checks.isIdle)
+    () =>
+      nodes.every((node) =>
+        node.broker.catchUp.closedBecause === undefined && ownershipOf(node).hasBegun && ownershipOf(node).checks.isIdle
+      )
   )
 
 const start = async (change?: (settings: Settings) => Settings, database = shared) => {

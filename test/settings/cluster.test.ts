@@ -4,19 +4,23 @@ import { Effect } from "effect"
 import { mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { BrokerCluster, type ClusteredBroker, until } from "../cluster/BrokerCluster.ts"
+import { adminCall } from "../support/adminCall.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { anonymousGets, concerns, get, patch } from "./calls.ts"
 
+let minority: "refuse" | "serve"
 let cluster: BrokerCluster
 let a: ClusteredBroker, b: ClusteredBroker, c: ClusteredBroker
 
 beforeEach(async () => {
+  minority = "serve"
   cluster = new BrokerCluster((settings) =>
     fromToml(settings.node.name === "c@t" ? "[limits]\nbyte_rate = 5000" : "", {
       "node.name": settings.node.name,
       "cluster.listen": settings.cluster.listen,
       "cluster.peers": settings.cluster.peers.map((peer) => peer.replace(".sock", "@t.sock")).join(),
       "cluster.max_backoff": "200ms",
+      "cluster.minority": minority,
       "http.enabled": "false"
     })(settings)
   )
@@ -95,6 +99,43 @@ describe("stored settings in a cluster", () => {
     await patch(a, { restore: lost.id })
     assert.deepStrictEqual([a, b, c].map(rateOf), [3, 3, 3])
     assert.deepStrictEqual(await concerns(a), [])
+  })
+
+  it("and other shared records take no change on a refusing minority, also after its restart", async () => {
+    minority = "refuse"
+    await setRate(c, 1)
+    for (const name of ["c@t", "a@t", "b@t"]) await cluster.kill(name)
+    c = await cluster.startOne("c@t")
+    for (
+      const [method, path, body] of [
+        ["PATCH", "config", { set: { "queue.capacity": 5 } }],
+        ["POST", "users", { name: "ann", password: "secret" }],
+        ["PUT", "users/ann/password", { password: "secret" }],
+        ["POST", "rules", { rule: {} }],
+        ["POST", "keys", { name: "k" }],
+        ["POST", "bans", { kind: "client_id", value: "x", reason: "", milliseconds: null }],
+        ["POST", "files", { name: "a.pem", content: "" }],
+        ["POST", "certificates", { hosts: [] }],
+        ["POST", "bridges/x/stop"],
+        ...["users/x", "rules/1", "keys/x", "files/x", "bridges/x", "bans?kind=client_id&value=x"].map((one) =>
+          ["DELETE", one] as const
+        )
+      ] as const
+    ) assert.match((await adminCall(c, method, `/api/v1/${path}`, body)).body.message, /sees no majority/, path)
+    assert.isFalse((await get(c, "config")).writable)
+    await cluster.startOne("a@t")
+    await until("a majority", () => c.broker.clusteredNode?.membership.present.includes("a@t") === true)
+    assert.strictEqual((await setRate(c, 2)).status, 200)
+  })
+
+  it("refuse a key that the release of a member does not know, and report one that is stored", async () => {
+    await patch(a, { set: { "connection.refuse_control_characters": true } })
+    const told = new Map([["admin.stored_settings", "on"]])
+    c.broker.clusteredNode?.cluster.post(() => c.broker.clusteredNode?.introductions.change({ settings: told }))
+    await until("the release", () => a.broker.clusteredNode?.introductions.details.get("c@t")?.settings.size === 1)
+    assert.match((await concerns(a)).join(), /^release of c@t: .* connection.refuse_control_characters/)
+    assert.match((await patch(a, { set: { "quotas.sessions": 5 } })).body.message, /release of c@t does not know/)
+    assert.match((await setRate(a, 1)).body.warnings.join(), /^c@t: .* no further stored settings/)
   })
 
   it("stay as they were on a node that cannot apply a revision, until the cause is gone", async () => {

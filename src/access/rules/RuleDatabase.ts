@@ -3,6 +3,7 @@
 // Invariants: a rule never changes its number. The order in memory is the order of the keys. Rules with a fault are not
 // added.
 import { Result, Schema } from "effect"
+import { randomBytes } from "node:crypto"
 import type { RecordRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
@@ -35,6 +36,11 @@ const mostKeys = 100
 const step = 2 ** 20
 /** The distance between rules that are added one after the other, before an older rule. */
 const stepInRow = 2 ** 7
+/** A rank is the key of a record. Its random part keeps apart the rules that both sides of a split add at one place. */
+const jitter = (room: number): number => Math.floor((randomBytes(4).readUInt32BE() / 2 ** 32 - 0.5) * room)
+/** Both sides of a split also give out the same numbers. The list shows such rules under numbers of their own. */
+const aliasOf = ({ rank }: Ranked): number => 1e9 + rank
+const hasNumber = (number: number) => (one: Ranked): boolean => one.number === number || aliasOf(one) === number
 const keyOf = (rank: number): string => String(rank).padStart(16, "0")
 
 export interface Ranked extends KeptRule {
@@ -73,6 +79,7 @@ export class RuleDatabase {
   readonly set = new RuleSet(ruleFileOf([]))
   private rules: Array<Ranked> = []
   private lastNumber = 0
+  private lastAddedHere: Rule | undefined
 
   /** `changed` puts the new rules in force. */
   constructor(journal: Journal, maximum: () => number, changed: (rules: RuleSet) => void) {
@@ -96,7 +103,9 @@ export class RuleDatabase {
 
   /** Later changes do not affect the result. */
   get list(): ReadonlyArray<KeptRule> {
-    return [...this.rules]
+    const counts = new Map<number, number>()
+    for (const { number } of this.rules) counts.set(number, (counts.get(number) ?? 0) + 1)
+    return this.rules.map((one) => counts.get(one.number) === 1 ? one : { ...one, number: aliasOf(one) })
   }
 
   /**
@@ -110,13 +119,14 @@ export class RuleDatabase {
     const number = this.lastNumber + 1
     const { faults, rule } = readRuleTable(table, number)
     if (faults.length > 0) return faults.map(({ message }) => message).join("; ")
-    const at = before === undefined ? this.rules.length : this.rules.findLastIndex((one) => one.number === before)
+    const at = before === undefined ? this.rules.length : this.rules.findLastIndex(hasNumber(before))
     if (at < 0) return `there is no rule ${before}`
     const rank = this.rankAt(at)
     const ranked: Ranked = { number, table, rule, rank }
     this.rules.splice(at, 0, ranked)
     this.set.put(rule, rank)
     this.lastNumber = number
+    this.lastAddedHere = rule
     const batch = this.journal.putRecord(ruleKind, keyOf(rank), stored(ranked))
     this.changed(this.set)
     return { number, batch }
@@ -124,7 +134,7 @@ export class RuleDatabase {
 
   /** Returns undefined if there is no such rule. */
   remove(number: number): { readonly batch: number } | undefined {
-    const at = this.rules.findIndex((one) => one.number === number)
+    const at = this.rules.findIndex(hasNumber(number))
     const [rule] = at < 0 ? [] : this.rules.splice(at, 1)
     if (rule === undefined) return undefined
     this.set.drop(rule.rule, rule.rank)
@@ -160,8 +170,8 @@ export class RuleDatabase {
     const above = this.rules[index]?.rank ?? below + 2 * step
     const middle = Math.floor((below + above) / 2)
     // Halving would use the room up after 20 rules in a row, and each `spread` writes all rules again.
-    const isInRow = index < this.rules.length && this.rules[index - 1]?.number === this.lastNumber
-    const rank = isInRow ? Math.min(middle, below + stepInRow) : middle
+    const isInRow = index > 0 && index < this.rules.length && this.rules[index - 1]?.rule === this.lastAddedHere
+    const rank = isInRow ? Math.min(middle, below + stepInRow) : middle + jitter((above - below) / 4)
     if (rank > below && rank < above) return rank
     this.spread()
     return this.rankAt(index)
@@ -173,7 +183,7 @@ export class RuleDatabase {
       this.journal.deleteRecord(ruleKind, keyOf(rank))
       this.set.drop(rule, rank)
     }
-    this.rules = this.rules.map((one, index) => ({ ...one, rank: (index + 1) * step }))
+    this.rules = this.rules.map((one, index) => ({ ...one, rank: (index + 1) * step + jitter(step / 4) }))
     for (const one of this.rules) {
       this.journal.putRecord(ruleKind, keyOf(one.rank), stored(one))
       this.set.put(one.rule, one.rank)

@@ -55,6 +55,7 @@ export class NodeSettings {
   readonly mode: "on" | "ignore" | "off"
   inForce: SettingsInForce
   private readonly atStart: LoadedSettings
+  private readonly isNew: boolean
   private readonly host: SettingsHost
   private readonly turn = Semaphore.makeUnsafe(1)
   private readonly wakeUps = Effect.runSync(Queue.sliding<void>(1))
@@ -65,6 +66,7 @@ export class NodeSettings {
     this.revisions = revisions
     this.inForce = usable
     this.atStart = usable.loaded
+    this.isNew = usable.revision === noRevision
     this.mode = storedSettingsMode(usable.base)
     const faults = usable.faults.map(faultLine)
     this.attempt = { revision: revisions.latest, foreseen: nothingForeseen, faults, wasUndone: false }
@@ -130,7 +132,7 @@ export class NodeSettings {
       if (Result.isSuccess(applied)) return yield* this.noteApplied
       const faults = applied.failure.faults.map(faultLine)
       this.attempt = { revision: latest, foreseen: nothingForeseen, faults, wasUndone: applied.failure.wasUndone }
-      if (isStarting && this.inForce.revision === noRevision) {
+      if (isStarting && this.isNew) {
         this.inForce = yield* usableSettings(this.inForce.base, [latest], this.faultsOf)
         yield* this.give(this.inForce.loaded)
       }

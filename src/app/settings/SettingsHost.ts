@@ -5,10 +5,14 @@ import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Listeners } from "../../listener/Listeners.ts"
 import type { Reloaded } from "../../manage/node/api.ts"
+import type { Sessions } from "../../session/Sessions.ts"
 import type { Engine } from "../../store/Engine.ts"
+import type { Extensions } from "../extensions.ts"
 
 export interface SettingsHost {
   readonly services: ConnectionServices
+  readonly sessions: Sessions
+  readonly messageRules: Extensions["messageRules"]
   readonly listeners: Listeners
   readonly builtIn: { readonly uploads: Uploads }
   readonly engine: Engine | undefined

@@ -53,7 +53,7 @@ const outcomeMillis = 1_500
 /** A node that starts waits this long for the revisions of the others. */
 const catchUpMillis = 2_000
 
-const until = (holds: () => boolean): Effect.Effect<void> =>
+export const until = (holds: () => boolean): Effect.Effect<void> =>
   Effect.whileLoop({ while: () => !holds(), body: () => Effect.sleep(10), step: () => {} })
 
 export class SettingsPeers {
@@ -89,16 +89,26 @@ export class SettingsPeers {
       return (seeds.length > 0 || !waitsForDns) &&
         seeds.every(({ failures, name = "" }) => failures > 0 || name === self || peers.has(name))
     }
-    const latestOf = (node: string) =>
-      Effect.flatMap(
-        this.ask(node, { asks: "latest" }),
-        (reply) => until(() => !("answer" in reply) || own.revisions.get(reply.answer) !== undefined)
-      )
     return until(hasTriedAll).pipe(
       Effect.timeoutOption(catchUpMillis / 2),
-      Effect.andThen(() => Effect.forEach([...peers.keys()], latestOf, { concurrency: "unbounded" })),
+      Effect.andThen(() =>
+        Effect.forEach([...peers.keys()], (node) => this.awaitLatest(node), { concurrency: "unbounded" })
+      ),
       Effect.timeoutOption(catchUpMillis),
       Effect.andThen(own.applyLatest({ isStarting: true }))
+    )
+  }
+
+  /** Waits until this node has the latest revision of a peer. Returns false if that fails. */
+  awaitLatest(node: string): Effect.Effect<boolean> {
+    return Effect.flatMap(
+      this.ask(node, { asks: "latest" }),
+      (reply) =>
+        "answer" in reply
+          ? Effect.as(until(() => this.own.revisions.get(reply.answer) !== undefined), true)
+          : Effect.succeed(reply.isOldRelease)
+    ).pipe(
+      Effect.timeoutOrElse({ duration: catchUpMillis, orElse: () => Effect.succeed(false) })
     )
   }
 

@@ -8,9 +8,11 @@ import { valueAt } from "../../config/SettingsSource.ts"
 import { isLive, type Named, type Section } from "../../config/table.ts"
 import { hostPort } from "../../platform/hostPort.ts"
 import type { Foreseen } from "../../manage/node/api.ts"
+import { inSlices } from "../../otp/inSlices.ts"
+import { counted, foreseeLosses } from "./foreseeLosses.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
 
-const clients = (count: number): string => `${count} client${count === 1 ? "" : "s"}`
+const clients = (count: number): string => counted(count, "client")
 
 const addressOf = ({ address, port }: Pick<ListenerSettings, "address" | "port">): string =>
   address.startsWith("unix:") ? address : hostPort(address, port)
@@ -29,7 +31,8 @@ export const foreseeEffects = Effect.fnUntraced(function* (host: SettingsHost, g
     ...Record.toEntries(sections).flatMap(([table, section]) =>
       table === "listeners" || table === "http_listeners" ? [] : ofTable(table, section, former[table], next[table])
     ),
-    ...(revoked === 0 ? [] : [`disconnects ${clients(revoked)} that may not connect any more`])
+    ...(revoked === 0 ? [] : [`disconnects ${clients(revoked)} that may not connect any more`]),
+    ...yield* inSlices(host.services.scheduler, () => foreseeLosses(host, next))
   ]
   const foreseen: Foreseen = {
     effects,

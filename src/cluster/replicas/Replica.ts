@@ -176,6 +176,11 @@ export class Replica<A> implements BusPart {
     for (const [name, keys] of this.pending) if (keys.size > 0) this.sendPending(name)
   }
 
+  /** False while changes for this peer wait for room on its link. */
+  hasSentAll(peer: string): boolean {
+    return this.fresh.size === 0 && this.pending.get(peer)?.size === 0
+  }
+
   // --- out ---------------------------------------------------------------------------------------------------------
 
   /** Returns false if the link has not taken all changes. */
@@ -228,7 +233,7 @@ export class Replica<A> implements BusPart {
     this.options.bus.send(peer, this.options.frames.digest, writeDigest(digest))
   }
 
-  private sendDigest(peers: Iterable<string>): void {
+  sendDigest(peers: Iterable<string>): void {
     const body = writeDigest(this.stamps.digest)
     for (const name of peers) this.options.bus.send(name, this.options.frames.digest, body)
   }

@@ -74,7 +74,7 @@ export const cluster = section({
       A PEM file with the authorities that sign the certificates of nodes.`,
     minority: setting("minority", choice(["serve", "refuse"]), "serve", "uniform")`
       While this node can reach no more than half of the members: "serve" (it continues, and synchronises later) or
-      "refuse" (it accepts no new clients).`,
+      "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules).`,
     forgetAfterMillis: setting("forget_after", duration("1m", "3650d"), "1d", "uniform")`
       How long a dead member is remembered, with the messages that wait for it. {range}.`,
     ownership: setting("ownership", choice(["gossip", "database"]), "gossip", "uniform")`

@@ -9,6 +9,7 @@ import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicNam
 import { Invalid, Refused } from "../faults.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
+import { requireWritable } from "../server/requireWritable.ts"
 import type { AccessQuestion, KeptRule, NewRule, RulesApi } from "./api.ts"
 
 const rulesPerPage = 100
@@ -21,6 +22,7 @@ export const handlers: Handlers<typeof RulesApi> = (node) => ({
   },
   test: ({ query }) => testAccess(node, query),
   add: Effect.fnUntraced(function* ({ payload: { before, rule } }) {
+    yield* requireWritable(node)
     const added = node.builtIn.rules.add(rule, before)
     if (typeof added === "string") return yield* new Refused({ message: added })
     const asked = asksBuiltInRules(node)
@@ -33,6 +35,7 @@ export const handlers: Handlers<typeof RulesApi> = (node) => ({
     yield* Effect.mapError(node.reloadRules(), ({ message }) => new Refused({ message }))
   }),
   remove: Effect.fnUntraced(function* ({ params: { number } }) {
+    yield* requireWritable(node)
     const { batch } = yield* orNotFound(node.builtIn.rules.remove(number), `there is no rule ${number}`)
     yield* logRule(node, "removed", number)
     yield* awaitDisk(node, batch)
@@ -54,6 +57,7 @@ export const asksBuiltInRules = ({ services }: ManagedNode): boolean => services
  */
 export const changeRules = Effect.fnUntraced(
   function* (node: ManagedNode, removed: ReadonlyArray<number>, added: ReadonlyArray<NewRule>) {
+    yield* requireWritable(node)
     const { rules } = node.builtIn
     const numbers: Array<number> = []
     let last = 0

@@ -7,6 +7,7 @@ import { Refused } from "../faults.ts"
 import { awaitDisk, changedOrNotFound, type Handlers } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
+import { requireWritable } from "../server/requireWritable.ts"
 import { answerPage } from "../server/pageAnswer.ts"
 import type { Ban as BanAnswer, BansApi, NewBan } from "./api.ts"
 
@@ -43,6 +44,7 @@ interface DatedBan extends Omit<NewBan, "milliseconds"> {
 
 /** Adds a ban, or replaces the ban of the same client id, user name or address. */
 export const addBan = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBan | DatedBan) {
+  yield* requireWritable(node)
   const { bans } = node.services
   const { kind, reason, value: text } = wanted
   const refused = (message: string) => new Refused({ message })
@@ -67,6 +69,7 @@ export const addBan = Effect.fnUntraced(function* (node: ManagedNode, wanted: Ne
 
 /** Returns false if the ban does not exist. */
 export const removeBan = Effect.fnUntraced(function* (node: ManagedNode, kind: Ban["kind"], text: string) {
+  yield* requireWritable(node)
   const { bans } = node.services
   const value = banValue(kind, text)
   if (value === undefined || !bans.remove(kind, value, yield* Author)) return false

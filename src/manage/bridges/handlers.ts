@@ -13,6 +13,7 @@ import { sum } from "../combining.ts"
 import { NotFound, Refused } from "../faults.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { requireWritable } from "../server/requireWritable.ts"
 import type { BridgeConnection, BridgesApi, ListedBridge, NewBridge } from "./api.ts"
 
 export const handlers: Handlers<typeof BridgesApi> = (node) => ({
@@ -21,6 +22,7 @@ export const handlers: Handlers<typeof BridgesApi> = (node) => ({
     Effect.flatMap(listBridges(node), (all) => orNotFound(all.find((one) => one.name === name), noBridge(name))),
   add: ({ payload }) => addBridge(node, payload),
   remove: Effect.fnUntraced(function* ({ params: { name } }) {
+    yield* requireWritable(node)
     if (!node.sessions.bridges.unmake(name)) {
       return yield* new NotFound({ message: `no bridge ${name} was made while the broker runs` })
     }
@@ -40,6 +42,7 @@ export const listBridges = Effect.fnUntraced(function* ({ bridges, services }: M
 })
 
 const order = Effect.fnUntraced(function* (node: ManagedNode, name: string, ordered: "started" | "stopped") {
+  yield* requireWritable(node)
   if (node.bridges.current?.order(name, ordered) !== true) return yield* new NotFound({ message: noBridge(name) })
   yield* logChange(node, `bridge ${ordered} by the administrator`, { bridge: name })
   yield* awaitDisk(node)
@@ -47,6 +50,7 @@ const order = Effect.fnUntraced(function* (node: ManagedNode, name: string, orde
 
 /** Makes a bridge in addition to those of the settings. Completes when the bridge receives messages. */
 const addBridge = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBridge) {
+  yield* requireWritable(node)
   const {
     node: peer,
     prefix = "",

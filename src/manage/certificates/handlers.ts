@@ -4,6 +4,7 @@ import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
 import { findAuthority, issueCertificate } from "../../listener/certificates/issueCertificate.ts"
 import { Invalid, Refused } from "../faults.ts"
 import { awaitDisk, type Handlers, logChange } from "../server/Handlers.ts"
+import { requireWritable } from "../server/requireWritable.ts"
 import type { CertificatesApi } from "./api.ts"
 
 export const handlers: Handlers<typeof CertificatesApi> = (node) => {
@@ -11,6 +12,7 @@ export const handlers: Handlers<typeof CertificatesApi> = (node) => {
   return {
     show: () => Effect.succeed({ authority: findAuthority(uploads.all())?.certificate ?? null, hosts: ownHosts() }),
     create: Effect.fnUntraced(function* ({ payload }) {
+      yield* requireWritable(node)
       const hosts = yield* Effect.mapError(
         Effect.fromResult(readHosts(payload.hosts)),
         (message) => new Invalid({ message: `hosts: ${message}` })

@@ -9,10 +9,12 @@ import { Caller } from "../Caller.ts"
 import { Invalid, NotFound, Refused } from "../faults.ts"
 import { awaitDisk, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { requireWritable } from "../server/requireWritable.ts"
 import { socketCaller } from "../server/socketCaller.ts"
 import type { ConfigChange, ConfigChanged } from "./api.ts"
 import { type Draft, draftChange, invalid, refused } from "./draftChange.ts"
 import { lockOutFaults } from "./lockOut.ts"
+import { unknownKeys } from "./unknownKeys.ts"
 
 /** A change that names no revision waits for changes that run at the same time, and begins again. */
 const retries = { times: 40, pauseMillis: 100 }
@@ -42,6 +44,7 @@ export const changeSettings = Effect.fnUntraced(function* (
 
 /** Returns undefined if another change has come first. */
 const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigChange) {
+  yield* requireWritable(node)
   const { nodeSettings, services: { journal }, settingsPeers } = node
   const { revisions } = nodeSettings
   const restored = change.restore === undefined ? undefined : yield* revisionNamed(node, change.restore)
@@ -58,6 +61,14 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   yield* Effect.mapError(nodeSettings.check(values), invalid)
 
   const difference = differenceOf(parent.values, values)
+  const tooNew = unknownKeys(node, values).flatMap(({ keys, member }) =>
+    difference.filter(({ key }) => keys.includes(key))
+      .map(({ key }) => ({
+        key,
+        message: `the release of ${member} does not know this setting. Upgrade that node first`
+      }))
+  )
+  if (tooNew.length > 0) return yield* refused("cannot_apply", tooNew)
   const dry_run = change.dry_run === true
   const answer = { revision: parent.number, dry_run, difference, warnings: yield* warningsOf(node, draft) }
   const settles = revisions.toSettle
@@ -102,10 +113,13 @@ const outdated = (seen: number | string, { author, number }: Revision): Refused 
   })
 
 /** Leaves out the warnings that the former settings had too. */
-const warningsOf = Effect.fnUntraced(function* ({ engine }: ManagedNode, { after, before }: Draft) {
+const warningsOf = Effect.fnUntraced(function* (node: ManagedNode, { after, before, values }: Draft) {
   const former = new Set([...before.warnings, ...yield* fileWarnings(before.settings)])
   return [
     ...[...after.warnings, ...yield* fileWarnings(after.settings)].filter((line) => !former.has(line)),
-    ...(engine === undefined ? ["This node writes nothing to disk, so it forgets the settings when it stops."] : [])
+    ...unknownKeys(node, values).map(({ member, message }) => `${member}: ${message}`),
+    ...(node.engine === undefined
+      ? ["This node writes nothing to disk, so it forgets the settings when it stops."]
+      : [])
   ]
 })

@@ -7,6 +7,7 @@ import { differenceOf, shownValue } from "../../config/stored/shownValues.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
+import { notWritableBecause } from "../server/requireWritable.ts"
 import type { Config, ConfigApi, RevisionEntry } from "./api.ts"
 import { changeSettings, revisionNamed } from "./changeSettings.ts"
 import { describeSettings } from "./describeSettings.ts"
@@ -39,7 +40,7 @@ export const handlers: Handlers<typeof ConfigApi> = (node) => {
 
 const configOf = (node: ManagedNode): Omit<Config, "nodes"> => {
   const { inForce: { base, loaded }, revisions: { latest } } = node.nodeSettings
-  const reason = readOnlyBecause(node)
+  const reason = readOnlyBecause(node) ?? notWritableBecause(node)
   return {
     revision: latest.number,
     writable: reason === undefined,

@@ -2,6 +2,7 @@
 import { insteadOfLatest } from "../../app/settings/usableSettings.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { unknownKeys } from "./unknownKeys.ts"
 
 interface SettingsConcern {
   readonly kind: "settings"
@@ -31,6 +32,9 @@ export function* settingsConcerns(node: ManagedNode): Iterable<SettingsConcern> 
   }
   for (const subject of latest.values.size === 0 ? [] : ofEarlierReleases(node)) {
     yield { kind, subject, message: "Its release has no stored settings, so it may let other clients in. Upgrade it." }
+  }
+  for (const { member, message } of unknownKeys(node, latest.values)) {
+    yield { kind, subject: `release of ${member}`, message }
   }
   for (const [{ author, id, node: maker, time }, keys] of revisions.unsettled) {
     const message =

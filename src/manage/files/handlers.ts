@@ -9,6 +9,7 @@ import { blocksOf, readUpload, type Upload } from "../../access/uploads/Upload.t
 import { Invalid, Refused } from "../faults.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { requireWritable } from "../server/requireWritable.ts"
 import type { FilesApi, ListedFile } from "./api.ts"
 
 export const handlers: Handlers<typeof FilesApi> = (node) => {
@@ -26,6 +27,7 @@ export const handlers: Handlers<typeof FilesApi> = (node) => {
         return { files }
       }),
     add: Effect.fnUntraced(function* ({ payload: { content, encoding, name } }) {
+      yield* requireWritable(node)
       const upload = yield* Effect.mapError(
         Effect.fromResult(readUpload(name, Buffer.from(content, encoding === "base64" ? "base64" : "utf8"))),
         (message) => new Invalid({ message: `content: ${message}` })
@@ -42,6 +44,7 @@ export const handlers: Handlers<typeof FilesApi> = (node) => {
       return yield* new Refused({ message: `${name} has a private key, so nobody can read it` })
     }),
     remove: Effect.fnUntraced(function* ({ params: { name } }) {
+      yield* requireWritable(node)
       yield* find(name)
       const users = usersIn(node)(name)
       if (users.length > 0) return yield* new Refused({ message: `${name} is in use: ${users.join(", ")}` })

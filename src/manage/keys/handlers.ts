@@ -8,12 +8,14 @@ import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { Refused } from "../faults.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { requireWritable } from "../server/requireWritable.ts"
 import { answerPage } from "../server/pageAnswer.ts"
 import type { KeysApi, ListedKey, NewKey } from "./api.ts"
 
 export const handlers: Handlers<typeof KeysApi> = (node) => {
   const { keys } = node.builtIn
   const remove = Effect.fnUntraced(function* (name: string) {
+    yield* requireWritable(node)
     const { batch } = yield* orNotFound(keys.remove(name), `there is no key ${name} in the store`)
     yield* logChange(node, "API key removed", { key: name })
     yield* awaitDisk(node, batch)
@@ -26,6 +28,7 @@ export const handlers: Handlers<typeof KeysApi> = (node) => {
         rowOf: (key) => listed(key, !keys.isStored(key.name))
       })),
     add: Effect.fnUntraced(function* ({ payload: wanted }) {
+      yield* requireWritable(node)
       const fault = faultOf(keys, wanted)
       if (fault !== undefined) return yield* new Refused({ message: fault })
       const { milliseconds = null, name, role = "administrator", topics = [] } = wanted

@@ -63,6 +63,7 @@ const healthProblems = (node: ManagedNode): ReadonlyArray<string> => [
   ...(node.isClosing ? ["the node is shutting down"] : []),
   ...storeProblems(node),
   ...(node.losses.isLocked ? [lockReason] : []),
+  ...(node.catchUp.closedBecause === undefined ? [] : [node.catchUp.closedBecause]),
   ...node.tree(0).children
     .filter(({ restart, status }) => restart === "permanent" && status !== "running")
     .map(({ name, status }) => `${name} is ${status}`)

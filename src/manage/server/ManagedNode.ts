@@ -7,6 +7,7 @@ import type { BuiltInAccess } from "../../app/access/loadBuiltInAccess.ts"
 import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
 import type { Extensions } from "../../app/extensions.ts"
 import type { HttpAddress } from "../../app/http/HttpListeners.ts"
+import type { CatchUp } from "../../app/settings/CatchUp.ts"
 import type { NodeSettings } from "../../app/settings/NodeSettings.ts"
 import type { SettingsPeers } from "../../app/settings/SettingsPeers.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -51,6 +52,7 @@ export interface ManagedNode {
   /** The stored settings, and the same on the other nodes. */
   readonly nodeSettings: NodeSettings
   readonly settingsPeers: SettingsPeers
+  readonly catchUp: CatchUp
   readonly httpAddresses: ReadonlyArray<HttpAddress>
   /** The expiry of the certificates and revocation lists of the HTTP listeners. */
   readonly httpExpiries: ReadonlyArray<TableExpiry>

@@ -7,6 +7,7 @@ import { Refused } from "../faults.ts"
 import { withinLimit } from "../pages.ts"
 import { awaitDisk, changedOrNotFound, type Handlers, logChange } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import { requireWritable } from "../server/requireWritable.ts"
 import type { KeptUser, NewUser, UsersApi, UsersPage } from "./api.ts"
 
 export const handlers: Handlers<typeof UsersApi> = (node) => ({
@@ -40,6 +41,7 @@ export const findUser = ({ builtIn }: ManagedNode, name: string): KeptUser | und
 }
 
 export const addUser = Effect.fnUntraced(function* (node: ManagedNode, { name, password, superuser = false }: NewUser) {
+  yield* requireWritable(node)
   const { users } = node.builtIn
   const fault = userFault(name, password)
   if (fault !== undefined) return yield* new Refused({ message: fault })
@@ -62,6 +64,7 @@ interface UserChange {
 /** `kick` also disconnects the clients of this user. Returns false if the user does not exist. */
 export const changeUser = Effect.fnUntraced(
   function* (node: ManagedNode, name: string, change: UserChange, kick = false) {
+    yield* requireWritable(node)
     const { password, superuser } = change
     const { users } = node.builtIn
     const fault = password === undefined ? undefined : userFault(name, password)
@@ -83,6 +86,7 @@ export const changeUser = Effect.fnUntraced(
 
 /** Returns false if the user does not exist. */
 export const removeUser = Effect.fnUntraced(function* (node: ManagedNode, name: string, kick = false) {
+  yield* requireWritable(node)
   const removed = node.builtIn.users.remove(name)
   // Another node of the cluster may have removed the user already, but these clients are connected to this node.
   const sentAway = kick ? disconnectUser(node, name) : undefined

@@ -42,6 +42,17 @@ const numbers = (rules: RuleDatabase) => rules.list.map(({ number }) => number)
 const rule = (topic: string) => ({ effect: "allow", user: "bob", topics: [topic] })
 
 describe("built-in rules", () => {
+  it("both stay if two sides of a split add them at the same place, and each can be removed", async () => {
+    const [one, other] = [setup(), setup()]
+    one.rules.add(rule("a"), undefined)
+    other.rules.add(rule("b"), undefined)
+    await other.settle()
+    for (const [key, value] of other.records) one.rules.take(key, value)
+    const [first, second] = one.rules.list
+    assert.isDefined(one.rules.remove(second?.number ?? 0))
+    assert.deepStrictEqual(one.rules.list.map(({ table }) => table), [first?.table])
+  })
+
   it("come last, or before one that is named, and keep their numbers", async () => {
     const { again, rules, seen, settle } = setup()
     rules.add(rule("a"), undefined)

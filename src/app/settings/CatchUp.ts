@@ -1,0 +1,124 @@
+// With database ownership, a node that starts lets nobody in until it has the replicated records: stored settings, users,
+// access rules, keys and bans. It needs those of one member that has caught up, or else those of all members.
+// Invariant: a node whose store has never caught up waits without a time-out. Any other waits only for its linked peers.
+import { Effect } from "effect"
+import { requestKind } from "../../cluster/requests/RequestKind.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import { type HeldLease, leaseOf } from "../../store/shared/HeldLease.ts"
+import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
+import type { DurableStore } from "../store/openStore.ts"
+import type { NodeSettings } from "./NodeSettings.ts"
+import { type SettingsPeers, until } from "./SettingsPeers.ts"
+
+/** A store has one record of this kind once it has caught up. */
+const caughtUpKind = "cluster_caught_up"
+
+/** With `compares`, the peer sends its digest before it responds. This node then asks for the records that differ. */
+const progress = requestKind<{ compares: boolean }, { hasCaughtUp: boolean; hasSentAll: boolean }>("records progress", {
+  limitMillis: 2_000
+})
+
+const retryMillis = 100
+/** The start itself waits this long for members that run. */
+const startMillis = 5_000
+
+interface Host {
+  readonly nodeSettings: NodeSettings
+  readonly settingsPeers: SettingsPeers
+  readonly services: { readonly log: EventLog }
+}
+
+export class CatchUp {
+  /** The reason why the node lets nobody in yet. */
+  closedBecause: string | undefined
+  private readonly node: ClusteredNode | undefined
+  private readonly store: DurableStore
+  private readonly lease: HeldLease | undefined
+
+  /** Call this before the first link is up. */
+  constructor(node: ClusteredNode | undefined, store: DurableStore) {
+    this.node = node
+    this.store = store
+    this.lease = node && leaseOf(store.engine)
+    this.closedBecause = this.lease && "this node waits for the settings, users and access rules of its cluster"
+    node?.requests.serve(progress, ({ compares }, { peer }) => {
+      const { records } = node.later
+      if (compares) records?.sendDigest([peer])
+      return { hasCaughtUp: this.closedBecause === undefined, hasSentAll: records?.hasSentAll(peer) === true }
+    })
+  }
+
+  /** Waits for a moment, and then goes on in the background, because an adoption begins only after the start. */
+  readonly run = Effect.fnUntraced({ self: this }, function* (this: CatchUp, host: Host) {
+    const { lease, node, store: { engine, journal } } = this
+    yield* host.settingsPeers.catchUp
+    // A stand-in has no clients, and it never counts as a member that has caught up.
+    if (node === undefined || engine === undefined || lease === undefined || this.isStandIn(lease.name)) return
+    const { log } = host.services
+    const { peers } = node.links
+    const isNew = node.guard?.isOutsider === true || (yield* engine.readRecords(caughtUpKind, "", 1)).length === 0
+    const sources = () => isNew ? this.others(node) : [...peers.keys()]
+    const fetch = Effect.gen({ self: this }, function* () {
+      // The stored settings may raise the limits for users and access rules, so a second pass fetches the rest.
+      for (let pass = 0; pass < 2; pass++) {
+        for (let linked = peers.size; !(yield* this.fetchRecords(node, host, sources())); linked = peers.size) {
+          yield* Effect.timeoutOption(until(() => peers.size > linked), retryMillis)
+        }
+        yield* host.nodeSettings.applyLatest({ isStarting: true })
+      }
+      if (isNew) journal.putRecord(caughtUpKind, "records", new Uint8Array(1))
+    })
+    const open = Effect.sync(() => void (this.closedBecause = undefined))
+    if (!isNew) return yield* Effect.andThen(Effect.timeoutOption(fetch, startMillis), open)
+    yield* Effect.forkScoped(Effect.andThen(fetch, open))
+    const isDown = (name: string) => ["disconnected", "released"].includes(lease.watch.row(name)?.holder ?? "")
+    const needsAdoption = () => this.others(node).length > 0 && this.others(node).every(isDown)
+    yield* Effect.timeoutOption(until(() => this.closedBecause === undefined || needsAdoption()), startMillis)
+    if (this.closedBecause !== undefined) {
+      log.warning(`cluster: clients are refused while ${this.closedBecause}`, {
+        waiting_for: this.others(node).filter((name) => !peers.has(name)).join(", ")
+      })
+    }
+  })
+
+  private isStandIn(name: string): boolean {
+    return Boolean(this.lease?.watch.row(name)?.host)
+  }
+
+  private others({ guard, membership }: ClusteredNode): ReadonlyArray<string> {
+    // A foreign node waits for the members, but they do not wait for it.
+    const foreign = guard?.isOutsider === false ? guard.refusals.map(({ node }) => node) : []
+    return (this.lease?.watch.members ?? []).map(({ name }) => name)
+      .filter((name) => name !== membership.self && membership.status(name) !== "left" && !foreign.includes(name))
+  }
+
+  /** Returns false if the linked members are not enough, or if a link has failed. */
+  private fetchRecords(
+    node: ClusteredNode,
+    { settingsPeers }: Host,
+    others: ReadonlyArray<string>
+  ): Effect.Effect<boolean> {
+    const { links: { peers }, requests } = node
+    const ask = (peer: string, compares = false) => Effect.promise(() => requests.ask(progress, peer, { compares }))
+    const fetchFrom = Effect.fnUntraced(function* (peer: string) {
+      const link = peers.get(peer)
+      let result = yield* ask(peer, true)
+      while ("response" in result) {
+        result = yield* ask(peer)
+        if ("response" in result && result.response.hasSentAll) return peers.get(peer) === link
+        yield* Effect.sleep(retryMillis)
+      }
+      // An earlier release sends its records when the link comes up, so they are ahead of its response.
+      return result.error === "unsupported" && (yield* settingsPeers.awaitLatest(peer))
+    })
+    return Effect.gen({ self: this }, function* () {
+      for (const peer of [...peers.keys()].filter((name) => !this.isStandIn(name))) {
+        const result = yield* ask(peer)
+        const hasCaughtUp = "response" in result ? result.response.hasCaughtUp : result.error === "unsupported"
+        if (hasCaughtUp && (yield* fetchFrom(peer))) return true
+      }
+      return others.every((name) => peers.has(name)) &&
+        (yield* Effect.forEach(others, fetchFrom, { concurrency: "unbounded" })).every(Boolean)
+    })
+  }
+}
