@@ -109,7 +109,7 @@ export const FrameKind = {
   StreamRequest: 0xb0,
   StreamAnswer: 0xb1,
   StreamCancel: 0xb2,
-  /** AwaitedMembers.ts and RollCalls.ts: sessions during a restart. 0x88 to 0x8f */
+  /** AwaitedMembers.ts and Resumptions.ts: sessions during a restart. 0x88 to 0x8f */
   AwaitsMembers: 0x88,
   Absence: 0x89,
   StopNoted: 0x8a,
@@ -119,11 +119,8 @@ export const FrameKind = {
   TakesDelayed: 0xc8,
   DelayedParcel: 0xc9,
   DelayedAnswer: 0xca,
-  /** OwnerCounts.ts and SessionLookups.ts: quotas. 0xd0 to 0xd7 */
+  /** OwnerCounts.ts: quotas. 0xd0 to 0xd7 */
   OwnerCounts: 0xd0,
-  TakesLookups: 0xd1,
-  Lookup: 0xd2,
-  LookedUp: 0xd3,
   /** PeerRequests.ts: requests with a name. 0xd8 to 0xdf */
   TakesRequests: 0xd8,
   Request: 0xd9,

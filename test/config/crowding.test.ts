@@ -1,5 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { availableParallelism } from "node:os"
+import { PeerRequests } from "../../src/cluster/requests/PeerRequests.ts"
 import { Claims } from "../../src/cluster/sessions/gossip/Claims.ts"
 import { Consultation } from "../../src/cluster/sessions/reconcile/Consultation.ts"
 import { slowdownOf, tickMillisAt } from "../../src/config/crowding.ts"
@@ -59,8 +60,9 @@ describe("workers that share their cores", () => {
   it.each([[1, 1_500], [8, 12_000]])("with a slowdown of %i, %i ms without a tick are a pause", (slowdown, millis) => {
     let now = 0
     const bus = { peers: new Map([["b", { name: "b", version: 2 }]]), send: () => true }
+    const requests = new PeerRequests({ bus, now: () => now })
     const absences = { absent: new Set(), missesMembers: false }
-    const consultation = new Consultation({ bus, absences, slowdown, now: () => now })
+    const consultation = new Consultation({ bus, requests, absences, slowdown, now: () => now })
     consultation.tick(now)
     consultation.end()
     now = millis - 1

@@ -68,6 +68,7 @@ describe("quotas in a cluster", { timeout: 60_000 }, () => {
     const nodes = await makeCluster((same) => same).start("a", "b")
     const [a, b] = nodes
     const send = vi.spyOn(a.broker.clusteredNode.links, "send")
+    const asked = vi.spyOn(a.broker.clusteredNode.requests, "send")
     const kinds = () => send.mock.calls.map(([, kind]) => kind)
     await a.connect(5, login("ann", "1"))
     expect(kinds()).not.toContain(FrameKind.OwnerCounts)
@@ -76,7 +77,7 @@ describe("quotas in a cluster", { timeout: 60_000 }, () => {
     const release = holdClaims(a)
     const waiting = codeOf(a, login("ann", "2"))
     await knows(b, "connections", 2)
-    expect(kinds()).not.toContain(FrameKind.Lookup)
+    expect(asked.mock.calls.map(([{ name }]) => name)).not.toContain("session lookup")
     expect(await codeOf(a, login("ann", "3"))).toBe(0x97)
     // After its claim a CONNECT is not refused, because the claim may have ended a session.
     await changeQuotas(a.broker, "connections = 1")

@@ -6,7 +6,6 @@ import { DatabaseOwnership } from "../../cluster/sessions/database/DatabaseOwner
 import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.ts"
 import type { Ownership } from "../../cluster/sessions/Ownership.ts"
 import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
-import type { SessionLookups } from "../../cluster/sessions/SessionLookups.ts"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
@@ -17,7 +16,6 @@ import type { ClusteredNode } from "./ClusteredNode.ts"
 interface OwnershipNeeds {
   readonly clusteredNode: ClusteredNode
   readonly core: Core
-  readonly lookups: SessionLookups
   readonly reconciler: ClusterReconciler
   readonly owners: OwnerTable | undefined
   readonly expectsPeers: () => boolean
@@ -54,6 +52,7 @@ export const prepareOwnership = Effect.fnUntraced(function* (
 
 const sharedOptions = ({ clusteredNode, core: { services, sessions }, reconciler }: OwnershipNeeds) => ({
   bus: clusteredNode.links,
+  requests: clusteredNode.requests,
   members: clusteredNode.membership,
   clock: clusteredNode.tokens,
   sessions,
@@ -76,7 +75,6 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
   new DatabaseOwnership(takeover, {
     ...sharedOptions(needs),
     table,
-    lookups: needs.lookups,
     databaseMillis: needs.core.services.settings.store.refuseAfterMillis,
     isAmongOthers: () => needs.clusteredNode.membership.seesMajority && needs.clusteredNode.standIns === 0,
     onFailure: (failure) => {

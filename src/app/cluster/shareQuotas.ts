@@ -1,7 +1,7 @@
 // Lets the quotas for connections and sessions count over the whole cluster.
 import { Predicate } from "effect"
 import { OwnerCounts } from "../../cluster/sessions/OwnerCounts.ts"
-import { SessionLookups } from "../../cluster/sessions/SessionLookups.ts"
+import { lookUp, sessionLookup } from "../../cluster/sessions/sessionLookup.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Owner } from "../../ledger/Owner.ts"
@@ -13,17 +13,23 @@ import type { ClusteredNode } from "./ClusteredNode.ts"
 const lookupMillis = 2_000
 
 /** Call this before the first link is up. */
-export const shareQuotas = (node: ClusteredNode, { services, sessions }: Core): SessionLookups => {
-  const { cluster, links: bus } = node
-  const { ledger, scheduler, settings, tallies } = services
-  const limitMillis = lookupMillis * slowdownOf(settings)
+export const shareQuotas = (node: ClusteredNode, { services, sessions }: Core): void => {
+  const { cluster, links: bus, requests } = node
+  const { ledger, settings, tallies } = services
+  const lookup = sessionLookup(slowdownOf(settings))
   const counts = new OwnerCounts({ bus, ledger, tallies, post: (task) => cluster.post(task) })
-  const lookups = new SessionLookups({ bus, sessions, limitMillis, now: () => scheduler.now })
-  cluster.add(counts, lookups)
+  cluster.add(counts)
+  requests.serveAtOnce(lookup, (request, respond) => respond(lookUp(sessions, request)))
 
-  const ask = (peer: string, clientId: string, owner: Owner): Promise<OwnPart | undefined> =>
-    lookups.isUnsupportedBy(peer) ? askEarlierRelease(node, peer, clientId) : new Promise((resolve) => {
-      if (!cluster.post(() => lookups.ask(peer, { clientId, owner }, resolve))) resolve(nothing)
+  /** Undefined: the peer has not responded. */
+  const ask = (peer: string, clientId: string, owner: Owner) =>
+    new Promise<OwnPart | undefined>((resolve) => {
+      const send = () =>
+        requests.send(lookup, peer, { clientId, owner }, (result) => {
+          if ("response" in result) resolve(result.response)
+          else resolve(result.error === "unsupported" ? askEarlierRelease(node, peer, clientId) : undefined)
+        })
+      if (!cluster.post(send)) resolve(nothing)
     })
   const find = async (clientId: string, owner: Owner): Promise<Found> => {
     const peers = [...bus.peers.keys()]
@@ -39,7 +45,6 @@ export const shareQuotas = (node: ClusteredNode, { services, sessions }: Core): 
     countOf: counts.countOf.bind(counts),
     find: (clientId, owner, done) => void find(clientId, owner).then(done)
   }
-  return lookups
 }
 
 const nothing: OwnPart = { connections: false, sessions: false }

@@ -19,13 +19,14 @@ export const startTakeover = Effect.fnUntraced(function* (
   lease: HeldLease | undefined
 ): Effect.fn.Return<void, StoreFailure> {
   const { services, sessions } = core
-  const { cluster, later, links, membership, routes, tokens } = clusteredNode
+  const { cluster, later, links, membership, requests, routes, tokens } = clusteredNode
   const { journal, scheduler, settings } = services
   const { discovery, peers, takeoverTimeoutMillis } = settings.cluster
   const now = () => scheduler.now
   const expectsPeers = () => peers.length > 0 || discovery !== "" || routes.expectsPeers
   const reconciler = services.cluster.reconciler = later.reconciler = new ClusterReconciler({
     bus: links,
+    requests,
     members: membership,
     clock: tokens,
     services,
@@ -46,8 +47,8 @@ export const startTakeover = Effect.fnUntraced(function* (
   membership.listen(reconciler.awaited)
   membership.isRemembered = (name) => routes.others().has(name) || reconciler.awaited.has(name)
   const owners = lease?.tenure.owners
-  const lookups = shareQuotas(clusteredNode, core)
-  const ownership = yield* prepareOwnership({ clusteredNode, core, lookups, reconciler, owners, expectsPeers })
+  shareQuotas(clusteredNode, core)
+  const ownership = yield* prepareOwnership({ clusteredNode, core, reconciler, owners, expectsPeers })
   const takeover: Takeover = new Takeover(
     {
       // The session's subscriptions and waiting messages must reach the other node before anything else is sent.
@@ -62,6 +63,7 @@ export const startTakeover = Effect.fnUntraced(function* (
       reconciler,
       afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
       bus: links,
+      requests,
       members: membership,
       sessions,
       journal,
@@ -84,6 +86,6 @@ export const startTakeover = Effect.fnUntraced(function* (
   ownership.start(takeover)
   cluster.add(takeover, earlyCopies)
   prepareStopping(clusteredNode, takeover, sessions, services)
-  services.pendingEnds.peers = (done) => takeover.roundTrips.begin(done)
+  services.pendingEnds.peers = (done) => takeover.roundTrip(done)
   later.takeover = takeover
 })

@@ -54,7 +54,8 @@ type AnyKind = Omit<RequestKind<unknown, unknown>, "request" | "response">
 
 /** A request of this node. */
 interface Open {
-  readonly lane: Lane
+  readonly peer: string
+  readonly kind: AnyKind
   readonly deadline: number
   /** Reads the response and ends the request. */
   readonly complete: (bytes: Buffer) => void
@@ -100,7 +101,11 @@ export class PeerRequests implements BusPart {
     FrameKind.ApiCancel,
     FrameKind.StreamRequest,
     FrameKind.StreamAnswer,
-    FrameKind.StreamCancel
+    FrameKind.StreamCancel,
+    FrameKind.RollCall,
+    FrameKind.RollCallAnswer,
+    FrameKind.FactsQuestion,
+    FrameKind.FactsAnswer
   ]
   private readonly options: PeerRequestsOptions
   private readonly open = new Map<number, Open>()
@@ -146,31 +151,43 @@ export class PeerRequests implements BusPart {
     request: Request,
     done: (result: RequestResult<Response>) => void
   ): number {
+    const bytes = kind.request.write(request)
+    const id = this.expect(kind, peer, done)
+    const failure = this.transmit(kind, peer, id, bytes)
+    if (failure !== undefined) this.remove(id)?.fail(failure)
+    return id
+  }
+
+  /** Opens a request whose frames belong to another part. That part sends the number, and calls `responded`. */
+  expect<Request, Response>(
+    kind: RequestKind<Request, Response>,
+    peer: string,
+    done: (result: RequestResult<Response>) => void
+  ): number {
     const id = this.lastId = (this.lastId + 1) >>> 0
-    const failure = this.transmit(kind, peer, id, kind.request.write(request))
-    if (failure !== undefined) {
-      done(failure)
-      return id
-    }
     const complete = (bytes: Buffer) => {
       const response = kind.response.read(bytes)
       this.remove(id)
       done({ response })
     }
     const deadline = this.options.now() + kind.limitMillis
-    this.open.set(id, { lane: this.laneOf(peer, kind), deadline, complete, fail: done, pieces: [], bytes: 0 })
+    this.open.set(id, { peer, kind, deadline, complete, fail: done, pieces: [], bytes: 0 })
     this.count(kind, 1)
     return id
+  }
+
+  responded(peer: string, id: number): void {
+    const open = this.open.get(id)
+    if (open?.peer === peer) open.complete(Buffer.alloc(0))
   }
 
   /** Ends a request of this node, if it is still open, and tells the peer. */
   cancel(id: number, error: RequestError = "cancelled", reason = "nobody waits for it any more"): void {
     const open = this.remove(id)
     if (open === undefined) return
-    const { lane } = open
-    const { cancel, request } = lane.kind.frames
-    dropUnsent(lane, request, id)
-    if (cancel !== undefined) this.sendFrame(lane.peer, cancel, { id })
+    const { kind, kind: { frames: { cancel, request } }, peer } = open
+    dropUnsent(this.laneOf(peer, kind), request, id)
+    if (cancel !== undefined) this.sendFrame(peer, cancel, { id })
     open.fail({ error, reason })
   }
 
@@ -215,12 +232,27 @@ export class PeerRequests implements BusPart {
     return this.takesNames.get(peer) === false
   }
 
+  /** Like `serve`, but the handler runs before the next frame of the link. It calls `respond` in a turn of the cluster. */
+  serveAtOnce<Request, Response>(
+    kind: RequestKind<Request, Response>,
+    handler: (request: Request, respond: (response: Response) => void, peer: string) => void
+  ): void {
+    this.addServer(kind, (lane, { id }, bytes) => {
+      const respond = (response: Response) => {
+        const hasLink = this.lanes.get(lane.peer)?.get(kind.name) === lane
+        // If too many responses wait for a full link, the peer's request times out.
+        if (hasLink && lane.unsent.length < kind.mostForPeer) this.respond(lane, id, kind.response.write(response))
+      }
+      handler(kind.request.read(bytes), respond, lane.peer)
+    })
+  }
+
   /** A peer that takes named requests says so before its introduction. */
   introduced(peer: string): void {
     if (this.takesNames.has(peer)) return
     this.takesNames.set(peer, false)
-    for (const [id, { lane }] of this.open) {
-      if (lane.peer === peer && lane.kind.frames === namedFrames) this.cancel(id, unsupported.error, unsupported.reason)
+    for (const [id, open] of this.open) {
+      if (open.peer === peer && open.kind.frames === namedFrames) this.cancel(id, unsupported.error, unsupported.reason)
     }
   }
 
@@ -235,8 +267,8 @@ export class PeerRequests implements BusPart {
     }
     this.lanes.delete(name)
     this.takesNames.delete(name)
-    for (const [id, { lane }] of this.open) {
-      if (lane.peer === name) this.remove(id)?.fail({ error: "link down", reason: "the link to it broke" })
+    for (const [id, { peer }] of this.open) {
+      if (peer === name) this.remove(id)?.fail({ error: "link down", reason: "the link to it broke" })
     }
   }
 
@@ -249,8 +281,8 @@ export class PeerRequests implements BusPart {
     for (const lane of this.lanesTo(peer)) if (frame === lane.kind.frames.cancel?.kind) stopServing(lane, id)
     const open = this.open.get(id)
     // The time for this response may be over.
-    if (open?.lane.peer !== peer) return
-    const { response } = open.lane.kind.frames
+    if (open?.peer !== peer) return
+    const { response } = open.kind.frames
     if (frame === response.kind) this.onResponse(open, readPiece(response, body))
     else if (frame === errorLayout.kind) this.onError(readPiece(errorLayout, body))
   }
@@ -277,7 +309,7 @@ export class PeerRequests implements BusPart {
     if (link.version < firstTrustedVersion || (layout.hasName && this.takesNames.get(peer) === false)) {
       return unsupported
     }
-    if ((this.openCounts.get(name) ?? 0) >= kind.mostOpen) return notSent("too many requests wait for other nodes")
+    if ((this.openCounts.get(name) ?? 0) > kind.mostOpen) return notSent("too many requests wait for other nodes")
     const isQueued = layout.hasPieces && !kind.isUrgent
     if (bytes === undefined || bytes.length > (isQueued ? kind.mostBytes : mostRequestBytes)) {
       return notSent("the request is too long to be passed on")
@@ -288,7 +320,7 @@ export class PeerRequests implements BusPart {
   }
 
   private onResponse(open: Open, { bytes, id, isLast }: Piece): void {
-    const { mostBytes } = open.lane.kind
+    const { mostBytes } = open.kind
     open.pieces.push(bytes)
     open.bytes += bytes.length
     this.partialBytes += bytes.length
@@ -305,7 +337,7 @@ export class PeerRequests implements BusPart {
     const open = this.open.get(id)
     if (open === undefined) return undefined
     this.open.delete(id)
-    this.count(open.lane.kind, -1)
+    this.count(open.kind, -1)
     this.partialBytes -= open.bytes
     return open
   }

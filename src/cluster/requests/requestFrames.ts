@@ -67,6 +67,12 @@ export const longFrames = (request: FrameKind, response: FrameKind, cancel: Fram
   cancel: { kind: cancel }
 })
 
+/** Request and response are one frame each. */
+export const shortFrames = (request: FrameKind, response: FrameKind): RequestFrames => ({
+  request: { kind: request },
+  response: { kind: response }
+})
+
 export const noBytes = new Uint8Array(0)
 const lastPiece = 1
 const writer = new BodyWriter()

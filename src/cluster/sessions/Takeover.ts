@@ -7,6 +7,9 @@ import { BodyReader } from "../BodyReader.ts"
 import { type BusPart, FrameKind, type Members, type Peer } from "../Bus.ts"
 import type { Backlogs } from "../forward/Backlogs.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
+import type { PeerRequests } from "../requests/PeerRequests.ts"
+import { shortFrames } from "../requests/requestFrames.ts"
+import { requestKind } from "../requests/RequestKind.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
 import { Arrivals } from "./Arrivals.ts"
 import { Departures } from "./Departures.ts"
@@ -14,7 +17,6 @@ import { HandOver, type HandOverOptions } from "./HandOver.ts"
 import { MoveSignals, type MoveSignalsOptions } from "./MoveSignals.ts"
 import { readNames, writeNames } from "./orderFrames.ts"
 import type { Ownership } from "./Ownership.ts"
-import { PeerRoundTrips } from "./PeerRoundTrips.ts"
 import type { ClusterReconciler } from "./reconcile/ClusterReconciler.ts"
 import { readSessionPart, type SessionPart } from "./sessionFrames.ts"
 import { asksForRoom } from "./SessionSender.ts"
@@ -27,9 +29,14 @@ import type { Move, MoveEvent, Phase } from "./step.ts"
 const movedRemembered = 10_000
 /** No session has this id. A fence with it only asks whether the peer has handled the messages before it. */
 const noSessionId = ""
+const roundTrip = requestKind<void, void>("round trip", {
+  frames: shortFrames(FrameKind.Fence, FrameKind.FencePassed),
+  limitMillis: Infinity
+})
 const nobody: ReadonlySet<string> = new Set()
 
 export interface TakeoverOptions extends MoveSignalsOptions {
+  readonly requests: PeerRequests
   readonly members: Pick<Members, "present">
   readonly sessions: Sessions
   /** ms since 1970. */
@@ -67,7 +74,6 @@ export class Takeover implements BusPart {
   readonly arrivals: Arrivals
   readonly departures: Departures
   readonly signals: MoveSignals
-  readonly roundTrips: PeerRoundTrips
   /** Peers that are about to stop and accept no clients. */
   readonly closing = new Set<string>()
   /** Gets each step of a move. The simulator counts them. */
@@ -79,6 +85,8 @@ export class Takeover implements BusPart {
   /** Tasks that wait for a turn of the cluster, in their order. None is lost if the mailbox is full. */
   private waiting: Array<() => void> = []
   private posted = false
+  /** The peers with an open round trip. They get no second one, so nobody waits twice for a silent peer. */
+  private readonly asked = new Set<string>()
   /** Client ids whose sessions have left this node recently. */
   private readonly movedOn = new Set<string>()
 
@@ -97,7 +105,6 @@ export class Takeover implements BusPart {
       absent: this.absent.bind(this),
       isBlocked: this.isBlocked.bind(this)
     })
-    this.roundTrips = new PeerRoundTrips(options.bus, this.askRoundTrip.bind(this))
     this.ownership = makeOwnership(this)
   }
 
@@ -133,14 +140,28 @@ export class Takeover implements BusPart {
     )
   }
 
-  private askRoundTrip(peer: string, token: number): void {
-    const { afterMessages, bus } = this.options
-    this.post(() =>
-      afterMessages(peer, () => {
-        const isSent = this.signals.send(FrameKind.Fence, { clientId: noSessionId, peer, token }, bus.self.name)
-        if (!isSent) this.roundTrips.answered(peer, token)
+  /**
+   * Calls `done` when all peers have handled this node's messages so far, or have lost their links. Returns false if
+   * there is nobody to ask. session/PendingEnds.ts calls this in its own turn.
+   */
+  roundTrip(done: () => void): boolean {
+    const { asked, options: { afterMessages, bus, requests } } = this
+    const peers = [...bus.peers.keys()].filter((peer) => !asked.has(peer))
+    let open = peers.length
+    for (const peer of peers) {
+      asked.add(peer)
+      const token = requests.expect(roundTrip, peer, () => {
+        asked.delete(peer)
+        if (--open === 0) done()
       })
-    )
+      const send = () => {
+        if (!this.signals.send(FrameKind.Fence, { clientId: noSessionId, peer, token }, bus.self.name)) {
+          requests.cancel(token)
+        }
+      }
+      this.post(() => afterMessages(peer, send))
+    }
+    return peers.length > 0
   }
 
   private onStep({ clientId, phase }: Move, from: Phase, event: MoveEvent): void {
@@ -239,7 +260,6 @@ export class Takeover implements BusPart {
     this.closing.delete(peer.name)
     this.departures.linkDown(peer.name)
     this.arrivals.linkDown(peer.name)
-    this.roundTrips.stopAwaiting(peer.name)
   }
 
   receive(peer: Peer, kind: FrameKind, bytes: Buffer): void {
@@ -296,7 +316,7 @@ export class Takeover implements BusPart {
   }
 
   private fencePassed(peer: string, clientId: string, token: number, from: string): void {
-    if (clientId === noSessionId) return this.roundTrips.answered(peer, token)
+    if (clientId === noSessionId) return this.options.requests.responded(peer, token)
     if (from === this.options.bus.self.name) return this.departures.fencePassed(peer, clientId, token)
     this.arrivals.fencePassed(peer, { clientId, token, peer: from })
   }

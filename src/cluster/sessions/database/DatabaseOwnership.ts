@@ -17,7 +17,9 @@ import { type ClaimCause, type ClaimParts, OwnerClaim } from "./OwnerClaim.ts"
 import { type OwnerOrder, readOwnerOrder, writeOwnerOrder } from "./ownerFrames.ts"
 
 export interface DatabaseOwnershipOptions
-  extends Omit<OwnerBatchesOptions, "post">, Pick<ClaimParts, "claimMillis" | "databaseMillis" | "lookups"> {
+  extends
+    Omit<OwnerBatchesOptions, "post">,
+    Pick<ClaimParts, "claimMillis" | "databaseMillis" | "requests" | "slowdown"> {
   readonly bus: Bus
   readonly members: Pick<Members, "present">
   /** True if this node sees most members, and none of them runs in this process. So another one can keep a will. */

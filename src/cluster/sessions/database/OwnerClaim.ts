@@ -9,9 +9,10 @@ import type { Reconciler } from "../../../session/move/Reconciler.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
 import type { OwnerRow } from "../../../store/shared/OwnerTable.ts"
 import { type Bus, FrameKind } from "../../Bus.ts"
+import type { PeerRequests } from "../../requests/PeerRequests.ts"
 import type { OnArrival } from "../Arrivals.ts"
 import { Wanted, writeNames } from "../orderFrames.ts"
-import type { SessionLookups } from "../SessionLookups.ts"
+import { sessionLookup } from "../sessionLookup.ts"
 import type { MoveName } from "../step.ts"
 import type { Takeover } from "../Takeover.ts"
 import type { OwnerBatches } from "./OwnerBatches.ts"
@@ -27,7 +28,8 @@ export interface ClaimParts {
   readonly takeover: Pick<Takeover, "arrivals" | "departures">
   readonly reconciler: Reconciler
   readonly batches: OwnerBatches
-  readonly lookups: Pick<SessionLookups, "ask" | "isUnsupportedBy">
+  readonly requests: PeerRequests
+  readonly slowdown: number
   readonly checks: Pick<OwnerChecks, "held" | "judge">
   /** The client may still have a connection on another node, so the nodes have to keep facts. */
   readonly trouble: () => void
@@ -107,22 +109,22 @@ export class OwnerClaim {
 
   /** The node `without` has just said that it has no such session. */
   private checkUser(mark: string, without?: string): void {
-    const { clientId, parts: { batches, bus, lookups, now, reconciler } } = this
+    const { clientId, parts: { batches, bus, now, reconciler, requests, slowdown } } = this
     this.phase = "checking"
     batches.add({ _tag: "Read", clientId }, (row) => {
       if (this.connect === undefined || isTooLateToSearch(reconciler, this.connect.request)) {
         return this.finish({ _tag: "Superseded" })
       }
       const node = row?.node ?? bus.self.name
-      if (node === bus.self.name || node === without || lookups.isUnsupportedBy(node)) return this.ask("Claim")
+      if (node === bus.self.name || node === without) return this.ask("Claim")
       if (this.owner === "") this.waitsSince = now()
       this.owner = node
-      lookups.ask(node, { clientId, mark }, (result) => {
+      requests.send(sessionLookup(slowdown), node, { clientId, mark }, (result) => {
         if (this.phase === "done") return
-        if (result === undefined) this.wait()
+        if ("error" in result) return result.error === "unsupported" ? this.ask("Claim") : this.wait()
         // The session may have moved on since the row was read.
-        else if (!result.exists) this.checkUser(mark, node)
-        else if (result.isOfOtherUser) this.finish({ _tag: "Refused" })
+        if (!result.response.exists) this.checkUser(mark, node)
+        else if (result.response.isOfOtherUser) this.finish({ _tag: "Refused" })
         else this.ask("Claim")
       })
     }, () => this.phase === "done")

@@ -8,6 +8,7 @@ import type { Sessions } from "../../../session/Sessions.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { FrameKind, type Peer, reconciles } from "../../Bus.ts"
+import type { PeerRequests } from "../../requests/PeerRequests.ts"
 import type { OnArrival } from "../Arrivals.ts"
 import { Wanted, type Yield } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
@@ -19,7 +20,6 @@ import { Confirmations, readWantedQuestion, type WantedQuestion } from "./Confir
 import { Directory, type DirectoryOptions } from "./Directory.ts"
 import { Orders } from "./Orders.ts"
 import { type ConnectClaim, Resumptions } from "./Resumptions.ts"
-import { rollCallKinds } from "./RollCalls.ts"
 import { UnlistedSessions } from "./UnlistedSessions.ts"
 
 /** How often one CONNECT follows a session that other claims take away. */
@@ -33,6 +33,7 @@ const answerMillis = 500
 const confirmationKinds = [FrameKind.AskWanted, FrameKind.SessionWanted, FrameKind.SessionUnwanted]
 
 export interface GossipOwnershipOptions extends Omit<DirectoryOptions, "judge" | "onYield"> {
+  readonly requests: PeerRequests
   readonly sessions: Sessions
   readonly reconciler?: ClusterReconciler
 }
@@ -70,7 +71,7 @@ export class GossipOwnership implements Ownership {
       isInTransit: takeover.isInTransit.bind(takeover),
       judge: this.judgeUser.bind(this)
     })
-    this.kinds = [...directory.kinds, ...confirmationKinds, ...rollCallKinds]
+    this.kinds = [...directory.kinds, ...confirmationKinds]
     this.resumptions = reconciler && new Resumptions({
       ...options,
       directory,
@@ -303,7 +304,6 @@ export class GossipOwnership implements Ownership {
   // --- frames ------------------------------------------------------------------------------------------------------
 
   receive(peer: Peer, kind: FrameKind, bytes: Buffer): void {
-    if (rollCallKinds.includes(kind)) return this.resumptions?.rollCalls.receive(peer.name, kind, bytes)
     if (kind === FrameKind.AskWanted) return this.confirmations.onQuestion(peer.name, readWantedQuestion(bytes))
     if (kind !== FrameKind.SessionWanted && kind !== FrameKind.SessionUnwanted) {
       return this.directory.receive(peer, kind, bytes)
@@ -319,7 +319,6 @@ export class GossipOwnership implements Ownership {
 
   linkDown(peer: Peer): void {
     this.directory.linkDown(peer)
-    this.resumptions?.rollCalls.linkDown(peer.name)
   }
 
   writable(peer: Peer): void {

@@ -6,15 +6,42 @@
 import { isOfClient, shownId } from "../../../config/sessionIds.ts"
 import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../../session/Sessions.ts"
-import type { Bus } from "../../Bus.ts"
+import { BodyReader } from "../../BodyReader.ts"
+import { BodyWriter } from "../../BodyWriter.ts"
+import { type Bus, FrameKind } from "../../Bus.ts"
+import type { PeerRequests } from "../../requests/PeerRequests.ts"
+import { shortFrames } from "../../requests/requestFrames.ts"
+import { requestKind } from "../../requests/RequestKind.ts"
 import type { Absence } from "../reconcile/absenceFrames.ts"
 import type { AwaitedMembers } from "../reconcile/AwaitedMembers.ts"
 import type { Takeover } from "../Takeover.ts"
 import type { Directory } from "./Directory.ts"
-import { RollCalls } from "./RollCalls.ts"
 
 /** Nodes that start together, such as workers, meet within this time, in ms. A CONNECT waits for that. */
 const meetMillis = 10_000
+
+/**
+ * Asks a peer whether it may have the session of a client. Unlike the directory, the response does not depend on the
+ * members that each node sees. If the peer has a link to a member in `absent`, the session may have gone there.
+ */
+const rollCall = requestKind<{ readonly clientId: string; readonly absent: ReadonlyArray<string> }, boolean>(
+  "roll call",
+  {
+    frames: shortFrames(FrameKind.RollCall, FrameKind.RollCallAnswer),
+    request: {
+      write: ({ absent, clientId }) => new BodyWriter().text(clientId).texts(absent).written(),
+      read: (bytes) => {
+        const reader = new BodyReader(bytes)
+        return { clientId: reader.text(), absent: reader.texts() }
+      }
+    },
+    response: { write: (mayExist) => Uint8Array.of(mayExist ? 1 : 0), read: (bytes) => bytes.readUInt8(0) !== 0 },
+    limitMillis: 1_000,
+    // Each one belongs to a CONNECT, and those have their limit.
+    mostOpen: Infinity,
+    isUrgent: true
+  }
+)
 
 /** The claim of one CONNECT, over all its attempts. */
 export interface ConnectClaim extends ClaimRequest {
@@ -25,6 +52,7 @@ export interface ConnectClaim extends ClaimRequest {
 
 export interface ResumptionsOptions {
   readonly bus: Bus
+  readonly requests: PeerRequests
   readonly now: () => number
   readonly sessions: Pick<Sessions, "get" | "services">
   readonly takeover: Pick<Takeover, "closing" | "isMoving">
@@ -34,14 +62,15 @@ export interface ResumptionsOptions {
 }
 
 export class Resumptions {
-  readonly rollCalls: RollCalls
   private readonly options: ResumptionsOptions
   /** The claims that the next tick looks at again. */
   private postponed: Array<ConnectClaim> = []
 
   constructor(options: ResumptionsOptions) {
     this.options = options
-    this.rollCalls = new RollCalls({ ...options, isHere: this.answerRollCall.bind(this) })
+    options.requests.serveAtOnce(rollCall, ({ absent, clientId }, respond) => {
+      respond(this.answerRollCall(clientId) || absent.some((name) => options.bus.peers.has(name)))
+    })
   }
 
   /** Returns false if the claim has to wait, because even a session within reach may be outdated. */
@@ -59,8 +88,7 @@ export class Resumptions {
     if (!members.isWatchful && takeover.closing.size === 0) return this.serveAnew(clientId, serve)
     if (this.mayBeOutOfSight(clientId)) return this.postpone(claim, members.holderOf(clientId))
     const peers = [...bus.peers.keys()]
-    const absent = members.awaited.map(({ name }) => name)
-    this.rollCalls.ask(clientId, peers.filter((peer) => members.takesPart(peer)), absent, (isNowhere) => {
+    this.callRoll(clientId, peers.filter((peer) => members.takesPart(peer)), (isNowhere) => {
       const hasNewPeer = [...bus.peers.keys()].some((peer) => !peers.includes(peer))
       // Another claim may have taken the client id meanwhile.
       const isSure = isNowhere && !hasNewPeer && directory.holds(clientId) && !this.mayBeOutOfSight(clientId)
@@ -69,8 +97,26 @@ export class Resumptions {
     })
   }
 
+  /**
+   * The result is "nowhere" only if every peer has said so. A session cannot slip between two responses: its former node
+   * says yes until this node has confirmed the move, and that confirmation follows the request.
+   */
+  private callRoll(clientId: string, peers: ReadonlyArray<string>, done: (isNowhere: boolean) => void): void {
+    const { members, requests } = this.options
+    const absent = members.awaited.map(({ name }) => name)
+    let open = peers.length
+    if (open === 0) return done(true)
+    for (const peer of peers) {
+      requests.send(rollCall, peer, { clientId, absent }, (result) => {
+        if (open === 0) return
+        const mayExist = "error" in result || result.response
+        open = mayExist ? 0 : open - 1
+        if (open === 0) done(!mayExist)
+      })
+    }
+  }
+
   tick(now: number): void {
-    this.rollCalls.tick(now)
     const { postponed } = this
     this.postponed = []
     for (const claim of postponed) this.lookAgain(claim, now)

@@ -12,6 +12,7 @@ import { LastWill } from "../../../session/will/LastWill.ts"
 import type { BusPart, Members } from "../../Bus.ts"
 import { type HybridClock, stampsIn } from "../../HybridClock.ts"
 import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"
+import type { PeerRequests } from "../../requests/PeerRequests.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
 import { AwaitedMembers } from "./AwaitedMembers.ts"
 import { ReplicatedFacts } from "./ReplicatedFacts.ts"
@@ -21,6 +22,7 @@ import { WillExecutor, type WillExecutorOptions } from "./WillExecutor.ts"
 import { Receipts, type StoredReceipts } from "../../../session/move/Receipts.ts"
 
 export interface ClusterReconcilerOptions extends AbsencesOptions, Pick<WillExecutorOptions, "hasLease"> {
+  readonly requests: PeerRequests
   readonly members: Members
   readonly clock: HybridClock
   readonly services: SessionServices

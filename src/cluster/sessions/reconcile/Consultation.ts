@@ -2,8 +2,10 @@
 // have answered, it publishes no will, and neither resumes a session nor gives one away.
 // Invariant: a consultation ends after `longestMillis`, so a node without peers still serves its clients.
 import { tickMillisAt } from "../../../config/crowding.ts"
-import { BodyWriter } from "../../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../../Bus.ts"
+import type { PeerRequests } from "../../requests/PeerRequests.ts"
+import { shortFrames } from "../../requests/requestFrames.ts"
+import { requestKind } from "../../requests/RequestKind.ts"
 import type { Absences } from "./Absences.ts"
 import type { ReplicatedFacts } from "./ReplicatedFacts.ts"
 
@@ -13,8 +15,17 @@ const pauseMillis = 1_500
 /** After a pause, the sockets are read within this time, in ms. */
 const rereadMillis = 200
 
+/** The response follows all facts of the peer. */
+const factsRequest = requestKind<void, void>("facts", {
+  frames: shortFrames(FrameKind.FactsQuestion, FrameKind.FactsAnswer),
+  // The consultation ends first.
+  limitMillis: 2 * longestMillis,
+  isUrgent: true
+})
+
 export interface ConsultationOptions {
   readonly bus: Bus
+  readonly requests: PeerRequests
   readonly members: Pick<Members, "status">
   readonly absences: Pick<Absences, "absent" | "missesMembers">
   readonly facts: Pick<ReplicatedFacts, "hasSentAll">
@@ -24,7 +35,7 @@ export interface ConsultationOptions {
 }
 
 export class Consultation implements BusPart {
-  readonly kinds = [FrameKind.FactsQuestion, FrameKind.FactsAnswer]
+  readonly kinds = []
   private readonly options: ConsultationOptions
   /** Numbers the consultations, because an answer from before a pause does not count. */
   private round = 0
@@ -33,12 +44,13 @@ export class Consultation implements BusPart {
   private tickedAt = Infinity
   private pause = { from: 0, until: -Infinity }
   private readonly answered = new Set<string>()
-  /** The peers that wait for an answer, each with the number of its consultation. */
-  private readonly questions = new Map<string, number>()
+  /** The responses that wait until their peers have all facts. */
+  private readonly owed = new Map<string, () => void>()
   private waiting: Array<() => void> = []
 
   constructor(options: ConsultationOptions) {
     this.options = options
+    options.requests.serveAtOnce(factsRequest, (_, respond, peer) => this.answer(peer, respond))
   }
 
   get isOpen(): boolean {
@@ -75,23 +87,14 @@ export class Consultation implements BusPart {
     if (this.isOpen) this.ask(peer)
   }
 
-  linkDown({ name }: Peer): void {
-    this.questions.delete(name)
-  }
-
-  receive({ name }: Peer, kind: FrameKind, body: Buffer): void {
-    const round = body.readUInt32BE(0)
-    if (kind === FrameKind.FactsQuestion) return this.answer(name, round)
-    if (!this.isOpen || round !== this.round) return
-    this.answered.add(name)
-    if (this.hasAllAnswers) this.end()
-  }
+  linkDown(): void {}
+  receive(): void {}
 
   tick(now: number): void {
     this.noticePause()
     // A node without links has nobody to ask after a pause.
     this.tickedAt = this.options.bus.peers.size > 0 ? now : Infinity
-    for (const [peer, round] of this.questions) this.answer(peer, round)
+    for (const [peer, respond] of this.owed) this.answer(peer, respond)
     if (this.endsAt === Infinity) this.endsAt = now + longestMillis
     if (this.endsAt > 0 && (now >= this.endsAt || this.hasAllAnswers)) this.end()
   }
@@ -116,17 +119,22 @@ export class Consultation implements BusPart {
   }
 
   private ask(peer: Peer): void {
-    if (reconciles(peer)) this.send(peer.name, FrameKind.FactsQuestion, this.round)
-    else this.answered.add(peer.name)
+    if (!reconciles(peer)) return void this.answered.add(peer.name)
+    const { round } = this
+    this.options.requests.send(factsRequest, peer.name, undefined, (result) => {
+      if ("response" in result) this.onResponse(peer.name, round)
+    })
   }
 
-  private answer(peer: string, round: number): void {
-    if (this.options.facts.hasSentAll(peer) && this.send(peer, FrameKind.FactsAnswer, round)) {
-      this.questions.delete(peer)
-    } else this.questions.set(peer, round)
+  private onResponse(peer: string, round: number): void {
+    if (!this.isOpen || round !== this.round) return
+    this.answered.add(peer)
+    if (this.hasAllAnswers) this.end()
   }
 
-  private send(peer: string, kind: FrameKind, round: number): boolean {
-    return this.options.bus.send(peer, kind, new BodyWriter(4).uint32(round).written())
+  private answer(peer: string, respond: () => void): void {
+    if (!this.options.facts.hasSentAll(peer)) return void this.owed.set(peer, respond)
+    this.owed.delete(peer)
+    respond()
   }
 }

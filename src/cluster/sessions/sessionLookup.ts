@@ -1,0 +1,47 @@
+// Asks a peer whose session it has for a client id. A CONNECT that may be refused does this before its claim.
+// Invariant: a lookup changes nothing on either node.
+import { type Owner, parseOwner } from "../../ledger/Owner.ts"
+import type { OwnPart } from "../../session/OpenRequest.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+import { BodyReader } from "../BodyReader.ts"
+import { BodyWriter } from "../BodyWriter.ts"
+import { requestKind } from "../requests/RequestKind.ts"
+
+interface Lookup {
+  readonly clientId: string
+  readonly owner?: Owner
+  /** Names a user (session/userDigest.ts). */
+  readonly mark?: string
+}
+
+interface LookedUp extends OwnPart {
+  readonly exists: boolean
+  /** True if another user than that of `mark` has the session, or waits for it. */
+  readonly isOfOtherUser: boolean
+}
+
+/** Peers may take `slowdown` times as long as usual (config/crowding.ts). */
+export const sessionLookup = (slowdown: number) =>
+  requestKind<Lookup, LookedUp>("session lookup", {
+    request: {
+      write: ({ clientId, mark = "", owner = "" }) =>
+        new BodyWriter().text(clientId).text(mark).data(Buffer.from(owner)).written(),
+      read: (bytes) => {
+        const reader = new BodyReader(bytes)
+        return { clientId: reader.text(), mark: reader.text(), owner: parseOwner(reader.data().toString()) }
+      }
+    },
+    limitMillis: 2_000 * slowdown,
+    // Each one belongs to a CONNECT, and those have their limit.
+    mostOpen: Infinity,
+    isUrgent: true
+  })
+
+export const lookUp = (
+  { admission, claiming, transfers }: Sessions,
+  { clientId, mark = "", owner = "" }: Lookup
+): LookedUp => ({
+  ...admission.ownPartOf(clientId, owner),
+  exists: transfers.current(clientId) !== undefined,
+  isOfOtherUser: mark !== "" && !claiming.isUsers(clientId, mark)
+})
