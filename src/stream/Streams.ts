@@ -219,7 +219,7 @@ export class Streams {
     // The time cannot tell messages of this millisecond apart.
     for (const log of start._tag === "Latest" ? this.byName.get(name)?.logs.values() ?? [] : []) {
       log.extendGap()
-      position.move(log.id, log.head.end)
+      position.move(log.id, log.positionOf(log.head.end))
     }
     return position
   }

@@ -90,6 +90,17 @@ describe("a stream with a wrong clock", () => {
     assert.deepStrictEqual(await payloads(client, 1), ["live"])
   })
 
+  it("keeps a position valid after an idle run with a clock that was ahead", async () => {
+    await start()
+    setClock(hour)
+    streams().find("s").ownLog().begin()
+    const { position } = await readAll(node.broker, "#")
+    setClock(0)
+    await node.restart()
+    publish("next")
+    assert.deepStrictEqual((await readAll(node.broker, "#", position)).payloads, ["next"])
+  })
+
   it("has the messages of a node whose clock differs", async () => {
     const cluster = new BrokerCluster(withStream())
     running.push(cluster)

@@ -83,6 +83,8 @@ export class StreamLog {
   /** The end of the log in each batch that may not be committed yet. */
   private readonly pending: Array<{ readonly batch: number; readonly end: number }> = []
   private committedEnd: number
+  /** The offsets that this start has skipped. */
+  private jump = { from: 0, to: 0 }
   /** The time of the last message that was not kept, until the gap covers it. */
   private notKeptAt: number | undefined = undefined
 
@@ -126,6 +128,15 @@ export class StreamLog {
       pending.shift()
     }
     return this.committedEnd
+  }
+
+  /**
+   * The offset that a reader may keep instead of this one. Until a message follows the jump, the store does not know it.
+   * A start with an earlier clock, as after a stand-in, then continues below it.
+   */
+  positionOf(offset: number): number {
+    const { from, to } = this.jump
+    return offset === to && this.readableEnd === to ? from : offset
   }
 
   /** The time of the oldest message that readers do not get yet. Infinity if there is none. */
@@ -210,7 +221,8 @@ export class StreamLog {
     this.formerHead = undefined
     this.pending.length = 0
     const start = row.state === "open" ? Math.min(highestStart, Math.max(now(), steadyNow()) * 1000) : 0
-    this.head = new Head(Math.max(this.head.end, start))
+    this.jump = { from: this.head.end, to: Math.max(this.head.end, start) }
+    this.head = new Head(this.jump.to)
     this.runFrom = this.committedEnd = this.head.first
   }
 

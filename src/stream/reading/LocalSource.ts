@@ -117,7 +117,7 @@ export class LocalSource implements LogSource {
     for (const log of all) {
       logs.push({
         log: log.id,
-        start: isKnown(log) ? 0 : yield* this.startOf(log, asked, oldestAllowed),
+        start: isKnown(log) ? 0 : log.positionOf(yield* this.startOf(log, asked, oldestAllowed)),
         origin: log.row.origin,
         isExpendable: log.row.isTombstone || stream.isSpare(log)
       })
@@ -180,7 +180,7 @@ export class LocalSource implements LogSource {
     const page = (isAtEnd: boolean, isFinal: boolean) => {
       // A store that fails cannot commit its gap, but the range must not look complete.
       if (isAtEnd && hasLateGap && until !== forever) lost = notKept
-      return { items: to.written(), next, isAtEnd, isFinal, revision, ...lost, ...clock }
+      return { items: to.written(), next: log.positionOf(next), isAtEnd, isFinal, revision, ...lost, ...clock }
     }
     for (const part of parts) {
       const { end, selection } = part
@@ -197,7 +197,9 @@ export class LocalSource implements LogSource {
       ) {
         next = selection.offset(nth)
         const time = selection.time(nth)
-        if (next >= readableEnd) return { ...page(true, false), next: Math.max(asked.from, readableEnd) }
+        if (next >= readableEnd) {
+          return { ...page(true, false), next: Math.max(asked.from, log.positionOf(readableEnd)) }
+        }
         if (time > latest && part.span.end >= rangeEnd) return page(true, true)
         if (!has(time)) continue
         if (to.length >= bytes) return page(false, false)
@@ -276,11 +278,11 @@ export class LocalSource implements LogSource {
         log.gapWatchers.delete(end)
       }
       // The reader has to search a segment itself.
-      if (from < log.head.first || log.row.state !== "open") end(from)
+      if (from < log.segmentsEnd || log.row.state !== "open") end(from)
       else if (there.count > 0) end(there.offset(0))
       return Effect.sync(stop)
     })
-    return { next: Math.min(offset, log.readableEnd) }
+    return { next: log.positionOf(Math.min(offset, log.readableEnd)) }
   }
 
   /** Reads the first of these segments, as many as the bound of one answer allows. */
