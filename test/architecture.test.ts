@@ -88,6 +88,10 @@ const readsOwnJson = [
   // Between nodes that know the secret of the cluster.
   "cluster/requests/RequestKind.ts",
   "cluster/streams/StreamRequests.ts",
+  // Invitations: own files, the local socket, and short frames of a node that has proved its token.
+  "app/cluster/invitations/",
+  "config/KeptMembership.ts",
+  "manage/cluster/inviteMessages.ts",
   // The page runs in the browser.
   "dashboard/",
   // Settings.

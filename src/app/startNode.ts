@@ -14,6 +14,15 @@ export const startNode = Effect.fnUntraced(
     const { clusteredNode, engine } = broker
     if (clusteredNode === undefined) return broker
     clusteredNode.shareSettings(broker.currentSettings)
+    if (settings.node.worker <= 1 && clusteredNode.links.secrets.length > 0) {
+      const { serveInvitations } = yield* Effect.promise(() => import("./cluster/invitations/serveInvitations.ts"))
+      // The workers of a node that has left still form a cluster, on socket files.
+      yield* serveInvitations(
+        broker,
+        clusteredNode,
+        settings.cluster.listen.startsWith("unix:") ? undefined : loaded.membership?.kept
+      )
+    }
     if (engine === undefined || settings.store.engine !== "postgres") return broker
     const lease = leaseOf(engine)
     const [{ adoptMembers }, { gossipedStores }, { leasedStores }] = yield* Effect.promise(() =>

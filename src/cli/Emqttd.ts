@@ -8,7 +8,6 @@ import packageJson from "../../package.json" with { type: "json" }
 import { type LoadedSettings, loadSettings, type SettingsInvalid, withoutSources } from "../config/loadSettings.ts"
 import { logFormats, logLevels } from "../config/Settings.ts"
 import type { Assignment } from "../config/SettingsSource.ts"
-import { workerSettings } from "../config/workerSettings.ts"
 import { bridgeCommand } from "./bridge/command.ts"
 import { ruleCommand } from "./rule/command.ts"
 import { clientSubcommands, completionsWithClients } from "./client/command.ts"
@@ -51,6 +50,12 @@ const base = Command.make("emqttd").pipe(
       "HOST:PORT",
       "Join the cluster of this member (cluster.peers); repeat the flag for more members"
     ).pipe(Flag.atLeast(0)),
+    clusterToken: textFlag(
+      "cluster-token",
+      "TOKEN",
+      "Join with this token of emqttd ctl cluster invite (cluster.token)"
+    ),
+    clusterTokenFile: textFlag("cluster-token-file", "FILE", "Read the token from this file (cluster.token_file)"),
     clusterListen: textFlag(
       "cluster-listen",
       "HOST:PORT",
@@ -88,6 +93,8 @@ const shortcuts: ReadonlyArray<
   ["nodeName", "--node-name", "node.name"],
   ["workers", "--workers", "node.workers"],
   ["storedSettings", "--stored-settings", "admin.stored_settings"],
+  ["clusterToken", "--cluster-token", "cluster.token"],
+  ["clusterTokenFile", "--cluster-token-file", "cluster.token_file"],
   ["clusterListen", "--cluster-listen", "cluster.listen"],
   ["clusterSecretFile", "--cluster-secret-file", "cluster.secret_file"]
 ]
@@ -125,8 +132,8 @@ const badUsage = (lines: ReadonlyArray<string>) =>
 const tellFaults = ({ exitCode, faults }: SettingsInvalid) =>
   faults.every((fault) => fault.startsWith("--")) ? badUsage(faults) : exitWith(exitCode, faults)
 
-const settingsOf = Effect.fnUntraced(function* (flags: Flags) {
-  const options = { file: flags.config, flags: yield* assignmentsOf(flags) }
+const settingsOf = Effect.fnUntraced(function* (flags: Flags, atStart?: LoadedSettings) {
+  const options = { file: flags.config, flags: yield* assignmentsOf(flags), membership: atStart?.membership }
   return yield* Effect.catchTag(loadSettings(options), "SettingsInvalid", (invalid) =>
     Effect.gen(function* () {
       const { loadOverStored } = yield* Effect.promise(() => import("../app/settings/loadOverStored.ts"))
@@ -254,24 +261,16 @@ const acl = Command.make("acl").pipe(
   Command.withSubcommands([aclTest])
 )
 
-const ofWorker = (loaded: LoadedSettings): LoadedSettings => ({ ...loaded, settings: workerSettings(loaded.settings) })
-
 /** The command with its subcommands. The manual page is generated from it too. */
 export const emqttd = base.pipe(
   Command.withHandler((flags) =>
     Effect.gen(function* () {
       const { hangUp } = yield* collectHangUps
       const loaded = yield* settings(flags)
-      const { worker, workers } = loaded.settings.node
-      if (workers > 1 && worker === 0) {
-        const { runWorkers } = yield* Effect.promise(() => import("./workers/runWorkers.ts"))
-        return yield* runWorkers(loaded, process.argv.slice(2), hangUp)
-      }
-      const { start } = yield* Effect.promise(() => import("./start.ts"))
-      const { startNode } = yield* Effect.promise(() => import("../app/startNode.ts"))
+      const { runNode } = yield* Effect.promise(() => import("./runNode.ts"))
       // The same flags were valid when `loaded` was read, so wrong usage here is a defect.
-      const again = Effect.map(Effect.catchTag(settingsOf(flags), "ExitWith", Effect.die), ofWorker)
-      return yield* start(startNode, { loaded: ofWorker(loaded), again, hangUp, version: packageJson.version })
+      const load = (atStart?: LoadedSettings) => Effect.catchTag(settingsOf(flags, atStart), "ExitWith", Effect.die)
+      return yield* runNode(loaded, { load, hangUp, version: packageJson.version })
     }).pipe(Effect.scoped)
   ),
   Command.withDescription(
@@ -282,6 +281,7 @@ export const emqttd = base.pipe(
     { command: "emqttd", description: "Start with the defaults: MQTT on port 1883, data in ./data" },
     { command: "emqttd --config /etc/emqttd/emqttd.toml", description: "Start with a configuration file" },
     { command: "emqttd --port 1884 --data /tmp/emqttd --log-level debug", description: "Change a few settings" },
+    { command: "emqttd ctl cluster invite", description: "Print the line with which another machine joins this node" },
     { command: "emqttd --cluster 10.0.0.1 --cluster-secret-file /etc/emqttd/secret", description: "Join a cluster" },
     {
       command: "EMQTTD_ACCESS__ANONYMOUS=anywhere emqttd",

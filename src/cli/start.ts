@@ -2,7 +2,7 @@
 // command line loads this file only to start a broker, so `--help` and `check` stay fast.
 // Invariant: SIGINT and SIGTERM always end the process in order, also during the start. That takes at most
 // node.shutdown_timeout. A second SIGINT ends the process at once.
-import { Effect, type Scope } from "effect"
+import { Deferred, Effect, type Scope } from "effect"
 import type { NodeSettings } from "../app/settings/NodeSettings.ts"
 import type { Reloaded } from "../manage/node/api.ts"
 import type { Refused } from "../manage/faults.ts"
@@ -22,7 +22,7 @@ import { printNotice } from "./printNotice.ts"
 import { previewReload, reloadSettings } from "./reloadSettings.ts"
 import { systemd } from "./systemd.ts"
 import { fitStoresToWorkers } from "./workers/fitStoresToWorkers.ts"
-import { endWithParent, hearOfAllWorkers, tellParent } from "./workers/WorkerProcess.ts"
+import { askParentToRestart, endWithParent, hearOfAllWorkers, tellParent } from "./workers/WorkerProcess.ts"
 
 /** The running broker as this file needs it. app/Broker.ts implements it. */
 export interface RunningBroker {
@@ -79,10 +79,12 @@ interface Launch<R> {
   readonly again: Effect.Effect<LoadedSettings, SettingsInvalid, R>
   /** Waits for a SIGHUP. */
   readonly hangUp: Effect.Effect<void>
+  readonly onReady?: () => void
   readonly version: string
 }
 
-export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, version }: Launch<R>) => {
+/** Succeeds when the broker has stopped for a restart. */
+export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, onReady, version }: Launch<R>) => {
   const { settings } = loaded
   const stopMillis = settings.node.shutdownDelayMillis + settings.node.shutdownTimeoutMillis
   let shutdown: Effect.Effect<void> | undefined
@@ -101,7 +103,9 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, vers
     yield* logStart(broker, directory)
     const manager = yield* systemd(isWorker ? withoutManager : serviceEnvironment())
     const readAgain = Effect.provideContext(again, yield* Effect.context<R>())
+    const restart = yield* Deferred.make<void>()
     broker.program = {
+      restart: isWorker ? askParentToRestart : () => Deferred.doneUnsafe(restart, Effect.void),
       changeLogLevel,
       hasAllWorkers,
       logTail,
@@ -117,17 +121,21 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, vers
       milliseconds: Math.round(performance.now())
     })
     if (isWorker) tellParent()
+    onReady?.()
     // Only the first worker listens for HTTP.
     if (process.stderr.isTTY && settings.node.worker <= 1) yield* showLoginLink(broker)
-    return yield* broker.run.pipe(
+    yield* broker.run.pipe(
       Effect.catchCause((cause) =>
         Effect.andThen(Effect.logFatal("the broker cannot continue and stops", cause), exitWith(ExitCode.Crash, []))
       ),
       Effect.raceFirst(exitWithoutStore(broker)),
       // A reload ends before the shutdown begins, so it cannot open a listener again.
       Effect.raceFirst(Effect.forever(Effect.andThen(hangUp, reload))),
+      Effect.raceFirst(Deferred.await(restart)),
       Effect.onInterrupt(() => manager.stopping)
     )
+    yield* manager.reloading
+    yield* stop(shutdown ?? Effect.void, stopMillis)
   }).pipe(
     Effect.onInterrupt(() => shutdown === undefined ? Effect.void : stop(shutdown, stopMillis)),
     Effect.annotateLogs(settings.node.worker > 0 ? { worker: settings.node.worker } : {}),

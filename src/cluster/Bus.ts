@@ -19,6 +19,8 @@ export const FrameKind = {
   Credit: 0x05,
   /** Contains other frames, encrypted. */
   Sealed: 0x06,
+  /** Takes the place of Hello if a new node presents a token (invitation.ts). */
+  Invited: 0x07,
   /** JoinGuard.ts */
   Standing: 0x0b,
   /** Membership. 0x10 to 0x1f */

@@ -1,9 +1,9 @@
 // Checks of `[cluster]` that need several settings. Pure; used only by decodeSettings.
 import { isIP } from "node:net"
 import type { FaultAcross } from "./listenerFaults.ts"
-import { clusterListensOn, hasSecret, isLoopback } from "./nodeAddresses.ts"
+import { clusterListensOn, hasSecret, hasToken, isLoopback } from "./nodeAddresses.ts"
 import { isClustered, nodeAddressOf } from "./sections/cluster.ts"
-import type { Settings } from "./Settings.ts"
+import type { ClusterSettings, Settings } from "./Settings.ts"
 
 /** The most that a frame between nodes adds to a message: topics, group names and properties. */
 const aroundMessage = 256 * 1024
@@ -19,6 +19,20 @@ export const fitPacketSize = (settings: Settings): Settings => {
   return { ...settings, connection: { ...connection, maxPacketSize } }
 }
 
+const inviteHint =
+  `run "emqttd ctl cluster invite" there and use the line that it prints, or set cluster.secret_file (or cluster.secret)`
+
+const lacksSecret = (cluster: ClusterSettings): boolean => !hasSecret(cluster) && !hasToken(cluster)
+
+const otherHosts = ({ peers }: ClusterSettings): ReadonlyArray<string> =>
+  peers.map((peer) => nodeAddressOf(peer)?.host ?? "").filter((host) => !isLoopback(host))
+
+/** A host name may stand for this machine, so it is no error. */
+export const clusterWarnings = ({ cluster }: Settings): ReadonlyArray<string> =>
+  lacksSecret(cluster)
+    ? otherHosts(cluster).map((host) => `cluster.peers: if ${host} is another machine, ${inviteHint}`)
+    : []
+
 export const clusterFaults = ({ cluster, connection, store }: Settings): ReadonlyArray<FaultAcross> => {
   const found: Array<FaultAcross> = []
   const fault = (key: string, message: string) => found.push({ paths: [["cluster", key], ["cluster"]], message })
@@ -30,14 +44,19 @@ export const clusterFaults = ({ cluster, connection, store }: Settings): Readonl
   if (cluster.secret !== "" && cluster.secretFile !== "") {
     fault("secret_file", "cluster.secret is set too: remove one of them")
   }
-  const { host } = clusterListensOn(cluster)
-  if (!hasSecret(cluster) && !isLoopback(host)) {
-    fault("listen", `other machines can reach ${host}: set cluster.secret_file (or cluster.secret)`)
+  if (cluster.token !== "" && cluster.tokenFile !== "") {
+    fault("token_file", "cluster.token is set too: remove one of them")
   }
-  const elsewhere = cluster.peers.map((peer) => nodeAddressOf(peer)?.host ?? "")
-    .find((host) => isIP(host) !== 0 && !isLoopback(host))
-  if (!hasSecret(cluster) && elsewhere !== undefined) {
-    fault("peers", `${elsewhere} is not a loopback address: set cluster.secret_file (or cluster.secret)`)
+  const { host } = clusterListensOn(cluster)
+  if (lacksSecret(cluster) && !isLoopback(host)) {
+    fault(
+      "listen",
+      `other machines can reach ${host}: set cluster.secret_file (or cluster.secret), or start without this setting and run "emqttd ctl cluster invite --listen ${cluster.listen}"`
+    )
+  }
+  const elsewhere = otherHosts(cluster).find((host) => isIP(host) !== 0)
+  if (lacksSecret(cluster) && elsewhere !== undefined) {
+    fault("peers", `${elsewhere} is not a loopback address: ${inviteHint}`)
   }
   if (cluster.tls) {
     for (const key of ["certificate", "key", "ca"] as const) {

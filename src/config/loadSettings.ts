@@ -7,6 +7,8 @@ import { settingsWarnings } from "./settingsWarnings.ts"
 import { decodeSettings, formatFault } from "./decodeSettings.ts"
 import { doubtfulVariables } from "./doubtfulVariables.ts"
 import { type Environment, environmentFile, environmentSource, processEnvironment } from "./environment.ts"
+import { allSources, findMembership, type KeptMembership, type MembershipSources } from "./KeptMembership.ts"
+import { hasToken } from "./nodeAddresses.ts"
 import { otherBroker, otherBrokerNames } from "./otherBrokers.ts"
 import { parseSettings } from "./parseSettings.ts"
 import { readTextFile } from "./readTextFile.ts"
@@ -17,6 +19,8 @@ export interface LoadedSettings {
   readonly settings: Settings
   /** The file, the environment and the flags. Later ones take precedence. */
   readonly sources: ReadonlyArray<SettingsSource>
+  /** The parts of which `sources` is made. */
+  readonly membership?: MembershipSources
   /** The file of the settings. Undefined if there is none. */
   readonly file: string | undefined
   /** False if the file is empty or has only comments. */
@@ -65,6 +69,8 @@ export interface LoadOptions {
   readonly file?: string | undefined
   readonly flags?: ReadonlyArray<Assignment>
   readonly environment?: Environment
+  /** For a reload: the membership of the start. The peers that the node has kept since then are no change. */
+  readonly membership?: MembershipSources | undefined
 }
 
 type Decode = (sources: ReadonlyArray<SettingsSource>) => ReturnType<typeof decodeSettings>
@@ -79,11 +85,18 @@ export const loadSettings = Effect.fn("loadSettings")(
       return yield* new SettingsInvalid({ faults: [foreignFault(file) ?? formatFault(parsed.failure)] })
     }
     // Later ones take precedence.
-    const sources = [
+    const given = [
       ...(parsed === undefined ? [] : [parsed.success]),
       environmentSource(environment),
       assignmentSource(options.flags ?? [])
     ]
+    const membership = options.membership === undefined
+      ? yield* Effect.mapError(
+        Effect.fromResult(findMembership(given)),
+        (line) => new SettingsInvalid({ faults: [line] })
+      )
+      : { ...options.membership, given }
+    const sources = allSources(membership)
     const decoded = decode(sources)
     if (Result.isFailure(decoded)) {
       const foreign = foreignFault(file)
@@ -94,14 +107,42 @@ export const loadSettings = Effect.fn("loadSettings")(
     const loaded: LoadedSettings = {
       settings: decoded.success,
       sources,
+      membership,
       file: file?.name,
       hasContent: parsed !== undefined && Object.keys(parsed.success.tree).length > 0,
-      originOf: (path) => sources.findLast(({ originOf }) => originOf(path) !== undefined)?.originOf(path),
+      originOf: originIn(sources),
       warnings: [...doubtfulVariables(environment), ...settingsWarnings(decoded.success)]
     }
     return loaded
   }
 )
+
+export const originIn = (sources: ReadonlyArray<SettingsSource>): LoadedSettings["originOf"] => (path) =>
+  sources.findLast(({ originOf }) => originOf(path) !== undefined)?.originOf(path)
+
+/** Changes the tables that depend on a membership. The others may need the stored settings to be valid. */
+export const withSources = (
+  loaded: LoadedSettings,
+  sources: ReadonlyArray<SettingsSource>
+): Effect.Effect<LoadedSettings, SettingsInvalid> =>
+  Effect.mapBoth(Effect.fromResult(decodeSettings(sources, { isPart: loaded.needsStored === true })), {
+    onFailure: (faults) => new SettingsInvalid({ faults: faults.map(formatFault) }),
+    onSuccess: ({ cluster, connection, node }) => ({
+      ...loaded,
+      settings: { ...loaded.settings, cluster, connection, node },
+      sources,
+      originOf: originIn(sources)
+    })
+  })
+
+export const withMembership = (loaded: LoadedSettings, kept: KeptMembership) => {
+  const membership = { given: loaded.membership?.given ?? loaded.sources, kept }
+  return withSources({ ...loaded, membership }, allSources(membership))
+}
+
+/** True if cli/prepareMembership.ts has to run before the start. */
+export const isJoining = ({ membership, settings: { cluster, node } }: LoadedSettings): boolean =>
+  node.worker === 0 && (hasToken(cluster) || membership?.kept?.state === "new")
 
 /** If a faulty file belongs to another broker, returns the command that converts it. */
 const foreignFault = (file: { readonly name: string; readonly text: string } | undefined): string | undefined => {

@@ -8,10 +8,12 @@ import type { ClusterSettings, Settings } from "./Settings.ts"
 
 export const hasSecret = ({ secret, secretFile }: ClusterSettings): boolean => secret !== "" || secretFile !== ""
 
+export const hasToken = ({ token, tokenFile }: ClusterSettings): boolean => token !== "" || tokenFile !== ""
+
 export const isLoopback = (host: string): boolean =>
   host.startsWith("unix:") || /^(?:::ffff:)?127\./i.test(host) || host === "::1" || host === "localhost"
 
-const isEverywhere = (host: string): boolean => host === "0.0.0.0" || host === "::"
+export const isEverywhere = (host: string): boolean => host === "0.0.0.0" || host === "::"
 
 export const clusterListensOn = (settings: ClusterSettings): NodeAddress =>
   nodeAddressOf(settings.listen) ?? { host: hasSecret(settings) ? "0.0.0.0" : "127.0.0.1", port: clusterPort }
@@ -29,6 +31,24 @@ const interfaces = (): ReturnType<typeof networkInterfaces> => {
 
 export const machineAddresses = (): ReadonlyArray<string> =>
   Object.values(interfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address))
+
+/**
+ * The addresses at which other machines may reach a listener on `listenHost`. IPv6 addresses and those of local bridges
+ * for containers count only if there are no others.
+ */
+export const reachableAddresses = (listenHost: string): ReadonlyArray<string> => {
+  const all = Object.entries(interfaces()).flatMap(([name, addresses = []]) =>
+    addresses
+      .filter(({ address, family, internal }) =>
+        !internal && (family === "IPv4" || (listenHost === "::" && !/^fe80:/i.test(address)))
+      )
+      .map(({ address, family }) => ({
+        address,
+        rank: /^(?:docker|podman|virbr|lx[cd]br|cni|br-[0-9a-f]{12})/.test(name) ? 2 : family === "IPv4" ? 0 : 1
+      }))
+  )
+  return all.filter(({ rank }) => all.every((other) => other.rank >= rank)).map(({ address }) => address)
+}
 
 const firstAddress = (): string => {
   for (const addresses of Object.values(interfaces())) {

@@ -1139,7 +1139,7 @@ export interface BrokerSettings {
     /** Acknowledgements to one client that may wait for the store, and acknowledgements from it that may wait until its session is loaded, 1 to 65,535. At this number the broker stops reading from the client, and its keep alive does not expire (connections_held_total). */
     readonly max_held_answers?: number | undefined
   } | undefined
-  /** Several nodes that work as one broker. While listen, peers and discovery are empty, there is no cluster. Each node needs a different node.name. */
+  /** Several nodes that work as one broker. While listen, peers and discovery are empty, there is no cluster, unless "emqttd ctl cluster invite" has made one. Each node needs a different node.name. */
   readonly cluster?: {
     /** The name of the cluster, 1 to 255 characters. Nodes with another cluster name are rejected. */
     readonly name?: string | undefined
@@ -1147,7 +1147,7 @@ export interface BrokerSettings {
     readonly listen?: string | undefined
     /** The address that other nodes are given, if it differs from listen: "host:port". "" = listen, or, if that is all addresses, the first address of this machine that is not loopback. */
     readonly advertise?: string | undefined
-    /** Some members of the cluster to join; they tell this node about the others. "host:port", or "host" for port 4370. This node may be in the list. Addresses other than loopback need a secret. */
+    /** Some members of the cluster to join; they tell this node about the others. "host:port", or "host" for port 4370. This node may be in the list. Addresses other than loopback need a token or a secret. */
     readonly peers?: ReadonlyArray<string> | undefined
     /** A DNS name whose addresses are members, queried regularly: "name:port" for A and AAAA records (such as a headless service of Kubernetes), or "_emqttd._tcp.name" for SRV records. "" = none. */
     readonly discovery?: string | undefined
@@ -1157,6 +1157,10 @@ export interface BrokerSettings {
     readonly secret?: string | undefined
     /** A file with the secret in its first line, instead of secret. A second line of at least 16 characters is another accepted secret, to change the secret node by node (docs/cluster-security.md). SIGHUP reads the file again. */
     readonly secret_file?: string | undefined
+    /** The token of "emqttd ctl cluster invite". At its first start, the node gets the secret for it from one of its peers, and keeps that in its data directory. Later starts ignore the token. secret and secret_file win. */
+    readonly token?: string | undefined
+    /** A file with the token, instead of token. Later starts do not need the file. */
+    readonly token_file?: string | undefined
     /** For a rolling upgrade from release 0.1.0: accepts nodes of that release. An attacker on the network path to such a node can change its messages, so remove this setting when all nodes are upgraded. */
     readonly allow_protocol_1?: boolean | undefined
     /** TLS between the nodes. It must be the same on all of them. Each node presents a certificate, and the other one checks it with ca. SIGHUP reads the files again, for new links. */

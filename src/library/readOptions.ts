@@ -1,13 +1,15 @@
 // Reads the options of `createBroker`. The functions are checked here, and all other keys go through the decoder of the
 // settings file, on top of the defaults of the library.
-// Invariant: neither a file nor the environment has a say.
+// Invariant: neither a settings file nor the environment has a say.
 import { Result } from "effect"
 import { randomUUID } from "node:crypto"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { settingsWarnings } from "../config/settingsWarnings.ts"
 import { decodeSettings, formatFault, type SettingFault } from "../config/decodeSettings.ts"
-import type { LoadedSettings } from "../config/loadSettings.ts"
+import { allSources, findMembership } from "../config/KeptMembership.ts"
+import { type LoadedSettings, originIn } from "../config/loadSettings.ts"
+import { hasToken } from "../config/nodeAddresses.ts"
 import { sections, type Settings } from "../config/Settings.ts"
 import { fileSource, isTree, mergeTrees, type Tree, valueAt } from "../config/SettingsSource.ts"
 import { nearest } from "../config/suggest.ts"
@@ -35,18 +37,21 @@ export const readOptions = (options: BrokerOptions): ReadOptions => {
   const given = withoutUndefined(tables)
   const isTemporary = !wantsFiles(given)
   const source = fileSource(origin, mergeTrees(defaultsFor(given, functions, isTemporary), given), new Map())
-  const decoded = decodeSettings([source])
-  const ofTables = Result.merge(Result.map(decoded, unsupported)).map((fault) =>
+  const membership = Result.getOrThrowWith(findMembership([source]), (line) => brokerError("settings_invalid", line))
+  const sources = allSources(membership)
+  const decoded = decodeSettings(sources)
+  const ofTables = Result.merge(Result.map(decoded, (settings) => unsupported(settings, isTemporary))).map((fault) =>
     withFunctionName(fault, given, functions)
   )
   const faults = [...functionFaults(functions), ...ofTables]
   if (Result.isFailure(decoded) || faults.length > 0) throw invalid(faults)
   const loaded = {
     settings: decoded.success,
-    sources: [source],
+    sources,
+    membership,
     file: undefined,
     hasContent: true,
-    originOf: source.originOf,
+    originOf: originIn(sources),
     warnings: settingsWarnings(decoded.success)
   }
   return { loaded, functions, isTemporary, wantsLog: "log" in given }
@@ -105,10 +110,13 @@ const withFunctionName = (fault: SettingFault, given: Tree, functions: BrokerFun
 }
 
 /** Finds the settings that only the command `emqttd` can follow. */
-const unsupported = ({ listeners, node }: Settings): ReadonlyArray<SettingFault> => {
+const unsupported = ({ cluster, listeners, node }: Settings, isTemporary: boolean): ReadonlyArray<SettingFault> => {
   const faults: Array<SettingFault> = []
   const fault = (path: string, message: string) => faults.push({ origin, path, message })
   if (node.workers > 1 || node.worker > 0) fault("node.workers", "expected 1: the library starts no processes")
+  if (isTemporary && hasToken(cluster)) {
+    fault("node.data_dir", "missing: a token works once, so the node has to keep the secret")
+  }
   if (node.watchdogMillis !== Infinity) fault("node.watchdog", `expected "never": the library never ends the process`)
   if (listeners.some(({ name, type }) => name === handleListener && type !== "tcp")) {
     fault(`listeners.${handleListener}.type`, `expected "tcp": your own server speaks TLS and WebSocket for it`)

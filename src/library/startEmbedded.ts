@@ -11,6 +11,7 @@ import { checkDataDirectory } from "../cli/dataDirectory.ts"
 import { ExitCode } from "../cli/Exit.ts"
 import { fitStores } from "../cli/workers/fitStoresToWorkers.ts"
 import { enabledHttpListeners } from "../config/httpListeners.ts"
+import { isJoining } from "../config/loadSettings.ts"
 import { isClustered } from "../config/sections/cluster.ts"
 import type { Settings } from "../config/Settings.ts"
 import { errorMessage } from "../platform/errors.ts"
@@ -98,13 +99,18 @@ export const startEmbedded = async (given: BrokerOptions): Promise<Broker> => {
   }
 }
 
-const start = Effect.fnUntraced(function* ({ isTemporary, loaded }: ReadOptions, log: EmbeddedLog) {
+const start = Effect.fnUntraced(function* ({ isTemporary, loaded: given }: ReadOptions, log: EmbeddedLog) {
+  let loaded = given
   const { settings, warnings } = loaded
   for (const warning of warnings) yield* Effect.logWarning(warning)
   if (!isTemporary || mayWriteFiles(settings)) {
     const directory = yield* checkDataDirectory(settings.node.dataDir)
     if (isTemporary) {
       yield* Effect.addFinalizer(() => Effect.promise(() => rm(directory, { recursive: true, force: true })))
+    }
+    if (isJoining(loaded)) {
+      const { prepareMembership } = yield* Effect.promise(() => import("../cli/prepareMembership.ts"))
+      loaded = yield* prepareMembership(loaded)
     }
     yield* fitStores(loaded)
   }

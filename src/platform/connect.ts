@@ -97,7 +97,8 @@ export const connect = <S>(
   )
 }
 
-const socketTo = ({ dialLimits, host, port, tls }: ConnectOptions): Socket | DialRefused => {
+/** Begins to connect. */
+export const socketTo = ({ dialLimits, host, port, tls }: ConnectOptions): Socket | DialRefused => {
   const path = unixPath(host)
   const limited = limitedTo(dialLimits, path === undefined ? { host, port } : { path })
   if (limited instanceof DialRefused) return limited

@@ -3,6 +3,7 @@
 import { Effect, Result } from "effect"
 import { readFileSync } from "node:fs"
 import { decodePem, decodeText } from "../../config/decodeText.ts"
+import { hasSecret } from "../../config/nodeAddresses.ts"
 import { isClustered } from "../../config/sections/cluster.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
 import type { ClientTls } from "../../platform/connect.ts"
@@ -56,6 +57,11 @@ export const readSecrets = (
       return Effect.succeed([first, ...others])
     })
 
+export const readToken = ({ token, tokenFile }: ClusterSettings): Effect.Effect<string, ClusterFailed> =>
+  tokenFile === ""
+    ? Effect.succeed(token.trim())
+    : Effect.map(read("token_file", tokenFile), (bytes) => Result.getOrElse(decodeText(bytes), () => "").trim())
+
 const readPem = Effect.fnUntraced(function* (setting: string, file: string): Effect.fn.Return<string, ClusterFailed> {
   const bytes = yield* read(setting, file)
   return yield* Effect.mapError(
@@ -72,7 +78,10 @@ export const clusterFileFaults = (settings: ClusterSettings): Effect.Effect<Read
   if (!isClustered(settings)) return Effect.succeed([])
   const files = settings.tls ? (["certificate", "key", "ca"] as const).map((key) => readPem(key, settings[key])) : []
   return Effect.forEach(
-    [Effect.asVoid(readSecrets(settings)), ...files.map(Effect.asVoid)],
+    [
+      Effect.asVoid<unknown, ClusterFailed, never>(hasSecret(settings) ? readSecrets(settings) : readToken(settings)),
+      ...files.map(Effect.asVoid)
+    ],
     (file) =>
       Effect.match(file, {
         onFailure: ({ message }) => [`emqttd: ${message}`],

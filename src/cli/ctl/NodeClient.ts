@@ -52,7 +52,7 @@ export class NodeClient {
   readonly url: string | undefined
   /** The workers that have not answered so far. Each of them is named on stderr once. */
   readonly missingWorkers: Array<MissingWorker> = []
-  private readonly workers: Array.NonEmptyReadonlyArray<Worker>
+  readonly workers: Array.NonEmptyReadonlyArray<Worker>
   private readonly remote: RemoteNode | undefined
   /** All requests share it, because it takes long to make one from the definition of the API. */
   private readonly api: Effect.Effect<ApiClient>

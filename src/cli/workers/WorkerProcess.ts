@@ -13,9 +13,11 @@ import { selfCommand } from "../../platform/selfCommand.ts"
 export const readyMessage = "emqttd: ready"
 /** The parent sends this answer once all workers are ready. */
 const allReadyMessage = "emqttd: all workers are ready"
+const restartMessage = "emqttd: restart all workers"
 
 export interface WorkerEvents {
   readonly ready: () => void
+  readonly asksToRestart: () => void
   readonly ended: (how: { readonly code: number | undefined; readonly signal: string | undefined }) => void
 }
 
@@ -44,6 +46,7 @@ export class WorkerProcess {
       events.ended({ code, signal })
     }
     this.child.on("message", (message) => {
+      if (message === restartMessage) return events.asksToRestart()
       if (message !== readyMessage || this.isReady) return
       this.isReady = true
       if (this.isOwedHangUp) this.send("SIGHUP")
@@ -98,6 +101,11 @@ export const hearOfAllWorkers = (): () => boolean => {
     if (message === allReadyMessage) areReady = true
   })
   return () => areReady
+}
+
+/** Runs in the worker. */
+export const askParentToRestart = (): void => {
+  process.send?.(restartMessage)
 }
 
 /** Runs in the worker. Reports that it listens. */

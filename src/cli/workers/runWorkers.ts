@@ -36,8 +36,13 @@ interface Ending {
   readonly signal: string | undefined
 }
 
-/** `hangUp` waits for a SIGHUP. */
-export const runWorkers = (loaded: LoadedSettings, args: ReadonlyArray<string>, hangUp: Effect.Effect<void>) =>
+/** `hangUp` waits for a SIGHUP. Succeeds when the workers have stopped for a restart. */
+export const runWorkers = (
+  loaded: LoadedSettings,
+  args: ReadonlyArray<string>,
+  hangUp: Effect.Effect<void>,
+  onReady: () => void
+) =>
   Effect.gen(function* () {
     const { settings } = loaded
     const { dataDir, shutdownDelayMillis, shutdownTimeoutMillis, workers } = settings.node
@@ -52,6 +57,7 @@ export const runWorkers = (loaded: LoadedSettings, args: ReadonlyArray<string>, 
     const pool = new Map<number, WorkerProcess>()
     const endings = yield* Queue.unbounded<Ending>()
     const allReady = yield* Deferred.make<void>()
+    const restartAll = yield* Deferred.make<void>()
     const restarts = new Restarts()
     let isStopping = false
     /** All workers have been ready at the same time. A later crash does not change this. */
@@ -69,6 +75,7 @@ export const runWorkers = (loaded: LoadedSettings, args: ReadonlyArray<string>, 
           }
           if (isComplete) { for (const each of all) each.tellAllReady() }
         },
+        asksToRestart: () => Deferred.doneUnsafe(restartAll, Effect.void),
         ended: (how) => {
           if (pool.get(worker) === one) pool.delete(worker)
           Queue.offerUnsafe(endings, { worker, ...how })
@@ -100,9 +107,8 @@ export const runWorkers = (loaded: LoadedSettings, args: ReadonlyArray<string>, 
     })
 
     /** Stops all workers and waits for their end. */
-    const stop = Effect.gen(function* () {
+    const stopWorkers = Effect.gen(function* () {
       isStopping = true
-      yield* manager.stopping
       for (const one of pool.values()) one.signal("SIGTERM")
       const gone = Effect.gen(function* () {
         while (pool.size > 0) yield* Queue.take(endings)
@@ -118,6 +124,7 @@ export const runWorkers = (loaded: LoadedSettings, args: ReadonlyArray<string>, 
       }
       fs.rmSync(workersFile(dataDir), { force: true })
     })
+    const stop = Effect.andThen(manager.stopping, stopWorkers)
 
     return yield* Effect.gen(function* () {
       writeWorkersFile(dataDir, workers)
@@ -128,11 +135,14 @@ export const runWorkers = (loaded: LoadedSettings, args: ReadonlyArray<string>, 
         Queue.take(endings)
       )
       if (failed !== undefined) {
-        yield* stop
+        yield* stopWorkers
         return yield* exitWith(failed.code ?? ExitCode.Crash, [])
       }
       yield* manager.ready(`${workers} workers listen`)
       yield* Effect.logInfo("all workers are ready", { workers, milliseconds: Math.round(performance.now()) })
-      return yield* Effect.forever(Effect.flatMap(Queue.take(endings), onEnding))
+      onReady()
+      yield* Effect.raceFirst(Effect.forever(Effect.flatMap(Queue.take(endings), onEnding)), Deferred.await(restartAll))
+      yield* manager.reloading
+      yield* stopWorkers
     }).pipe(Effect.onInterrupt(() => stop))
   }).pipe(Effect.scoped, Effect.provide(logLayer(loaded.settings.log)))

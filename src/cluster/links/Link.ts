@@ -32,6 +32,7 @@ import {
   versionsOf,
   versionsText
 } from "./handshake.ts"
+import type { Exchange } from "./invitation.ts"
 import { longestRecord, RecordOpener, SealedWriter, type Writer } from "./Seal.ts"
 import { needsCredit, SendQueue } from "./SendQueue.ts"
 import { mayWait } from "./WritePacer.ts"
@@ -74,6 +75,8 @@ export interface LinkOwner {
   readonly maxSendQueueBytes: number
   /** Called when another node has sent a valid Hello. */
   greeted(link: Link): void
+  /** Serves a new node that presents a token. Its connection has the limits of a handshake, and never comes up. */
+  readonly invited: ((socket: TcpSocket) => Exchange<void>) | undefined
   /** Called when the link has input to handle. */
   woken(link: Link): void
   /** Called when the link has bytes to write. */
@@ -133,6 +136,7 @@ export class Link {
   private transcript: readonly [hello: Buffer, answer: Buffer] = [Buffer.alloc(0), Buffer.alloc(0)]
   /** The acceptor expects one of these proofs. */
   private expected: ReadonlyArray<{ readonly secret: string; readonly proof: Buffer }> = []
+  private invitation: Exchange<void> | undefined = undefined
   private inbox: Array<Buffer> = []
   private inboxed = 0
   private paused = false
@@ -287,6 +291,15 @@ export class Link {
     }
     if (kind === FrameKind.Refused) return this.refusedBy(body)
     if (this.role === "acceptor") {
+      if (this.phase === "greeting" && kind === FrameKind.Invited && this.owner.invited !== undefined) {
+        this.phase = "challenged"
+        this.invitation = this.owner.invited(this.socket)
+        this.invitation.next()
+      }
+      if (this.invitation !== undefined) {
+        if (this.invitation.next({ kind, body }).done) this.close("the invitation has ended", this.lastHeard)
+        return
+      }
       if (this.phase === "greeting" && kind === FrameKind.Hello) return this.greeted(body)
       if (this.phase === "challenged" && kind === FrameKind.Proof) return this.proven(parts, body)
     } else {

@@ -89,6 +89,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   isMember: (name: string) => boolean = () => false
   /** Called when no process listens at the address of a member. Set by membership. */
   onPortClosed: (name: string) => void = () => {}
+  invited: LinkOwner["invited"] = undefined
   private readonly options: LinksOptions
   private readonly all = new Set<Link>()
   private readonly newcomers: Newcomers<Link>

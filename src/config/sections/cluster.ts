@@ -33,8 +33,8 @@ const sharedSecret = hiddenText("a text of at most 1,024 characters", (value) =>
 export const cluster = section({
   isFileOnly: true,
   explanation: `
-    Several nodes that work as one broker. While listen, peers and discovery are empty, there is no cluster. Each node
-    needs a different node.name.`,
+    Several nodes that work as one broker. While listen, peers and discovery are empty, there is no cluster, unless
+    "emqttd ctl cluster invite" has made one. Each node needs a different node.name.`,
   fields: {
     name: setting("name", clusterName, "emqttd")`
       The name of the cluster, 1 to 255 characters. Nodes with another cluster name are rejected.`,
@@ -46,7 +46,7 @@ export const cluster = section({
       addresses, the first address of this machine that is not loopback.`,
     peers: setting("peers", textList("addresses, as in 10.0.0.1:4370", isNodeAddress), [])`
       Some members of the cluster to join; they tell this node about the others. "host:port", or "host" for port 4370.
-      This node may be in the list. Addresses other than loopback need a secret.`,
+      This node may be in the list. Addresses other than loopback need a token or a secret.`,
     discovery: setting("discovery", text("a DNS name", (value) => /^(?:[\w.-]+(?::\d{1,5})?)?$/.test(value)), "")`
       A DNS name whose addresses are members, queried regularly: "name:port" for A and AAAA records (such as a headless
       service of Kubernetes), or "_emqttd._tcp.name" for SRV records. "" = none.`,
@@ -60,6 +60,11 @@ export const cluster = section({
       A file with the secret in its first line, instead of secret. A second line of at least 16 characters is another
       accepted secret, to change the secret node by node (docs/cluster-security.md). SIGHUP reads the file
       again.`,
+    token: setting("token", sharedSecret, "", "live")`
+      The token of "emqttd ctl cluster invite". At its first start, the node gets the secret for it from one of its
+      peers, and keeps that in its data directory. Later starts ignore the token. secret and secret_file win.`,
+    tokenFile: setting("token_file", file, "", "live")`
+      A file with the token, instead of token. Later starts do not need the file.`,
     allowProtocol1: setting("allow_protocol_1", trueOrFalse, false, "live")`
       For a rolling upgrade from release 0.1.0: accepts nodes of that release. An attacker on the network path to such a
       node can change its messages, so remove this setting when all nodes are upgraded.`,

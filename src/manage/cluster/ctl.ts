@@ -8,6 +8,7 @@ import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { membersCalled } from "../../config/workerSettings.ts"
 import { backupVerb } from "../backups/ctl.ts"
+import { inviteCommand } from "./ctlInvite.ts"
 import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
 
 const states: { readonly [State in ClusterStatus["state"]]: string } = {
@@ -244,5 +245,5 @@ const remove = Command.make("remove", {
 export const clusterCommand = Command.make("cluster").pipe(
   Command.withDescription("Show and change the cluster of this node"),
   Command.withExamples([{ command: "emqttd ctl cluster status", description: "List the members" }]),
-  Command.withSubcommands([status, join, leave, remove, backupVerb])
+  Command.withSubcommands([status, inviteCommand, join, leave, remove, backupVerb])
 )

@@ -67,7 +67,8 @@ export const handlers: Handlers<typeof ClusterApi> = (node) => {
 const outcomeOf = ({ count, kind, reason = "" }: Holding) => ({ kind, count, lost: reason !== "", reason })
 
 const noCluster = new Refused({
-  message: "this node is in no cluster. Start it with --cluster or --cluster-listen, or with a table [cluster]."
+  message:
+    "this node is in no cluster. Start it with --cluster or --cluster-listen, or with a table [cluster]. To add another machine, run emqttd ctl cluster invite."
 })
 
 /** Completes when the link is up. Fails with the reason if no link can be made. */

@@ -13,6 +13,8 @@ export interface HostProgram {
   readonly changeLogLevel: (level: LogLevel) => void
   /** True once all workers of this node have started. */
   readonly hasAllWorkers: () => boolean
+  /** Stops the broker in order and starts it again, with all workers. Only the command `emqttd` can do that. */
+  readonly restart?: () => void
 }
 
 /** The default for brokers that a test or another program starts from settings alone. */

@@ -62,8 +62,13 @@ const asOwner = (node: ManagedNode) => {
     const { withOtherNodes } = await import("./allNodes.ts")
     return withOtherNodes(own, node, nodes)(request, caller)
   }
+  // A member gets all stored secrets. So only this socket has a route to invitations.
+  const respond = (request: Request) =>
+    request.method === "POST" && new URL(request.url).pathname === "/invite"
+      ? import("../cluster/invite.ts").then(({ respondToInvite }) => respondToInvite(node, request))
+      : api(request, socketCaller)
   return (request: Request) =>
-    api(request, socketCaller).catch((defect: unknown) =>
+    respond(request).catch((defect: unknown) =>
       Response.json({ _tag: "Failed", message: `the node failed to answer: ${String(defect)}` }, { status: 500 })
     )
 }
