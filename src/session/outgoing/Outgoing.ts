@@ -196,10 +196,12 @@ export class Outgoing implements MemoryHolder, Sender {
 
   /** Applies the current settings. Returns the key of a limit if the surplus is too large for any new message. */
   updateLimits(): string | undefined {
-    const { backlog, queue, queuedBytes } = this
+    const { queue } = this
     const { capacity, maxBytes, whenFull } = this.services.settings.queue
-    const size = backlog === null ? queue.size : queue.size + backlog.size - backlog.excess
     queue.whenFull = whenFull
+    if (queue.capacity === capacity && queue.maxBytes === maxBytes) return undefined
+    const { backlog, queuedBytes } = this
+    const size = backlog === null ? queue.size : queue.size + backlog.size - backlog.excess
     queue.capacity = limitFor(size, capacity, queue.capacity)
     queue.maxBytes = limitFor(queuedBytes, maxBytes, queue.maxBytes)
     if (queue.capacity > capacity && size > queue.capacity) return "queue.capacity"
