@@ -87,7 +87,7 @@ it("a client cannot grow its queue by moving", async () => {
   for (const node of [a, b, a, b, a, b]) {
     const properties = { sessionExpiryInterval: 1_000, receiveMaximum: 1 }
     await node.connect(5, { clientId: "device", clean: false, properties })
-    await until("it has arrived", () => node.broker.sessions.get("device")?.move.isHolding === false)
+    await until("it has arrived", () => node.broker.sessions.get("device")?.movedMessages?.isHolding !== true)
     await publish(node, 1, 20)
   }
   expect(b.broker.sessions.get("device")?.outgoing.queue.size).toBe(12)

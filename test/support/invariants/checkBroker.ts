@@ -72,7 +72,10 @@ const checkSession = (session, connections): void => {
   if (awaiting === null) return
   const identifiers = new Set(awaiting.toArray().map(({ packetIdentifier }) => packetIdentifier))
   same(awaiting.size, identifiers.size, "the number of identifiers that wait for PUBREL")
-  rule(awaiting.size <= awaiting.capacity, "the limit of identifiers that wait for PUBREL holds")
+  rule(
+    awaiting.size <= session.services.settings.session.maxAwaitingPubrel,
+    "the limit of identifiers that wait for PUBREL holds"
+  )
 }
 
 const checkConnection = (connection, journal): void => {
