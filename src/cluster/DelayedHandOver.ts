@@ -15,15 +15,18 @@ import { whenCommitted } from "../store/whenCommitted.ts"
 import { BodyReader } from "./BodyReader.ts"
 import { BodyWriter } from "./BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "./Bus.ts"
+import type { PeerRequests } from "./requests/PeerRequests.ts"
+import { requestKind } from "./requests/RequestKind.ts"
 
 /** The only record of this kind has the id of the parcel and the ids of its messages. Its key is the heir. */
 export const promiseKind = "delayed_promise"
-/** A record has the id of the last parcel that came from the node in its key. */
+/** A record has the id of the last parcel from the node in its key. The key of an inherited one begins with that id. */
 export const receiptKind = "delayed_receipt"
 
 export interface DelayedHandOverOptions {
   readonly bus: Bus
   readonly members: Members
+  readonly requests: PeerRequests
   readonly delayed: DelayedMessages
   readonly journal: Journal
   readonly topics: TopicTable
@@ -46,6 +49,10 @@ interface Parcel {
   sentAt: number
 }
 
+type Receipt = readonly [id: string, sender: string]
+
+const keepReceipts = requestKind<ReadonlyArray<Receipt>, void>("delayed receipts")
+
 const parcelSize = { messages: 500, bytes: 256 * 1024 }
 /** A parcel without an answer is sent again after the first time, and taken back after the second one, in ms. */
 const repeatMillis = 2_000
@@ -61,6 +68,8 @@ export class DelayedHandOver implements BusPart {
   /** The takers that have refused a parcel. They are asked again when no other is left. */
   private readonly refusers = new Set<string>()
   private readonly receipts = new Map<string, string>()
+  /** The senders of parcels whose heirs have left, by the id of the parcel. */
+  private readonly inherited = new Map<string, string>()
   /** The last refused parcel of each sender. Its copies are refused too, because the sender takes it back. */
   private readonly refusals = new Map<string, string>()
   /** How far this node's clock is ahead of a sender's. All its parcels get the same shift, which keeps their order. */
@@ -69,6 +78,7 @@ export class DelayedHandOver implements BusPart {
 
   constructor(options: DelayedHandOverOptions) {
     this.options = options
+    options.requests.serve(keepReceipts, (receipts) => this.inheritReceipts(receipts))
   }
 
   /** Call this after the messages are restored. */
@@ -80,12 +90,15 @@ export class DelayedHandOver implements BusPart {
     this.parcel = { id, heir, messages, batch: 0, promisedAt: now(), sentAt: 0 }
   }
 
-  restoreReceipt(sender: string, record: Uint8Array): void {
-    this.receipts.set(sender, Buffer.from(record).toString())
+  restoreReceipt(key: string, record: Uint8Array): void {
+    const id = Buffer.from(record).toString()
+    if (key.startsWith(`${id} `)) this.inherited.set(id, key.slice(id.length + 1))
+    else this.receipts.set(key, id)
   }
 
   linkUp({ name }: Peer): void {
     this.options.bus.send(name, FrameKind.TakesDelayed, new Uint8Array(0))
+    for (const [id, sender] of this.inherited) if (sender === name) this.respond(sender, id, true)
   }
 
   linkDown({ name }: Peer): void {
@@ -96,9 +109,10 @@ export class DelayedHandOver implements BusPart {
   }
 
   receive({ name }: Peer, kind: FrameKind, body: Buffer): void {
+    const reader = new BodyReader(body)
     if (kind === FrameKind.TakesDelayed) this.takers.add(name)
-    else if (kind === FrameKind.DelayedParcel) this.onParcel(name, new BodyReader(body))
-    else this.onAnswer(name, new BodyReader(body))
+    else if (kind === FrameKind.DelayedParcel) this.onParcel(name, reader)
+    else this.onResponse(reader.text(), reader.uint8() !== 0)
   }
 
   tick(): void {
@@ -116,7 +130,11 @@ export class DelayedHandOver implements BusPart {
 
   /** A dead member may have the parcel in its store. */
   private awaitsHeir({ heir, messages }: Parcel): boolean {
-    return (this.options.members.status(heir) ?? "left") !== "left" && messages.some(({ qos }) => qos === 2)
+    return this.isInCluster(heir) && messages.some(({ qos }) => qos === 2)
+  }
+
+  private isInCluster(name: string): boolean {
+    return (this.options.members.status(name) ?? "left") !== "left"
   }
 
   /** One heir gets all messages, so they keep their order. */
@@ -157,13 +175,13 @@ export class DelayedHandOver implements BusPart {
     if (bus.send(parcel.heir, FrameKind.DelayedParcel, writer.written())) parcel.sentAt = now()
   }
 
-  private onAnswer(heir: string, reader: BodyReader): void {
+  private onResponse(id: string, isTaken: boolean): void {
     const { options: { counters, delayed, journal }, parcel } = this
-    if (parcel?.id !== reader.text() || parcel.heir !== heir) return
-    if (reader.uint8() === 0) return this.takeBack(parcel)
+    if (parcel?.id !== id) return
+    if (!isTaken) return this.takeBack(parcel)
     counters.delayed_handed_over_total += parcel.messages.length
     for (const message of parcel.messages) delayed.remove(message)
-    journal.deleteRecord(promiseKind, heir)
+    journal.deleteRecord(promiseKind, parcel.heir)
     this.parcel = this.pack()
   }
 
@@ -177,19 +195,46 @@ export class DelayedHandOver implements BusPart {
 
   // --- the heir ----------------------------------------------------------------------------------------------------
 
+  /** A sender may have crashed before it got its response. The members that stay will respond in this node's place. */
+  async passReceipts(receivers: ReadonlyArray<string>): Promise<void> {
+    const { log, requests } = this.options
+    const own = Array.from(this.receipts, ([sender, id]): Receipt => [id, sender])
+    const receipts = [...own, ...this.inherited].filter(([, sender]) => this.isInCluster(sender))
+    if (receipts.length === 0 || receivers.length === 0) return
+    const results = await Promise.all(receivers.map((name) => requests.ask(keepReceipts, name, receipts)))
+    if (results.some((result) => "response" in result)) return
+    log.warning("cluster: no member keeps the receipts of delayed messages, so their senders may repeat them", {})
+  }
+
+  private inheritReceipts(receipts: ReadonlyArray<Receipt>): Promise<void> {
+    const { bus, journal } = this.options
+    for (const [id, sender] of this.inherited) {
+      if (!this.isInCluster(sender) && this.inherited.delete(id)) journal.deleteRecord(receiptKind, `${id} ${sender}`)
+    }
+    for (const [id, sender] of receipts) {
+      this.inherited.set(id, sender)
+      journal.putRecord(receiptKind, `${id} ${sender}`, Buffer.from(id))
+      if (sender === bus.self.name) this.onResponse(id, true)
+      else this.respond(sender, id, true)
+    }
+    return new Promise((resolve) => whenCommitted(journal, journal.barrier(), resolve))
+  }
+
+  private respond(sender: string, id: string, isTaken: boolean): void {
+    this.options.bus.send(sender, FrameKind.DelayedAnswer, new BodyWriter().text(id).uint8(Number(isTaken)).written())
+  }
+
   private onParcel(sender: string, reader: BodyReader): void {
-    const { bus, isMember, journal, post } = this.options
+    const { isMember, journal, post } = this.options
     const id = reader.text()
-    const answer = (isTaken: boolean) =>
-      bus.send(sender, FrameKind.DelayedAnswer, new BodyWriter().text(id).uint8(Number(isTaken)).written())
     if (this.receipts.get(sender) !== id) {
       if (!isMember() || journal.failing !== null || journal.isReserveLow) this.refusals.set(sender, id)
-      if (this.refusals.get(sender) === id) return void answer(false)
+      if (this.refusals.get(sender) === id) return this.respond(sender, id, false)
       this.unpack(sender, reader)
       this.receipts.set(sender, id)
       journal.putRecord(receiptKind, sender, Buffer.from(id))
     }
-    whenCommitted(journal, journal.barrier(), () => post(() => answer(true)))
+    whenCommitted(journal, journal.barrier(), () => post(() => this.respond(sender, id, true)))
   }
 
   private unpack(sender: string, reader: BodyReader): void {

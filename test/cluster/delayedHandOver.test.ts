@@ -76,6 +76,24 @@ describe("delayed messages", () => {
     assert.isFalse(again.broker.services.delayed.first?.isLeaving)
   })
 
+  it("are not kept twice if the heir leaves while the sender is down", async () => {
+    const [a, b, c] = await cluster.start("a", "b", "c")
+    await (await a.connect(5)).publish("$delayed/600/t", "once", { qos: 2 })
+    const links = b.broker.clusteredNode?.links
+    assert(links !== undefined)
+    const send = links.send.bind(links)
+    links.send = (peer, kind, body) => kind === FrameKind.DelayedAnswer || send(peer, kind, body)
+    const leaving = Effect.runFork(leave(a))
+    await until("the heir has the message", () => waiting(b) === 1)
+    leaving.interruptUnsafe()
+    await cluster.kill("a")
+    await Effect.runPromise(leave(b))
+    for (const { name } of [b, c]) await cluster.kill(name)
+    const [sender, keeper] = await cluster.start("a", "c")
+    await until("the sender has its response", () => waiting(sender) === 0)
+    assert.strictEqual(waiting(keeper), 1)
+  })
+
   it("are published once if the node crashes before it learns that they have arrived", async () => {
     const { a, b } = await startTwo()
     const reader = await b.connect(5)

@@ -20,6 +20,7 @@ export const startDelayedHandOver = Effect.fnUntraced(function* (
     ...services,
     bus: links,
     members: node.membership,
+    requests: node.requests,
     now: () => scheduler.now,
     post: (task) => cluster.post(task),
     isMember: () => node.state === "member"
@@ -35,6 +36,8 @@ export const startDelayedHandOver = Effect.fnUntraced(function* (
     move: Effect.fnUntraced(function* (receivers: Receivers) {
       part.candidates = receivers
       yield* untilNone(() => receivers().length === 0 ? 0 : delayed.size, settings.cluster.takeoverTimeoutMillis)
+      // A receipt must not be known elsewhere while a crash of this node could still lose its messages.
+      if (delayed.size === 0) yield* Effect.promise(() => part.passReceipts(receivers()))
     }, Effect.ensuring(Effect.sync(() => part.candidates = undefined)))
   } satisfies HandOver
 })
