@@ -30,7 +30,7 @@ const mode = { ...modes[modeName], faults: faults.filter(isChosen), finalFaults:
 if (SABOTAGE && !Object.hasOwn(sabotages, SABOTAGE)) {
   refuse(`SABOTAGE must be one of: ${Object.keys(sabotages).join(", ")}`)
 }
-const wanted = LOADS === "none" ? [] : LOADS === "all" ? loadNames : LOADS ? LOADS.split(",") : ["joins", "groups"]
+const wanted = !LOADS || LOADS === "all" ? loadNames : LOADS === "none" ? [] : LOADS.split(",")
 if (wanted.some((name) => !loadNames.includes(name))) refuse(`LOADS must be none, or some of: ${loadNames.join(",")}`)
 const loads = loadNames.filter((name) => wanted.includes(name))
 const jobs = TRACE || SABOTAGE ? 1 : Math.min(seeds, numberIn("JOBS", 1))
