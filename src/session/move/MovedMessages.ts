@@ -17,7 +17,7 @@ import type { SessionState } from "./RemoteSessions.ts"
 import { SameMessages } from "./SameMessages.ts"
 import { TakenDeliveries, type TakenFrom, takenKind, type TakenRange } from "./TakenDeliveries.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { placeIn, recordedPlace, setPlace, withPlace } from "../../store/messagePlace.ts"
+import { placeIn, recordedPlace, setPlace, withoutPlace, withPlace } from "../../store/messagePlace.ts"
 import { isShared } from "../subscriptions/isShared.ts"
 import { Receipts, type ReceiptsState } from "./Receipts.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
@@ -170,13 +170,28 @@ export class MovedMessages {
     return this.takenRanges.some((range) => range.descends && range.node === node && range.session === session)
   }
 
+  /**
+   * Names the open QoS 2 exchanges of shared subscriptions and streams before they leave, because they have no place. A
+   * broken move can leave a copy of them on the other node, and the receipts have to recognize it.
+   */
+  named(rows: ReadonlyArray<StoredDelivery>): ReadonlyArray<StoredDelivery> {
+    return rows.map((row) => {
+      if (row.state !== DeliveryState.AwaitingPubrec || placeOfRow(row) !== undefined) return row
+      const [own] = this.services.router.remote.places()
+      if (own === undefined || this.receipts === null || !this.session.isOfClient) return row
+      const name = nameOfExchange(row) ?? { ...own, node: `/${own.node}/${row.session}`, sequence: row.sequence }
+      this.receipts.add(name)
+      return renamed(row, name)
+    })
+  }
+
   // --- what comes from another node --------------------------------------------------------------------------------
 
   /** Begins this session as it was on another node. It holds the router's messages back until `release`. */
   install({ deliveries, from, received, seen, taken }: SessionState): void {
     this.keepReceipts(received ?? { before: seen, blocks: [] })
     for (const delivery of deliveries) {
-      const place = placeOfRow(delivery)
+      const place = placeOfRow(delivery) ?? nameOfExchange(delivery)
       if (place !== undefined) this.receipts?.add(place)
       this.take(delivery)
     }
@@ -283,7 +298,9 @@ export class MovedMessages {
       const place = placeOfRow(row)
       const isNew = place !== undefined && receipts?.isEarlier(place, received) === false && receipts.add(place)
       if (place === undefined || !hadReceipts) {
-        if (untaken.has(row)) take(row, false)
+        const name = nameOfExchange(row)
+        if (name !== undefined && receipts?.add(name) === false) continue
+        if (untaken.has(row)) take(name === undefined ? row : renamed(row, undefined), false)
       } else if (isNew) take(row, true)
       else if (held?.delete(keyOf(place)) === true) {
         overtaken.add(keyOf(place))
@@ -415,4 +432,15 @@ const keyOf = (place: Place): string => withPlace("", place)
  * subscription.
  */
 const placeOfRow = ({ stored, topicFilter }: StoredDelivery): Place | undefined =>
-  isShared(topicFilter) ? undefined : placeIn(stored.publisher)
+  isShared(topicFilter) || hasName(stored) ? undefined : placeIn(stored.publisher)
+
+/** The name of an exchange has the form of a place. No node's name begins with a slash. */
+const hasName = ({ publisher }: StoredDelivery["stored"]): boolean => publisher.includes("\0/")
+
+const nameOfExchange = ({ state, stored }: StoredDelivery): Place | undefined =>
+  state === DeliveryState.AwaitingPubrec && hasName(stored) ? placeIn(stored.publisher) : undefined
+
+const renamed = (row: StoredDelivery, name: Place | undefined): StoredDelivery => {
+  const publisher = withoutPlace(row.stored.publisher)
+  return { ...row, stored: { ...row.stored, publisher: name === undefined ? publisher : withPlace(publisher, name) } }
+}

@@ -99,7 +99,7 @@ class SessionReadout implements Readout {
             const read = rows[rows.length - 1]?.sequence ?? 0
             // The other deliveries were finished before they were written.
             this.after = Math.max(this.after, read, hasMore(rows, pageSize) ? 0 : lastSequence)
-            reply(rows, this.after < this.marked)
+            reply(this.departing.move.messages.named(rows), this.after < this.marked)
           }
         })
       })

@@ -40,6 +40,23 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.deepEqual(payloadsOf(subscriber), ["first"])
   },
 
+  "a member of a shared group gets a QoS 2 message once, although a broken move has left a copy": async (stage) => {
+    const { a, b, c, world } = stage
+    const [member, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
+    member.topicFilter = "$share/group/data"
+    member.workMillis = 500
+    await stage.visit(member, c)
+    await stage.visit(publisher, c)
+    publisher.publish("data", "first", 2)
+    await world.advance(100)
+    const { highest } = stage.database.members.get("a").content
+    await stage.visit(member, a, 0)
+    while (highest.message === 0 && world.now < 10_000) await world.advance(0.02)
+    a.kill()
+    await stage.visit(member, b, 30_000)
+    assert.deepEqual(payloadsOf(member), ["first"])
+  },
+
   "a claim that reaches the database late leaves no session after the end of a later one": async (stage) => {
     const { a, b, network, world } = stage
     const client = stage.client()
