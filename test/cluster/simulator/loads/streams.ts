@@ -79,6 +79,8 @@ export const streams = (run: Run): Load => {
           publisherBreaks.find(({ visit }) => sent.visits.indexOf(visit) > 0)?.limit
         findings.push({ kind: "duplicate", text: `${reader.id} got ${sent.payload} twice`, excuse })
       }
+      // The reader may have got only the publisher's repetition of an expired message.
+      if (sent.visits.length > 1 && receipt.at > sent.at + maxAgeMillis) continue
       const before = latest.get(sent.qos)
       if (before === undefined || reader.received.indexOf(before.receipt) < reader.received.indexOf(receipt)) {
         latest.set(sent.qos, { sent, receipt })
