@@ -3,13 +3,13 @@ import { expect, it, onTestFinished } from "vitest"
 import { BrokerCluster, until } from "../cluster/BrokerCluster.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { fromToml } from "../support/fromToml.ts"
-import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { anonymousGets, patch } from "./calls.ts"
 
 it.skipIf(missingPostgres !== undefined)(
   "new nodes stay closed until the member with the settings is back",
   async () => {
-    const server = PostgresServer.start()
+    const database = PostgresDatabase.create()
     const cluster = new BrokerCluster((settings) =>
       fromToml("", {
         "node.name": settings.node.name,
@@ -18,14 +18,11 @@ it.skipIf(missingPostgres !== undefined)(
         "cluster.max_backoff": "200ms",
         "cluster.ownership": "database",
         "store.engine": "postgres",
-        "store.url": server.url("none").replace("&schema=none", ""),
+        "store.url": database.url("none").replace("&schema=none", ""),
         "http.port": "0"
       })(settings)
     )
-    onTestFinished(async () => {
-      await cluster.stop()
-      server.stop()
-    })
+    onTestFinished(() => cluster.stop())
     const first = await cluster.startOne("c@t")
     await patch(first, { set: { "access.anonymous": "nowhere" } })
     await adminCall(first, "POST", "/api/v1/users", { name: "ann", password: "secret" })
