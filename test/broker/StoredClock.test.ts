@@ -98,6 +98,14 @@ it.each(["behind", "offsets"])("a step survives a failed commit, and the loss of
   expect(start().clock.now()).toBe(today)
 })
 
+it("a difference of less than a second is no downtime", () => {
+  const { commit } = start()
+  error = 820
+  commit()
+  elapsed += hour
+  expect(start().clock.now()).toBe(today + hour)
+})
+
 it("a step while the store fails is no downtime", () => {
   start().commit()
   error = errors.ahead

@@ -12,6 +12,8 @@ import { beatMillis, type Journal } from "../../store/Journal.ts"
 const kind = "clock"
 /** Smaller steps are stored, but not reported, in ms. */
 const reportedFromMillis = 5_000
+/** Both clocks count whole ms, so they seem to differ by this much. */
+const jitterMillis = 2
 
 /**
  * Set for a broker that adopts the store of another machine, whose system clock may differ. It has a time that the clock
@@ -23,7 +25,7 @@ export const AdoptedAt = Context.Reference<number | undefined>("emqttd/AdoptedAt
 interface Offsets {
   /** `SteadyClock.behind`. */
   readonly behind: number
-  /** The greatest `behind` so far. A system clock that went back may return to it at any time. */
+  /** The greatest `behind` so far, not rounded. A system clock that went back may return to it at any time. */
   readonly mostBehind: number
   /** False from a start with a wrong system clock until that clock is right. The next downtime is unknown then. */
   readonly isAnchored: boolean
@@ -109,9 +111,14 @@ export class StoredClock {
   private measure(): Offsets {
     const { clock, clock: { behind }, offsets } = this
     if (offsets.isAdopted) return offsets
-    const isAnchored = offsets.isAnchored || (behind > offsets.mostBehind - sameMillis && clock.isSystemSet)
-    if (behind === offsets.behind && isAnchored === offsets.isAnchored) return offsets
-    return this.offsets = { ...offsets, behind, mostBehind: Math.max(behind, offsets.mostBehind), isAnchored }
+    // `behind` hides up to a second, which the next start would count as downtime.
+    const exact = Date.now() - clock.now()
+    const mostBehind = exact > offsets.mostBehind + jitterMillis ? exact : offsets.mostBehind
+    const isAnchored = offsets.isAnchored || (exact > mostBehind - sameMillis && clock.isSystemSet)
+    if (behind === offsets.behind && mostBehind === offsets.mostBehind && isAnchored === offsets.isAnchored) {
+      return offsets
+    }
+    return this.offsets = { ...offsets, behind, mostBehind, isAnchored }
   }
 }
 
