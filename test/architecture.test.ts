@@ -87,7 +87,7 @@ const readsOwnJson = [
   "web/emqx/emqxPart.ts",
   // Between nodes that know the secret of the cluster.
   "cluster/requests/RequestKind.ts",
-  "cluster/streams/StreamRequests.ts",
+  "cluster/streams/",
   // Invitations: own files, the local socket, and short frames of a node that has proved its token.
   "app/cluster/invitations/",
   "config/KeptMembership.ts",

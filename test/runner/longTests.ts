@@ -35,6 +35,7 @@ const groups = {
     "messageRules/cluster",
     "sparkplug/brokers",
     "stream/clusterBrokers",
+    "stream/handOver",
     "cluster/{adoption*,allNodes,*[bB]rokers,chaos,ctl,databaseOwnership,hopping,memberHealth,*[pP]rocesses}",
     "cluster/{returning,rotation,simulation,strangers,systemTopics,takeover,worker*}",
     "cluster/{failover,net,simulator}/*",
