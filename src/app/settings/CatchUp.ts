@@ -4,11 +4,12 @@
 import { Effect } from "effect"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { until } from "../../otp/until.ts"
 import { type HeldLease, leaseOf } from "../../store/shared/HeldLease.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import type { NodeSettings } from "./NodeSettings.ts"
-import { type SettingsPeers, until } from "./SettingsPeers.ts"
+import type { SettingsPeers } from "./SettingsPeers.ts"
 
 /** A store has one record of this kind once it has caught up. */
 const caughtUpKind = "cluster_caught_up"

@@ -9,6 +9,7 @@ import type { Config, NodeOutcome, NodeRevision } from "../../manage/config/api.
 import { jsonOf, whyRefused } from "../../manage/server/OtherNodes.ts"
 import { readJsonBody } from "../../manage/server/readJsonBody.ts"
 import { monotonicMillis } from "../../otp/monotonicMillis.ts"
+import { until } from "../../otp/until.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import { type NodeSettings, nothingForeseen } from "./NodeSettings.ts"
 
@@ -52,9 +53,6 @@ const claimMillis = 15_000
 const outcomeMillis = 1_500
 /** A node that starts waits this long for the revisions of the others. */
 const catchUpMillis = 2_000
-
-export const until = (holds: () => boolean): Effect.Effect<void> =>
-  Effect.whileLoop({ while: () => !holds(), body: () => Effect.sleep(10), step: () => {} })
 
 export class SettingsPeers {
   private readonly own: NodeSettings

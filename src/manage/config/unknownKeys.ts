@@ -6,6 +6,7 @@ import type { ManagedNode } from "../server/ManagedNode.ts"
 /** True for the settings that the first release with stored settings lacks. */
 const isNewer = ([key, value]: readonly [string, unknown]): boolean =>
   /^quotas\.|\.refuse_control_characters$/.test(key) ||
+  (key === "authorization.sources" && [value].flat().some((one) => isTree(one) && "rules" in one)) ||
   (key === "auto_subscribe.topics" && [value].flat().some((one) => isTree(one) && ("users" in one || "zones" in one)))
 
 /** Members tell each other their uniform settings, and these show their release. */
