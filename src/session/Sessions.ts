@@ -242,7 +242,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
     if (!resume && present !== undefined) batch = present.forget()
     if (session === undefined) {
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-6] [MQTT31-8] There is no session, so the client gets a new one.
-      session = this.create(clientId, connection.services, owner)
+      session = this.create(clientId, connection.services.zone, owner)
       session.userName = connection.subject.userName ?? null
       // Another CONNECT may come before the session's first turn. Setting the expiry now keeps that CONNECT from ending
       // the session. In a cluster, this would also end the client's older sessions.
@@ -266,7 +266,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
     const clientId = sessionIdOfRow(stored.row)
     const earlier = this.byClientId.get(clientId)
     this.remove(clientId)
-    const session = this.create(clientId, this.servicesOf(stored.row.zone ?? ""))
+    const session = this.create(clientId, stored.row.zone ?? "")
     session.restore(stored, subscriptions, committedAt)
     if (earlier !== undefined) this.transfers.restoredTwice(earlier, session)
     return session
@@ -280,7 +280,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
   }
 
   /** If this node's settings do not have the zone, the limits of the node apply. */
-  servicesOf(zone: string): SessionServices {
+  private servicesOf(zone: string): SessionServices {
     if (zone === "") return this.services
     const known = this.zones.get(zone)
     if (known !== undefined) return known
@@ -292,7 +292,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
 
   // --- the table, for this file and for the transfers ---------------------------------------------------------------
 
-  create(clientId: string, { zone }: SessionServices, owner: Owner = noOwner): Session {
+  create(clientId: string, zone: string, owner: Owner = noOwner): Session {
     invariant(this.byClientId.get(clientId)?.isFinished !== false, "a client id names one session that is not over")
     const make = this.makers.get(kindOf(clientId)) ?? makeSession
     const session = make(clientId, this.servicesOf(zone), this)

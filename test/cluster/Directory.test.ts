@@ -33,6 +33,8 @@ describe("Directory", () => {
         clock: new HybridClock(() => network.now),
         now: () => network.now,
         claimMillis: 5_000,
+        slowdown: 1,
+        expectsPeers: () => false,
         moveMillis: 10_000,
         onYield: (order) => yields.push(order),
         judge: (_, mark, reply) => reply(mark === "ann")
@@ -193,7 +195,7 @@ describe("Directory", () => {
     const after = keys.slice(5).map((key) => a.claim(key))
     network.advance(500)
     for (const granted of [...underWay, ...after]) assert.deepStrictEqual(granted.map(({ from }) => from), ["b"])
-    assert.strictEqual(a.directory.unanswered, 0)
+    assert.strictEqual(a.directory.claims.unanswered, 0)
   })
 
   const keysOf = (member: string, count: number, tail = "") =>
@@ -353,6 +355,7 @@ describe("Directory", () => {
       clock: new HybridClock(() => network.now),
       now: () => network.now,
       claimMillis: 5_000,
+      slowdown: 1,
       moveMillis: 10_000,
       expectsPeers: () => true,
       onYield: () => {},

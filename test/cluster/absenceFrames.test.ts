@@ -1,7 +1,12 @@
 // The list of the sessions on a stopped node, and its way to a peer.
 import { describe, expect, it } from "vitest"
-import { type Absence, absenceFrames, AbsenceReader } from "../../src/cluster/sessions/reconcile/absenceFrames.ts"
-import { isListed, sessionListOf } from "../../src/cluster/sessions/reconcile/SessionList.ts"
+import {
+  type Absence,
+  absenceFrames,
+  AbsenceReader,
+  isListed,
+  sessionListOf
+} from "../../src/cluster/sessions/reconcile/absenceFrames.ts"
 
 const idsOf = (prefix: string, length: number) => Array.from({ length }, (_, index) => `${prefix}-${index}`)
 

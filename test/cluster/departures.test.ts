@@ -6,7 +6,7 @@ import { Orders } from "../../src/cluster/sessions/gossip/Orders.ts"
 import { Departures } from "../../src/cluster/sessions/Departures.ts"
 import { HandOver } from "../../src/cluster/sessions/HandOver.ts"
 import { readSessionPart } from "../../src/cluster/sessions/sessionFrames.ts"
-import type { Readout } from "../../src/session/move/RemoteSessions.ts"
+import type { SessionReadout } from "../../src/session/move/SessionReadout.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 const routes = { epoch: 1, version: 7 }
@@ -27,7 +27,7 @@ const departing = (...others: ReadonlyArray<string>) => {
       said.push(`part${late ? " late" : ""}${last ? " last" : ""}`)
     }
   })
-  const readout: Readout = {
+  const readout: SessionReadout = {
     head: {
       row: { clientId: "c", expiryMillis: 1, expiresAt: 1, connected: false, will: null },
       subscriptions: [],
@@ -66,10 +66,13 @@ const departing = (...others: ReadonlyArray<string>) => {
       transfers: { yieldTo: (_, __, reply) => reply(readout) },
       services: { pendingEnds: { after: (_, run) => run() } }
     },
-    signals: {
-      askFence: (peer, _, { version }) => said.push(`asks ${peer} for ${version}`),
-      ended: ({ peer: to }, session, group) => said.push(`${session} ended in ${group} for ${to}`)
-    }
+    journal: { committed: 0, wait: ({ wake }) => (options.journal.committed++, wake()) },
+    signal: (kind, { peer, token }, _, asked) =>
+      said.push(
+        kind === FrameKind.AskFence
+          ? `asks ${peer} for ${asked.version}`
+          : `${token} ended in ${options.journal.committed} for ${peer}`
+      )
   }
   const departures = new Departures(options)
   const client = { connected: false, isOfClient: true, move: { token: 5 } }

@@ -73,6 +73,8 @@ class Nodes {
             clock: new HybridClock(now),
             now,
             claimMillis: 10_000,
+            slowdown: 1,
+            expectsPeers: () => false,
             moveMillis: 40_000
           })
       )

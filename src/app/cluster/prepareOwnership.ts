@@ -1,13 +1,13 @@
 // Chooses who decides which node owns a session. With a table of owners, a node still begins with gossip, unless its
 // cluster has gone over to the table before (cluster/sessions/database/changeOver.ts).
 import { Effect } from "effect"
+import type { ClusterContext } from "../../cluster/sessions/ClusterContext.ts"
 import { changeOver, hasChangedOver } from "../../cluster/sessions/database/changeOver.ts"
 import { DatabaseOwnership } from "../../cluster/sessions/database/DatabaseOwnership.ts"
 import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.ts"
 import type { Ownership } from "../../cluster/sessions/Ownership.ts"
 import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
-import { slowdownOf } from "../../config/crowding.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { type OwnerTable, Stage } from "../../store/shared/OwnerTable.ts"
 import type { Core } from "../startCore.ts"
@@ -18,7 +18,7 @@ interface OwnershipNeeds {
   readonly core: Core
   readonly reconciler: ClusterReconciler
   readonly owners: OwnerTable | undefined
-  readonly expectsPeers: () => boolean
+  readonly context: ClusterContext
 }
 
 interface PreparedOwnership {
@@ -50,26 +50,14 @@ export const prepareOwnership = Effect.fnUntraced(function* (
   }
 })
 
-const sharedOptions = ({ clusteredNode, core: { services, sessions }, reconciler }: OwnershipNeeds) => ({
-  bus: clusteredNode.links,
-  requests: clusteredNode.requests,
-  members: clusteredNode.membership,
-  clock: clusteredNode.tokens,
-  sessions,
+const sharedOptions = ({ context, core, reconciler }: OwnershipNeeds) => ({
+  ...context,
   reconciler,
-  now: () => services.scheduler.now,
-  slowdown: slowdownOf(services.settings),
-  claimMillis: services.settings.cluster.claimTimeoutMillis,
-  counts: services.counters
+  counts: core.services.counters
 })
 
 const makeGossip = (needs: OwnershipNeeds, takeover: Takeover): GossipOwnership =>
-  new GossipOwnership(takeover, {
-    ...sharedOptions(needs),
-    moveMillis: needs.core.services.settings.cluster.takeoverTimeoutMillis,
-    expectsPeers: needs.expectsPeers,
-    post: (task) => needs.clusteredNode.cluster.post(task)
-  })
+  new GossipOwnership(takeover, { ...sharedOptions(needs), post: (task) => needs.clusteredNode.cluster.post(task) })
 
 const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTable): DatabaseOwnership =>
   new DatabaseOwnership(takeover, {
@@ -104,7 +92,7 @@ const startDatabase = (
     log,
     self: links.self.name,
     others: knownOthers(needs),
-    isGossipBusy: () => takeover.ownership instanceof GossipOwnership && takeover.ownership.directory.hasClaims,
+    isGossipBusy: () => takeover.ownership instanceof GossipOwnership && takeover.ownership.directory.claims.size > 0,
     endGossip: () => {
       if (takeover.ownership !== database) cluster.parts.remove(takeover.ownership)
       takeover.ownership = database
@@ -116,7 +104,7 @@ const startDatabase = (
 }
 
 /** The function returns undefined while the node may not know all members yet. */
-const knownOthers = ({ clusteredNode: { links }, core, expectsPeers, reconciler }: OwnershipNeeds) => {
+const knownOthers = ({ clusteredNode: { links }, context: { expectsPeers }, core, reconciler }: OwnershipNeeds) => {
   let linkedAt = Infinity
   return (): ReadonlyArray<string> | undefined => {
     const now = core.services.scheduler.refresh()

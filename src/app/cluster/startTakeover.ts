@@ -2,7 +2,9 @@
 // the store before the first link is up.
 import { Effect } from "effect"
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
+import type { ClusterContext } from "../../cluster/sessions/ClusterContext.ts"
 import { Takeover } from "../../cluster/sessions/Takeover.ts"
+import { slowdownOf } from "../../config/crowding.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
 import type { Core } from "../startCore.ts"
@@ -21,18 +23,24 @@ export const startTakeover = Effect.fnUntraced(function* (
   const { services, sessions } = core
   const { cluster, later, links, membership, requests, routes, tokens } = clusteredNode
   const { journal, scheduler, settings } = services
-  const { discovery, peers, takeoverTimeoutMillis } = settings.cluster
+  const { claimTimeoutMillis, discovery, peers, takeoverTimeoutMillis } = settings.cluster
   const now = () => scheduler.now
-  const expectsPeers = () => peers.length > 0 || discovery !== "" || routes.expectsPeers
-  const reconciler = services.cluster.reconciler = later.reconciler = new ClusterReconciler({
+  const context: ClusterContext = {
     bus: links,
     requests,
     members: membership,
-    clock: tokens,
-    services,
     sessions,
+    journal,
+    clock: tokens,
     now,
-    expectsPeers,
+    claimMillis: claimTimeoutMillis,
+    moveMillis: takeoverTimeoutMillis,
+    slowdown: slowdownOf(settings),
+    expectsPeers: () => peers.length > 0 || discovery !== "" || routes.expectsPeers
+  }
+  const reconciler = services.cluster.reconciler = later.reconciler = new ClusterReconciler({
+    ...context,
+    services,
     hasLease: (name) => lease?.seesRunning(name) === true,
     others: () =>
       [...routes.others(), ...membership.table.members.keys()].filter((name) =>
@@ -48,9 +56,10 @@ export const startTakeover = Effect.fnUntraced(function* (
   membership.isRemembered = (name) => routes.others().has(name) || reconciler.awaited.has(name)
   const owners = lease?.tenure.owners
   shareQuotas(clusteredNode, core)
-  const ownership = yield* prepareOwnership({ clusteredNode, core, reconciler, owners, expectsPeers })
+  const ownership = yield* prepareOwnership({ clusteredNode, core, reconciler, owners, context })
   const takeover: Takeover = new Takeover(
     {
+      ...context,
       // The session's subscriptions and waiting messages must reach the other node before anything else is sent.
       flushRoutes: () => {
         routes.routes.flush()
@@ -62,13 +71,6 @@ export const startTakeover = Effect.fnUntraced(function* (
       backlogs: routes.backlogs,
       reconciler,
       afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
-      bus: links,
-      requests,
-      members: membership,
-      sessions,
-      journal,
-      now,
-      moveMillis: takeoverTimeoutMillis,
       post: (task) => cluster.post(task),
       isFull: () =>
         clusteredNode.state !== "member" || sessions.clientCount >= services.nodeLimits.sessions ||

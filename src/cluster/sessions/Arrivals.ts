@@ -5,17 +5,13 @@
 import { kindOf, sessionIdOfRow } from "../../config/sessionIds.ts"
 import { invariant } from "../../otp/invariant.ts"
 import type { SessionHead, SessionState } from "../../session/move/RemoteSessions.ts"
-import type { Sessions } from "../../session/Sessions.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
-import type { Journal } from "../../store/Journal.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
-import type { Bus } from "../Bus.ts"
-import type { Backlogs } from "../forward/Backlogs.ts"
-import type { Ownership } from "./Ownership.ts"
-import type { MoveSignals } from "./MoveSignals.ts"
+import { FrameKind } from "../Bus.ts"
 import { Moves, type MovesOptions } from "./Moves.ts"
 import type { SessionPart } from "./sessionFrames.ts"
 import type { ArrivalAction, Move, MoveName } from "./step.ts"
+import { noRoutes } from "./orderFrames.ts"
 
 /** After the late messages have arrived, this node waits this long for peers that have not confirmed, in ms. */
 const fenceMillis = 1_000
@@ -44,23 +40,11 @@ const sessionIdIn = ({ clientId, head }: MoveName & Partial<Pick<Arrival, "head"
   head ? sessionIdOfRow(head.row) : clientId
 
 export interface ArrivalsOptions extends MovesOptions {
-  readonly bus: Bus
-  readonly sessions: Sessions
-  readonly ownership: () => Pick<Ownership, "arrivalDone" | "decideArrival" | "keeps">
-  readonly backlogs?: Pick<Backlogs, "comesFrom" | "goesTo"> | undefined
-  readonly journal: Journal
-  /** Runs the task in a turn of the cluster. */
-  readonly post: (task: () => void) => void
-  /** True if the client has ended the session that had this token. */
-  readonly hasEnded: (clientId: string, token: number) => boolean
-  readonly signals: Pick<MoveSignals, "fence" | "lateTaken" | "refuse">
   /** True if the session has moved on to another node, or is about to. */
   readonly hasMovedOn: (clientId: string) => boolean
 }
 
 export class Arrivals {
-  /** The number of moves that took too long. The client got a new session, and the old one is merged into it later. */
-  late = 0
   /** The number of sessions that have arrived, also those that were merged into a present one. */
   arrived = 0
   private readonly options: ArrivalsOptions
@@ -137,7 +121,7 @@ export class Arrivals {
     if (late) return this.onLate(name, part)
     let move = this.of(name).find(({ phase }) => phase === "receiving")
     // This is the rest of a session that took too long.
-    if (move === undefined && head === null && !none) return this.options.signals.refuse(name)
+    if (move === undefined && head === null && !none) return this.refuse(name)
     move ??= this.expect(name)
     this.moves.progressed(move)
     move.session = session
@@ -177,7 +161,7 @@ export class Arrivals {
   installed(name: MoveName): boolean {
     const move = this.of(name).find(({ phase }) => phase === "installing")
     if (move !== undefined) this.moves.fire(move, "stored")
-    else this.options.signals.refuse(name)
+    else this.refuse(name)
     return move !== undefined
   }
 
@@ -186,7 +170,7 @@ export class Arrivals {
     for (const move of this.of(name)) {
       if (move.phase === "receiving") this.moves.fire(move, "no session")
       if (move.phase !== "installing") continue
-      this.options.signals.refuse(name)
+      this.refuse(name)
       this.moves.fire(move, "failed")
     }
   }
@@ -231,6 +215,11 @@ export class Arrivals {
     return this.moves.of(clientId).filter((move) => move.peer === peer && move.token === token)
   }
 
+  /** True if the client has ended the session that had this token. */
+  private hasEnded(clientId: string, token: number): boolean {
+    return token < (this.options.reconciler?.facts.get(clientId).endedBefore ?? 0)
+  }
+
   private expect(name: MoveName): Arrival {
     return this.moves.add({
       ...name,
@@ -249,7 +238,7 @@ export class Arrivals {
   }
 
   private checkComplete(move: Arrival): void {
-    const { hasEnded, now, ownership } = this.options
+    const { now, ownership } = this.options
     const { answer, clientId, completeAt, head, isComplete, peer, phase, token } = move
     if (phase !== "receiving" || !isComplete) return
     const session = { clientId, token, peer, head, isAwaited: answer !== null, waitedMillis: now() - completeAt }
@@ -257,7 +246,7 @@ export class Arrivals {
     if (event === "wait") return
     this.moves.fire(
       move,
-      head === null ? "no session" : hasEnded(clientId, head.row.token ?? Infinity) ? "ended" : event
+      head === null ? "no session" : this.hasEnded(clientId, head.row.token ?? Infinity) ? "ended" : event
     )
   }
 
@@ -276,28 +265,29 @@ export class Arrivals {
 
   /** Late messages may also come after the move, while the former holder relays them. */
   private onLate(name: MoveName, { deliveries, last, session }: SessionPart): void {
-    const { hasEnded, hasMovedOn, journal, post, sessions, signals } = this.options
+    const { hasMovedOn, journal, post, sessions, signal } = this.options
     const { clientId, peer, token } = name
     const taken = (batch: number) => {
       if (!last) return
       whenCommitted(journal, batch, () =>
         post(() => {
-          signals.lateTaken(name)
+          // The former holder may end its session.
+          signal(FrameKind.SessionTaken, name, "", noRoutes)
           for (const move of this.of(name)) this.moves.fire(move, "late stored")
         }))
     }
     for (const move of this.of(name)) if (move.phase === "catching up") this.moves.progressed(move)
-    if (hasEnded(clientId, token)) return taken(0)
+    if (this.hasEnded(clientId, token)) return taken(0)
     const isSettled = !this.has(clientId)
     sessions.transfers.with(sessionIdIn(this.of(name)[0] ?? name), (found) => {
       // If the session has ended in the meantime, its late messages are not needed.
       if (found === undefined) {
-        return post(() => deliveries.length > 0 && hasMovedOn(clientId) ? signals.refuse(name) : taken(0))
+        return post(() => deliveries.length > 0 && hasMovedOn(clientId) ? this.refuse(name) : taken(0))
       }
       // The session here may belong to another user. So the other node has to send its copy again, with the head that
       // names the user.
       if (isSettled && deliveries.length > 0 && !found.hasTaken({ node: peer, session })) {
-        return post(() => signals.refuse(name))
+        return post(() => this.refuse(name))
       }
       found.arrive({ node: peer, session }, deliveries, taken)
       if (isSettled) found.release()
@@ -306,8 +296,30 @@ export class Arrivals {
 
   // --- actions -----------------------------------------------------------------------------------------------------
 
+  /** The session is on disk here. Asks all peers to confirm, and tells the former holder. */
+  private fence(move: Arrival): void {
+    const { afterMessages, bus, flushRoutes, gaps, listAgain, sessions, signal } = this.options
+    const { clientId, merges = false, peer: from, token } = move
+    invariant(move.answer === null, "a claim is answered before its session is confirmed")
+    const routes = flushRoutes()
+    const session = sessions.get(clientId)
+    if (merges) listAgain?.(session?.subscriptions?.topicFilters() ?? [])
+    gaps?.cameIn(clientId, merges, session?.move.subscribedAt ?? null)
+    for (const peer of bus.peers.keys()) {
+      move.unfenced.add(peer)
+      signal(FrameKind.Fence, { clientId, peer, token }, from)
+    }
+    afterMessages(from, () => signal(FrameKind.SessionTaken, move, "", routes))
+  }
+
+  /** The former holder has to take its session back. */
+  private refuse(move: MoveName): void {
+    this.options.reconciler?.facts.remind(move.peer, move.clientId)
+    this.options.signal(FrameKind.LateRefused, move)
+  }
+
   private actions(): Record<ArrivalAction, (move: Arrival) => void> {
-    const { bus, now, ownership, sessions, signals } = this.options
+    const { now, ownership, sessions } = this.options
     return {
       install: (move) => {
         const { answer, clientId, deliveries, head, peer, session, subscriptions, token } = move
@@ -322,18 +334,13 @@ export class Arrivals {
         answer?.("none", token)
         this.adopt(state, token)
       },
-      refuse: (move) => signals.refuse(move),
+      refuse: (move) => this.refuse(move),
       giveUp: (move) => {
         const { answer, token } = move
-        this.late++
         move.answer = null
         answer?.("failed", token)
       },
-      fence: (move) => {
-        invariant(move.answer === null, "a claim is answered before its session is confirmed")
-        for (const name of bus.peers.keys()) move.unfenced.add(name)
-        signals.fence(move, move.merges === true)
-      },
+      fence: (move) => this.fence(move),
       awaitFences: (move) => {
         move.deadline = now() + fenceMillis
         if (move.unfenced.size === 0) this.moves.fire(move, "fenced")

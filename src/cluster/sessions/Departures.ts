@@ -3,24 +3,21 @@
 // Until every member sends the session's messages to the new node, a copy stays here and relays what arrives.
 import { kindOf } from "../../config/sessionIds.ts"
 import { invariant } from "../../otp/invariant.ts"
-import type { Readout } from "../../session/move/RemoteSessions.ts"
-import { FrameKind, type Members, reconciles } from "../Bus.ts"
-import type { Backlogs } from "../forward/Backlogs.ts"
-import type { SessionGaps } from "../forward/SessionGaps.ts"
+import type { SessionReadout } from "../../session/move/SessionReadout.ts"
+import { whenCommitted } from "../../store/whenCommitted.ts"
+import { FrameKind, reconciles } from "../Bus.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
-import type { Sessions } from "../../session/Sessions.ts"
-import { Wanted, type Yield } from "./orderFrames.ts"
-import type { Order, Ownership } from "./Ownership.ts"
-import type { MoveSignals } from "./MoveSignals.ts"
+import { noRoutes, Wanted, type Yield } from "./orderFrames.ts"
+import type { Order } from "./Ownership.ts"
 import { Moves, type MovesOptions } from "./Moves.ts"
 import { sessionFrame } from "./sessionFrames.ts"
-import { noSession, SessionSender, type SessionSenderOptions } from "./SessionSender.ts"
+import { noSession, SessionSender } from "./SessionSender.ts"
 import type { DepartureAction } from "./step.ts"
 
 interface Departure extends Order {
   wanted: Wanted
   /** Both are null until the session is detached from the registry. */
-  readout: Readout | null
+  readout: SessionReadout | null
   sender: SessionSender | null
   /** A confirmation can arrive before the other node reports that it has the session. */
   readonly fenced: Set<string>
@@ -33,17 +30,11 @@ interface Departure extends Order {
   askMillis: number
 }
 
-export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
-  readonly members: Pick<Members, "present">
-  readonly sessions: Sessions
-  readonly ownership: () => Pick<Ownership, "decideOrder" | "keeps" | "orderDone">
-  readonly gaps?: Pick<SessionGaps, "hasLeft" | "leaves" | "stayed"> | undefined
-  readonly backlogs?: Pick<Backlogs, "comesFrom"> | undefined
+export interface DeparturesOptions extends MovesOptions {
   /** The members without a link to this node. They may keep messages for its sessions. */
   readonly absent: () => ReadonlySet<string>
   /** True while the session cannot leave, for example because parts of it are still arriving. */
   readonly isBlocked: (clientId: string) => boolean
-  readonly signals: Pick<MoveSignals, "askFence" | "ended">
 }
 
 /** Stands for this node as the origin of messages. */
@@ -127,7 +118,7 @@ export class Departures {
       sender: null,
       fenced: new Set(),
       unfenced: new Set(),
-      routes: { epoch: 0, version: 0 },
+      routes: noRoutes,
       relaysUntil: 0,
       askAt: 0,
       askMillis: firstAskMillis
@@ -240,7 +231,7 @@ export class Departures {
   }
 
   /** Takes the session out of the registry, or ends it. `reply` gets null if there is nothing to move. */
-  private detach({ clientId, wanted }: Departure, reply: (readout: Readout | null) => void): void {
+  private detach({ clientId, wanted }: Departure, reply: (readout: SessionReadout | null) => void): void {
     const { sessions } = this.options
     sessions.transfers.yieldTo(
       clientId,
@@ -280,11 +271,14 @@ export class Departures {
     return true
   }
 
-  /** The request of the other node may not have reached a member. */
+  /** The request of the other node may not have reached a member. It confirms once it knows that node's routes. */
   private askAgain(move: Departure, now: number): void {
     if (move.unfenced.size === 0) return
-    const { bus, signals } = this.options
-    for (const name of move.unfenced) if (bus.peers.has(name)) signals.askFence(name, move, move.routes)
+    const { bus, signal } = this.options
+    const { clientId, peer, routes, token } = move
+    for (const name of move.unfenced) {
+      if (bus.peers.has(name)) signal(FrameKind.AskFence, { clientId, peer: name, token }, peer, routes)
+    }
     move.askAt = now + move.askMillis
     move.askMillis = Math.min(longestAskMillis, move.askMillis * 2)
   }
@@ -292,7 +286,7 @@ export class Departures {
   // --- actions -----------------------------------------------------------------------------------------------------
 
   private actions(): Record<DepartureAction, (move: Departure) => void> {
-    const { absent, bus, gaps, now, ownership, post, signals } = this.options
+    const { absent, bus, gaps, journal, now, ownership, post, signal } = this.options
     return {
       consider: (move) => this.consider(move),
       sendNone: (move) => bus.send(move.peer, FrameKind.SessionPart, sessionFrame(noSession(move), 0, now()).body),
@@ -346,11 +340,12 @@ export class Departures {
         gaps?.leaves(clientId, fenced, peer)
         sender?.sendLate()
       },
-      endCopy: (move) => {
-        const { clientId, readout, peer, sender } = move
+      endCopy: ({ clientId, peer, readout, sender }) => {
         invariant(readout !== null && sender?.isDone === true, "a session ends here only after all of it was sent")
         gaps?.hasLeft(clientId, peer)
-        readout.finish((batch) => signals.ended(move, readout.session, batch))
+        // Once its end is on disk, the session with this number is never sent again.
+        const ended = () => signal(FrameKind.SessionEnded, { clientId, peer, token: readout.session })
+        readout.finish((batch) => whenCommitted(journal, batch, () => post(ended)))
       },
       takeBack: (move) => {
         move.sender?.stop()

@@ -2,12 +2,33 @@
 // Invariant: a move has its new phase before its actions run, and it is removed when it is done.
 import { invariant } from "../../otp/invariant.ts"
 import { type Move, type MoveAction, type MoveEvent, type Phase, step } from "./step.ts"
+import type { Backlogs } from "../forward/Backlogs.ts"
+import type { SessionGaps } from "../forward/SessionGaps.ts"
+import type { SetVersion } from "../routes/routeFrames.ts"
+import type { ClusterContext } from "./ClusterContext.ts"
+import type { Signal } from "./orderFrames.ts"
+import type { Ownership } from "./Ownership.ts"
+import type { ClusterReconciler } from "./reconcile/ClusterReconciler.ts"
 
-export interface MovesOptions {
-  /** ms since 1970. */
-  readonly now: () => number
-  /** The longest time between two steps of the other node. */
-  readonly moveMillis: number
+/** The routes and the repair, as moves see them. */
+export interface MoveNeeds extends ClusterContext {
+  /** Sends all changed subscriptions of this node to the peers. Returns the version of the routes that they have then. */
+  readonly flushRoutes: () => SetVersion
+  /** Tells the peers which sessions have these topic filters now. */
+  readonly listAgain?: (topicFilters: ReadonlyArray<string>) => void
+  /** Calls `run` in a turn of the cluster, when all current messages for this peer have been sent. */
+  readonly afterMessages: (peer: string, run: () => void) => void
+  /** Gets a call for each session that arrives or leaves. */
+  readonly gaps?: SessionGaps
+  readonly backlogs?: Backlogs
+  readonly reconciler?: ClusterReconciler
+}
+
+export interface MovesOptions extends MoveNeeds {
+  readonly ownership: () => Ownership
+  readonly signal: Signal
+  /** Runs the task in a turn of the cluster. */
+  readonly post: (task: () => void) => void
   /** Called after the actions of a step. */
   readonly onStep: (move: Move, from: Phase, event: MoveEvent) => void
 }

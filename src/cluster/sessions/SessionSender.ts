@@ -2,18 +2,12 @@
 // Invariant: the head goes first, and each round of pages ends with one frame that is marked as the last.
 import { kindOf } from "../../config/sessionIds.ts"
 import { invariant } from "../../otp/invariant.ts"
-import type { Readout } from "../../session/move/RemoteSessions.ts"
+import type { SessionReadout } from "../../session/move/SessionReadout.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
-import { type Bus, FrameKind, reconciles } from "../Bus.ts"
+import { FrameKind, reconciles } from "../Bus.ts"
 import { forProtocol1, sessionFrame, type SessionPart } from "./sessionFrames.ts"
 import type { Move } from "./step.ts"
-
-export interface SessionSenderOptions {
-  readonly bus: Bus
-  readonly now: () => number
-  /** Runs the task in a turn of the cluster. */
-  readonly post: (task: () => void) => void
-}
+import type { MovesOptions } from "./Moves.ts"
 
 /** The answer of a node that has no session to move. */
 export const noSession = ({ clientId, token }: Move): SessionPart => (
@@ -35,9 +29,9 @@ export const asksForRoom = ({ deliveries, head, last, subscriptions }: SessionPa
 export class SessionSender {
   /** True when the last frame of the round has been sent. */
   isDone = false
-  private readonly options: SessionSenderOptions
+  private readonly options: MovesOptions
   private readonly move: Move
-  private readonly readout: Readout
+  private readonly readout: SessionReadout
   private readonly onProgress: () => void
   /** The part that is being sent. Its entries from `at` on are not sent yet. */
   private part: SessionPart | null = null
@@ -48,7 +42,7 @@ export class SessionSender {
   /** Null: the sender does not wait for room. */
   private pause: { readonly late: boolean; readonly until: number } | null = null
 
-  constructor(options: SessionSenderOptions, move: Move, readout: Readout, onProgress: () => void) {
+  constructor(options: MovesOptions, move: Move, readout: SessionReadout, onProgress: () => void) {
     this.options = options
     this.move = move
     this.readout = readout

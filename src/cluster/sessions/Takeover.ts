@@ -2,25 +2,19 @@
 // of other nodes arrive in parts (Arrivals.ts), and sessions of this node leave on an order (Departures.ts). This code
 // runs in the cluster's turns, but the registry calls `mustConsult`, `sessionEnded` and `post` in its own.
 // Invariant: a session leaves only when all of its parts have arrived here.
-import type { Sessions } from "../../session/Sessions.ts"
-import { BodyReader } from "../BodyReader.ts"
-import { type BusPart, FrameKind, type Members, type Peer } from "../Bus.ts"
-import type { Backlogs } from "../forward/Backlogs.ts"
-import type { SessionGaps } from "../forward/SessionGaps.ts"
-import type { PeerRequests } from "../requests/PeerRequests.ts"
+import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { shortFrames } from "../requests/requestFrames.ts"
 import { requestKind } from "../requests/RequestKind.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
 import { Arrivals } from "./Arrivals.ts"
 import { Departures } from "./Departures.ts"
 import { HandOver, type HandOverOptions } from "./HandOver.ts"
-import { MoveSignals, type MoveSignalsOptions } from "./MoveSignals.ts"
-import { readNames, writeNames } from "./orderFrames.ts"
+import type { MoveNeeds, MovesOptions } from "./Moves.ts"
+import { readNames, readSignal, writeNames, writeSignal } from "./orderFrames.ts"
 import type { Ownership } from "./Ownership.ts"
-import type { ClusterReconciler } from "./reconcile/ClusterReconciler.ts"
 import { readSessionPart, type SessionPart } from "./sessionFrames.ts"
 import { asksForRoom } from "./SessionSender.ts"
-import type { Move, MoveEvent, Phase } from "./step.ts"
+import type { Move, MoveEvent, MoveName, Phase } from "./step.ts"
 
 /**
  * Late messages are refused if their session has moved on from here. The node remembers such moves for this number of
@@ -35,24 +29,13 @@ const roundTrip = requestKind<void, void>("round trip", {
 })
 const nobody: ReadonlySet<string> = new Set()
 
-export interface TakeoverOptions extends MoveSignalsOptions {
-  readonly requests: PeerRequests
-  readonly members: Pick<Members, "present">
-  readonly sessions: Sessions
-  /** ms since 1970. */
-  readonly now: () => number
-  /** The longest time that a step of the other node may take. */
-  readonly moveMillis: number
+export interface TakeoverOptions extends MoveNeeds {
   /** Runs the task in a turn of the cluster. Returns false if the mailbox is full. */
   readonly post: (task: () => void) => boolean
   /** Returns true if this node knows this version of a peer's routes. */
   readonly knowsRoutes: (peer: string, routes: SetVersion) => boolean
-  /** Gets a call for each session that arrives or leaves. */
-  readonly gaps?: Pick<SessionGaps, "cameIn" | "hasLeft" | "leaves" | "stayed">
-  readonly backlogs?: Pick<Backlogs, "comesFrom" | "goesTo" | "isArriving">
   /** True if this node takes no sessions without their clients. */
   readonly isFull?: () => boolean
-  readonly reconciler?: Pick<ClusterReconciler, "absences" | "consultation" | "facts">
 }
 
 export class Takeover implements BusPart {
@@ -73,7 +56,6 @@ export class Takeover implements BusPart {
   ownership: Ownership
   readonly arrivals: Arrivals
   readonly departures: Departures
-  readonly signals: MoveSignals
   /** Peers that are about to stop and accept no clients. */
   readonly closing = new Set<string>()
   /** Gets each step of a move. The simulator counts them. */
@@ -92,38 +74,30 @@ export class Takeover implements BusPart {
 
   constructor(options: TakeoverOptions, makeOwnership: (takeover: Takeover) => Ownership) {
     this.options = options
-    const post = this.post.bind(this)
-    const signals = this.signals = new MoveSignals({ ...options, post })
-    const shared = { ...options, signals, post, ownership: () => this.ownership, onStep: this.onStep.bind(this) }
+    const shared: MovesOptions = {
+      ...options,
+      ownership: () => this.ownership,
+      signal: (...frame) => this.signal(...frame),
+      post: this.post.bind(this),
+      onStep: this.onStep.bind(this)
+    }
     this.arrivals = new Arrivals({
       ...shared,
-      hasEnded: this.hasEnded.bind(this),
-      hasMovedOn: this.hasMovedOn.bind(this)
+      hasMovedOn: (clientId) => this.movedOn.has(clientId) || this.departures.knows(clientId)
     })
     this.departures = new Departures({
       ...shared,
-      absent: this.absent.bind(this),
-      isBlocked: this.isBlocked.bind(this)
+      absent: () => this.hasHandedOver ? nobody : options.reconciler?.absences.absent ?? nobody,
+      isBlocked: (clientId) => this.arrivals.has(clientId) || this.mustConsult(clientId)
     })
     this.ownership = makeOwnership(this)
   }
 
   // --- questions of the parts --------------------------------------------------------------------------------------
 
-  private hasEnded(clientId: string, token: number): boolean {
-    return token < (this.options.reconciler?.facts.get(clientId).endedBefore ?? 0)
-  }
-
-  private hasMovedOn(clientId: string): boolean {
-    return this.movedOn.has(clientId) || this.departures.knows(clientId)
-  }
-
-  private absent(): ReadonlySet<string> {
-    return this.hasHandedOver ? nobody : this.options.reconciler?.absences.absent ?? nobody
-  }
-
-  private isBlocked(clientId: string): boolean {
-    return this.arrivals.has(clientId) || this.mustConsult(clientId)
+  /** Checks whether the session here belongs to this user or to none. `reply` is called in a turn of the cluster. */
+  judgeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
+    this.options.sessions.claiming.judge(clientId, mark, (may) => this.post(() => reply(may)))
   }
 
   /** True if this node has a session of the client, and still waits for its peers' facts about that client. */
@@ -155,7 +129,7 @@ export class Takeover implements BusPart {
         if (--open === 0) done()
       })
       const send = () => {
-        if (!this.signals.send(FrameKind.Fence, { clientId: noSessionId, peer, token }, bus.self.name)) {
+        if (!this.signal(FrameKind.Fence, { clientId: noSessionId, peer, token }, bus.self.name)) {
           requests.cancel(token)
         }
       }
@@ -210,11 +184,6 @@ export class Takeover implements BusPart {
     return this.arrivals.arrived
   }
 
-  /** The number of moves that took too long. */
-  get late(): number {
-    return this.arrivals.late
-  }
-
   /** The session moves from here to another node. */
   private moved(clientId: string): void {
     this.movedOn.add(clientId)
@@ -251,6 +220,10 @@ export class Takeover implements BusPart {
 
   // --- frames ------------------------------------------------------------------------------------------------------
 
+  signal(kind: FrameKind, move: MoveName, node?: string, routes?: SetVersion): boolean {
+    return this.options.bus.send(move.peer, kind, writeSignal(move, node, routes))
+  }
+
   linkUp(peer: Peer): void {
     this.closing.delete(peer.name)
     this.departures.linkUp(peer.name)
@@ -273,22 +246,17 @@ export class Takeover implements BusPart {
       case FrameKind.Closing:
         return void this.closing.add(peer.name)
     }
-    const reader = new BodyReader(bytes)
-    const token = reader.uint64()
-    const clientId = reader.text()
-    const from = reader.text()
+    const { clientId, node: from, routes, token } = readSignal(bytes)
     switch (kind) {
       case FrameKind.SessionTaken:
-        return this.departures.taken(clientId, token, { epoch: reader.uint64(), version: reader.uint64() })
+        return this.departures.taken(clientId, token, routes)
       case FrameKind.SessionRoom:
         return this.departures.onRoom(clientId, token)
       case FrameKind.LateRefused:
         return this.departures.refused(clientId, token)
-      case FrameKind.AskFence: {
-        const routes = { epoch: reader.uint64(), version: reader.uint64() }
+      case FrameKind.AskFence:
         if (!this.options.knowsRoutes(from, routes)) return
-        return this.signals.passFence({ clientId, peer: peer.name, token }, peer.name)
-      }
+        return this.passFence({ clientId, peer: peer.name, token }, peer.name)
       case FrameKind.SessionEnded: {
         const { sessions } = this.options
         return sessions.transfers.with(clientId, (session) => session?.forgetTaken({ node: peer.name, session: token }))
@@ -303,7 +271,7 @@ export class Takeover implements BusPart {
   private onPart(peer: string, part: SessionPart): void {
     this.arrivals.onPart(peer, part)
     if (!asksForRoom(part) || this.options.journal.isFull) return
-    this.signals.send(FrameKind.SessionRoom, { clientId: part.clientId, peer, token: part.token })
+    this.signal(FrameKind.SessionRoom, { clientId: part.clientId, peer, token: part.token })
   }
 
   private onFence(peer: string, clientId: string, token: number, from: string): void {
@@ -311,8 +279,13 @@ export class Takeover implements BusPart {
     // to them before.
     for (const name of [from, peer]) {
       if (name === this.options.bus.self.name) this.departures.fencePassed(peer, clientId, token)
-      else this.signals.passFence({ clientId, peer: name, token }, from)
+      else this.passFence({ clientId, peer: name, token }, from)
     }
+  }
+
+  /** Confirms a fence of the move from the node `from`, after the messages that this node had for the peer before. */
+  private passFence(move: MoveName, from: string): void {
+    this.options.afterMessages(move.peer, () => this.signal(FrameKind.FencePassed, move, from))
   }
 
   private fencePassed(peer: string, clientId: string, token: number, from: string): void {

@@ -1,7 +1,10 @@
-// Orders to hand a session over, and offers of sessions, as bytes. Plain functions. A read beyond the end throws a
-// RangeError, which closes the link.
+// The short frames that lead a move: orders, offers, fences, confirmations and refusals. Plain functions. A read beyond
+// the end throws a RangeError, which closes the link.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
+import type { FrameKind } from "../Bus.ts"
+import type { SetVersion } from "../routes/routeFrames.ts"
+import type { MoveName } from "./step.ts"
 
 /** The part of the session that the claimant needs from the former holder. */
 export const Wanted = {
@@ -46,3 +49,41 @@ export const readYield = (bytes: Buffer): Yield => {
 export const writeNames = (names: ReadonlyArray<string>) => body.reset().texts(names).written()
 
 export const readNames = (bytes: Buffer) => new BodyReader(bytes).texts()
+
+/** The body of OwnerOrder, and of OwnerRefused, which sends it back. */
+export interface OwnerOrder {
+  readonly clientId: string
+  readonly token: number
+  readonly wanted: Wanted
+  /** The user who must own the session (session/userDigest.ts). Null: any user. */
+  readonly mark: string | null
+}
+
+export const writeOwnerOrder = ({ clientId, mark, token, wanted }: OwnerOrder): Uint8Array =>
+  body.reset().uint64(token).uint8(wanted).text(clientId).texts(mark === null ? [] : [mark]).written()
+
+export const readOwnerOrder = (bytes: Buffer): OwnerOrder => {
+  const reader = new BodyReader(bytes)
+  return {
+    token: reader.uint64(),
+    wanted: wantedOf(reader.uint8()),
+    clientId: reader.text(),
+    mark: reader.texts()[0] ?? null
+  }
+}
+
+/** Sends a fence, a confirmation or a refusal to the peer of a move. Returns false if the frame was not sent. */
+export type Signal = (kind: FrameKind, move: MoveName, node?: string, routes?: SetVersion) => boolean
+
+export const writeSignal = ({ clientId, token }: MoveName, node = "", routes?: SetVersion) => {
+  body.reset().uint64(token).text(clientId).text(node)
+  return (routes === undefined ? body : body.uint64(routes.epoch).uint64(routes.version)).written()
+}
+
+export const noRoutes: SetVersion = { epoch: 0, version: 0 }
+
+export const readSignal = (bytes: Buffer) => {
+  const reader = new BodyReader(bytes)
+  const signal = { token: reader.uint64(), clientId: reader.text(), node: reader.text() }
+  return { ...signal, routes: reader.left < 16 ? noRoutes : { epoch: reader.uint64(), version: reader.uint64() } }
+}

@@ -40,35 +40,6 @@ export interface SessionState extends SessionHead {
   readonly isPartial?: boolean
 }
 
-/** A session that leaves this node (SessionReadout.ts). A session that has ended does not answer. */
-export interface Readout {
-  readonly head: SessionHead
-  /** The number of the session in the store. 0: no store has it. */
-  readonly session: number
-  /** Reads the next page of the deliveries up to the last mark. `more` says that another page follows. */
-  read(reply: (page: ReadonlyArray<StoredDelivery>, more: boolean) => void): void
-  /** Deliveries from now on are not read out: they reach the other node by another way. */
-  mark(): void
-  /** True if the session has deliveries that were not read out. */
-  readonly hasUnread: boolean
-  /** The move is complete, but this copy stays to relay messages. */
-  lingers(): void
-  /**
-   * The other node has the session. From now on this copy takes messages only from nodes that do not know of the move.
-   * The origin "" is this node.
-   */
-  accepts(origin: (name: string) => boolean): void
-  /** The session takes no more messages, not even those of its shared groups. */
-  seal(): void
-  /** The other node has all of the session, so it ends here. `done` gets the batch that has its end. */
-  finish(done?: (batch: number) => void): void
-  /**
-   * The other node does not answer, so the session stays as it is. `done` is called in a turn of the registry, which
-   * has the session again.
-   */
-  abort(done: () => void): void
-}
-
 export interface ClaimRequest {
   readonly clientId: string
   readonly cleanStart: boolean

@@ -12,7 +12,7 @@ import { whenCommitted } from "../../store/whenCommitted.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
 import type { Session } from "../Session.ts"
 import type { MovedMessages } from "./MovedMessages.ts"
-import { type Readout, type SessionHead, takenOverElsewhere } from "./RemoteSessions.ts"
+import { type SessionHead, takenOverElsewhere } from "./RemoteSessions.ts"
 import { subscriptionRow } from "../subscriptions/Subscriptions.ts"
 import { isShared } from "../subscriptions/isShared.ts"
 
@@ -28,7 +28,7 @@ type OnStay = (done: () => void) => void
  * The client has connected to another node [MQTT-3.1.4-2] [MQTT5-3.1.4-3]. Runs in the session's turn. Returns null if
  * nothing of the session outlives its connection.
  */
-export const beginReadout = (session: Session, onStay: OnStay): Readout | null => {
+export const beginReadout = (session: Session, onStay: OnStay): SessionReadout | null => {
   const { client, clientId, move, services, services: { counters, scheduler } } = session
   if (client !== null && session.isOfClient) counters.sessions_taken_over_total++
   if (session.expiryMillis === 0 || move.isLeaving) {
@@ -54,8 +54,9 @@ export const beginReadout = (session: Session, onStay: OnStay): Readout | null =
 }
 
 /** The cluster or the registry calls the methods. They post steps to the session, which does not answer after its end. */
-class SessionReadout implements Readout {
+export class SessionReadout {
   readonly head: SessionHead
+  /** The number of the session in the store. 0: no store has it. */
   readonly session: number
   private readonly departing: Session
   private readonly onStay: OnStay
@@ -81,6 +82,7 @@ class SessionReadout implements Readout {
     this.marked = session.durable?.lastSequence ?? 0
   }
 
+  /** Reads the next page of the deliveries up to the last mark. `more` says that another page follows. */
   read(reply: (page: ReadonlyArray<StoredDelivery>, more: boolean) => void): void {
     this.step(() => {
       const { durable } = this.departing
@@ -106,10 +108,15 @@ class SessionReadout implements Readout {
     })
   }
 
+  /** Deliveries from now on are not read out: they reach the other node by another way. */
   mark(): void {
     this.step(() => (this.marked = this.departing.durable?.lastSequence ?? 0))
   }
 
+  /**
+   * The other node has the session. From now on this copy takes messages only from nodes that do not know of the move.
+   * The origin "" is this node.
+   */
   accepts(origin: (name: string) => boolean): void {
     if (this.over) return
     // If the session has skipped messages of an origin, later ones would overtake them on the other node.
@@ -118,6 +125,7 @@ class SessionReadout implements Readout {
     this.step(() => this.departing.move.outdate())
   }
 
+  /** The session takes no more messages, not even those of its shared groups. */
   seal(): void {
     const { departing } = this
     this.accepts(() => false)
@@ -132,6 +140,7 @@ class SessionReadout implements Readout {
     departing.services.router.unsubscribe(departing, shared, () => departing.services.groups.bequeath(departing, goOn))
   }
 
+  /** True if the session has deliveries that were not read out. */
   get hasUnread(): boolean {
     const { durable, outgoing } = this.departing
     return durable === null
@@ -139,10 +148,12 @@ class SessionReadout implements Readout {
       : durable.lastSequence > this.after
   }
 
+  /** The move is complete, but this copy stays to relay messages. */
   lingers(): void {
     this.departing.move.messages.isLingering = true
   }
 
+  /** The other node has all of the session, so it ends here. `done` gets the batch that has its end. */
   finish(done?: (batch: number) => void): void {
     this.step(() => {
       this.over = true
@@ -156,6 +167,10 @@ class SessionReadout implements Readout {
     })
   }
 
+  /**
+   * The other node does not answer, so the session stays as it is. `done` is called in a turn of the registry, which
+   * has the session again.
+   */
   abort(done: () => void): void {
     this.step(() => {
       this.over = true

@@ -15,8 +15,8 @@ import { LastWill } from "../will/LastWill.ts"
 import { mergeInto } from "./mergeInto.ts"
 import type { MovedMessages } from "./MovedMessages.ts"
 import type { ClientFact } from "./Reconciler.ts"
-import { type Readout, type RemoteSessions, type SessionState, takenOverElsewhere } from "./RemoteSessions.ts"
-import { beginReadout } from "./SessionReadout.ts"
+import { type RemoteSessions, type SessionState, takenOverElsewhere } from "./RemoteSessions.ts"
+import { beginReadout, type SessionReadout } from "./SessionReadout.ts"
 import { decodeTaken, takenKind } from "./TakenDeliveries.ts"
 
 /** The registry, as the transfers see it. */
@@ -25,9 +25,8 @@ export interface TransferringRegistry {
   readonly remote: RemoteSessions | null
   readonly claiming: { connectionOf(clientId: string): ClientConnection | undefined }
   inTurn(run: () => void): boolean
-  servicesOf(zone: string): SessionServices
   get(clientId: string): Session | undefined
-  create(clientId: string, services: SessionServices): Session
+  create(clientId: string, zone: string): Session
   enter(session: Session): void
   remove(clientId: string): void
 }
@@ -59,13 +58,13 @@ export class Transfers {
   // --- requests of the cluster -------------------------------------------------------------------------------------
 
   /** The client has connected to another node. With `end`, the session only ends. Null: there is nothing to move. */
-  yieldTo(clientId: string, end: boolean, reply: (readout: Readout | null) => void): void {
+  yieldTo(clientId: string, end: boolean, reply: (readout: SessionReadout | null) => void): void {
     if (!this.registry.inTurn(() => this.yieldUp(clientId, end, reply))) reply(null)
   }
 
   /** Takes a session from another node, although no client waits for it here. `done` gets the batch that has it. */
   adopt(state: SessionState, done: (batch: number) => void): void {
-    this.registry.inTurn(() => this.install(state, this.registry.servicesOf(state.row.zone ?? ""), done))
+    this.registry.inTurn(() => this.install(state, state.row.zone ?? "", done))
   }
 
   /** Takes an early part of a bridge's long queue. Returns false if the registry's mailbox is full. */
@@ -94,7 +93,7 @@ export class Transfers {
   // --- a session comes ---------------------------------------------------------------------------------------------
 
   /** `done` gets the batch that has the session. */
-  install(state: SessionState, services: SessionServices, done: (batch: number) => void): void {
+  install(state: SessionState, zone: string, done: (batch: number) => void): void {
     const { registry } = this
     const { clientId, outdated, token } = state.row
     const present = this.living(clientId)
@@ -107,7 +106,7 @@ export class Transfers {
       registry.remove(clientId)
     }
     if (outdated !== true) this.outdate(clientId)
-    const session = registry.create(clientId, services)
+    const session = registry.create(clientId, zone)
     session.move.token = (session.isOfClient ? token : undefined) ?? registry.remote?.tokenOf(clientId) ?? 0
     recreate(session, state, done)
     session.move.applyFact()
@@ -116,10 +115,10 @@ export class Transfers {
 
   /** The session begins without subscriptions, so new messages still join the end of the queue on the other node. */
   private beginEmpty(state: SessionState): Session {
-    const { clientId, zone = "" } = state.row
-    const services = this.registry.claiming.connectionOf(clientId)?.services ?? this.registry.servicesOf(zone)
+    const { clientId } = state.row
+    const zone = this.registry.claiming.connectionOf(clientId)?.services.zone ?? state.row.zone ?? ""
     const nothing = { subscriptions: [], deliveries: [], seen: [], received: undefined, from: { node: "", session: 0 } }
-    const session = this.registry.create(clientId, services)
+    const session = this.registry.create(clientId, zone)
     session.move.token = this.registry.remote?.tokenOf(clientId) ?? 0
     recreate(session, { ...state, ...nothing }, () => {})
     session.move.messages.stopHolding()
@@ -129,7 +128,7 @@ export class Transfers {
 
   // --- a session goes ----------------------------------------------------------------------------------------------
 
-  private yieldUp(clientId: string, end: boolean, reply: (readout: Readout | null) => void): void {
+  private yieldUp(clientId: string, end: boolean, reply: (readout: SessionReadout | null) => void): void {
     const session = this.living(clientId)
     if (session === undefined) return reply(null)
     this.registry.remove(clientId)
@@ -147,7 +146,7 @@ export class Transfers {
     this.depart(session, (readout) => readout === null ? ended() : reply(readout))
   }
 
-  private depart(session: Session, reply: (readout: Readout | null) => void): void {
+  private depart(session: Session, reply: (readout: SessionReadout | null) => void): void {
     const onStay = (done: () => void) =>
       this.registry.inTurn(() => {
         this.stayed(session)
@@ -233,49 +232,41 @@ export class Transfers {
    * older one goes back to the registry.
    */
   mergeAtHome(older: Session): void {
-    const { clientId } = older
-    const newer = this.registry.get(clientId)
+    const newer = this.registry.get(older.clientId)
     if (newer === undefined) return
-    const isCurrent = () => this.living(clientId) === newer
-    const stayed = () => this.registry.remote?.stayed(clientId)
-    const { journal, settings } = older.services
-    const inNewer = (run: () => void) => newer.command({ _tag: "Step", run })
-
-    const mergePage = (readout: Readout, isFirst: boolean): void =>
-      readout.read((deliveries, more) => {
-        if (!isCurrent()) return readout.abort(stayed)
-        const from = { node: settings.node.name, session: readout.session }
-        this.merge(newer, { ...readout.head, deliveries, from, isPartial: more }, (batch) =>
-          whenCommitted(journal, batch, () => {
-            // The newer session may have got its subscriptions only with the first page.
-            const readsAgain = isFirst && readout.head.received !== undefined
-            if (readsAgain) {
-              if (!isCurrent()) {
-                return readout.abort(stayed)
-              }
-              readout.seal()
-              readout.mark()
-            }
-            if (more || readsAgain) {
-              return mergePage(readout, false)
-            }
-            inNewer(() => {
-              if (!newer.move.messages.awaitsNode) {
-                newer.move.messages.release()
-              }
-            })
-            readout.finish((ended) =>
-              whenCommitted(journal, ended, () =>
-                inNewer(() =>
-                  newer.move.messages.forgetTaken(from)
-                ))
-            )
-          }))
-      })
-
     this.depart(older, (readout) => {
-      if (readout !== null) mergePage(readout, true)
+      if (readout !== null) this.mergePage(readout, newer, true)
     })
+  }
+
+  private mergePage(readout: SessionReadout, newer: Session, isFirst: boolean): void {
+    const { journal, settings } = newer.services
+    const from = { node: settings.node.name, session: readout.session }
+    const onStored = (more: boolean) => {
+      if (isFirst && readout.head.received !== undefined) this.mergeRest(readout, newer)
+      else if (more) this.mergePage(readout, newer, false)
+      else finishMerge(readout, newer, from)
+    }
+    readout.read((deliveries, more) => {
+      if (this.abortsMerge(readout, newer)) return
+      const page = { ...readout.head, deliveries, from, isPartial: more }
+      this.merge(newer, page, (batch) => whenCommitted(journal, batch, () => onStored(more)))
+    })
+  }
+
+  /** The newer session may have got its subscriptions only with the first page. So the older one is read again. */
+  private mergeRest(readout: SessionReadout, newer: Session): void {
+    if (this.abortsMerge(readout, newer)) return
+    readout.seal()
+    readout.mark()
+    this.mergePage(readout, newer, false)
+  }
+
+  /** Returns true if the newer session has left the registry. */
+  private abortsMerge(readout: SessionReadout, newer: Session): boolean {
+    if (this.living(newer.clientId) === newer) return false
+    readout.abort(() => this.registry.remote?.stayed(newer.clientId))
+    return true
   }
 
   private merge(present: Session, state: SessionState, done: (batch: number) => void): void {
@@ -286,6 +277,15 @@ export class Transfers {
     const session = this.registry.get(clientId)
     return session?.isFinished === false ? session : undefined
   }
+}
+
+const finishMerge = (readout: SessionReadout, newer: Session, from: SessionState["from"]): void => {
+  const { move: { messages }, services: { journal } } = newer
+  const inNewer = (run: () => void) => newer.command({ _tag: "Step", run })
+  inNewer(() => {
+    if (!messages.awaitsNode) messages.release()
+  })
+  readout.finish((ended) => whenCommitted(journal, ended, () => inNewer(() => messages.forgetTaken(from))))
 }
 
 /**

@@ -203,7 +203,7 @@ export class WaitingConnects {
     const { registry } = this
     const { connection } = waiting
     const { installed = () => {}, state } = grant
-    if (state !== null) registry.transfers.install(state, connection.services, installed)
+    if (state !== null) registry.transfers.install(state, connection.services.zone, installed)
     const verdict = judgeGrant(registry.services.cluster.reconciler, first, waiting, grant)
     if (verdict === "outdated") connection.post(superseded)
     else if (!registry.admission.refusesSession(waiting)) this.open(waiting, reserved.owner, verdict)

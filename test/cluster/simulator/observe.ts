@@ -22,9 +22,8 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
   const storedAt = new Map<string, number>()
   /** Sessions that have left, and whose end is not on disk yet. A crash brings them back. */
   const ending = new Set<string>()
-  const { signals } = takeover
-  const signal = signals.send.bind(signals)
-  signals.send = (kind, move, ...more) => {
+  const signal = takeover.signal.bind(takeover)
+  takeover.signal = (kind, move, ...more) => {
     if (kind === FrameKind.SessionEnded) ending.delete(move.clientId)
     return signal(kind, move, ...more)
   }

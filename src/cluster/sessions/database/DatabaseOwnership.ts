@@ -5,26 +5,19 @@
 import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
 import { isSuperseded } from "../../../session/move/outdatedConnect.ts"
 import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
-import type { Sessions } from "../../../session/Sessions.ts"
-import { type Bus, FrameKind, type Members, type Peer } from "../../Bus.ts"
-import { readNames, Wanted } from "../orderFrames.ts"
+import { FrameKind, type Peer } from "../../Bus.ts"
+import { type OwnerOrder, readNames, readOwnerOrder, Wanted, writeOwnerOrder } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { Takeover } from "../Takeover.ts"
 import { OwnerBatches, type OwnerBatchesOptions } from "./OwnerBatches.ts"
 import { OwnerChecks } from "./OwnerChecks.ts"
 import { type ClaimCause, type ClaimParts, OwnerClaim } from "./OwnerClaim.ts"
-import { type OwnerOrder, readOwnerOrder, writeOwnerOrder } from "./ownerFrames.ts"
 
 export interface DatabaseOwnershipOptions
-  extends
-    Omit<OwnerBatchesOptions, "post">,
-    Pick<ClaimParts, "claimMillis" | "databaseMillis" | "requests" | "slowdown"> {
-  readonly bus: Bus
-  readonly members: Pick<Members, "present">
+  extends Omit<OwnerBatchesOptions, "post">, Pick<ClaimParts, "databaseMillis"> {
   /** True if this node sees most members, and none of them runs in this process. So another one can keep a will. */
   readonly isAmongOthers: () => boolean
-  readonly sessions: Sessions
   readonly reconciler: ClusterReconciler
 }
 
@@ -54,10 +47,9 @@ export class DatabaseOwnership implements Ownership {
       ...options,
       takeover,
       batches,
-      isClaiming: this.isClaiming.bind(this)
+      isClaiming: (clientId) => !this.hasBegun || this.claims.has(clientId)
     })
-    const [trouble, onDone] = [this.trouble.bind(this), this.claimDone.bind(this)]
-    this.parts = { ...options, takeover, batches, checks, trouble, onDone }
+    this.parts = { ...options, takeover, batches, checks, onDone: this.claimDone.bind(this) }
   }
 
   /** The table has the sessions of all members. */
@@ -165,20 +157,12 @@ export class DatabaseOwnership implements Ownership {
       claim.answer({ _tag: "Granted", token, state: null, isFinal: true })
     }
     endOrdered.add(claim)
-    this.trouble()
+    this.options.reconciler.absences.trouble()
     for (const name of others) {
       bus.send(name, FrameKind.OwnerOrder, writeOwnerOrder({ clientId, token, wanted: Wanted.End, mark: null }))
       takeover.arrivals.granted(clientId, token, name, (outcome) => outcome === "none" && confirm(name))
     }
     confirm(bus.self.name)
-  }
-
-  private isClaiming(clientId: string): boolean {
-    return !this.hasBegun || this.claims.has(clientId)
-  }
-
-  private trouble(): void {
-    this.options.reconciler.absences.trouble()
   }
 
   // --- moves -------------------------------------------------------------------------------------------------------
@@ -226,12 +210,12 @@ export class DatabaseOwnership implements Ownership {
   }
 
   private onOrder(to: string, order: OwnerOrder): void {
-    const { options: { bus, clock, sessions }, takeover } = this
+    const { options: { bus, clock }, takeover } = this
     clock.observe(order.token)
     const answer = (may: boolean) =>
       may ? takeover.departures.order({ ...order, to }) : bus.send(to, FrameKind.OwnerRefused, writeOwnerOrder(order))
     if (order.mark === null) answer(true)
-    else sessions.claiming.judge(order.clientId, order.mark, (may) => takeover.post(() => answer(may)))
+    else takeover.judgeUser(order.clientId, order.mark, answer)
   }
 
   /** A move between the two nodes may have broken off, or a clean start may have ended a session here. */

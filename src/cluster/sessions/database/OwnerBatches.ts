@@ -4,12 +4,10 @@
 import { Effect } from "effect"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import type { OwnerChange, OwnerRow, OwnerTable } from "../../../store/shared/OwnerTable.ts"
-import type { HybridClock } from "../../HybridClock.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 
-export interface OwnerBatchesOptions {
+export interface OwnerBatchesOptions extends ClusterContext {
   readonly table: OwnerTable
-  readonly clock: HybridClock
-  readonly now: () => number
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
   /** Called for the first failure in a row, and with undefined for the next answer. */

@@ -3,16 +3,13 @@
 // turns. Owned by DatabaseOwnership.
 // Invariant: a client id is not checked while this node claims it or its session moves.
 import { kindOf } from "../../../config/sessionIds.ts"
-import type { Sessions } from "../../../session/Sessions.ts"
 import type { OwnerChange, OwnerRow } from "../../../store/shared/OwnerTable.ts"
-import type { Bus } from "../../Bus.ts"
 import { Wanted } from "../orderFrames.ts"
 import type { Takeover } from "../Takeover.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import { mostChanges, type OwnerBatches } from "./OwnerBatches.ts"
 
-export interface OwnerChecksOptions {
-  readonly bus: Bus
-  readonly sessions: Sessions
+export interface OwnerChecksOptions extends ClusterContext {
   readonly takeover: Pick<Takeover, "departures" | "isMoving">
   readonly batches: OwnerBatches
   readonly isClaiming: (clientId: string) => boolean

@@ -5,34 +5,26 @@
 // checked, because a token supersedes all other claims.
 import { kindOf } from "../../../config/sessionIds.ts"
 import { isTooLateToSearch } from "../../../session/move/outdatedConnect.ts"
-import type { Reconciler } from "../../../session/move/Reconciler.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
 import type { OwnerRow } from "../../../store/shared/OwnerTable.ts"
-import { type Bus, FrameKind } from "../../Bus.ts"
-import type { PeerRequests } from "../../requests/PeerRequests.ts"
+import { FrameKind } from "../../Bus.ts"
 import type { OnArrival } from "../Arrivals.ts"
-import { Wanted, writeNames } from "../orderFrames.ts"
+import { Wanted, writeNames, writeOwnerOrder } from "../orderFrames.ts"
+import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import { sessionLookup } from "../sessionLookup.ts"
 import type { MoveName } from "../step.ts"
 import type { Takeover } from "../Takeover.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import type { OwnerBatches } from "./OwnerBatches.ts"
 import type { OwnerChecks } from "./OwnerChecks.ts"
-import { writeOwnerOrder } from "./ownerFrames.ts"
 
-export interface ClaimParts {
-  readonly bus: Bus
-  readonly now: () => number
-  /** How long a CONNECT waits for the owner, and for the database. */
-  readonly claimMillis: number
+export interface ClaimParts extends ClusterContext {
+  /** The longest time that a CONNECT waits for the database. */
   readonly databaseMillis: number
   readonly takeover: Pick<Takeover, "arrivals" | "departures">
-  readonly reconciler: Reconciler
+  readonly reconciler: ClusterReconciler
   readonly batches: OwnerBatches
-  readonly requests: PeerRequests
-  readonly slowdown: number
   readonly checks: Pick<OwnerChecks, "held" | "judge">
-  /** The client may still have a connection on another node, so the nodes have to keep facts. */
-  readonly trouble: () => void
   /** The claim has nothing more to do. */
   readonly onDone: (claim: OwnerClaim) => void
 }
@@ -168,14 +160,15 @@ export class OwnerClaim {
 
   /** The row ends the stored session at once, so its node need not be in reach. */
   private startClean(row: OwnerRow): void {
-    const { bus, now, trouble } = this.parts
+    const { bus, now, reconciler } = this.parts
     if (row.node === bus.self.name && row.began === row.token) return this.grant()
     this.take(true, () => {
       if (row.node === bus.self.name) return this.grant()
       this.phase = "ending"
       this.nextStepAt = now() + endMillis
       this.order(Wanted.End, (outcome) => {
-        if (outcome === "failed") trouble()
+        // The client may still have a connection on the other node, so the nodes have to keep facts.
+        if (outcome === "failed") reconciler.absences.trouble()
         if (this.phase === "ending") this.grant()
       })
     })
@@ -283,10 +276,10 @@ export class OwnerClaim {
   }
 
   tick(now: number): void {
-    const { clientId, connect, parts: { takeover, trouble }, phase } = this
+    const { clientId, connect, parts: { reconciler, takeover }, phase } = this
     if (phase === "ending") {
       if (now < this.nextStepAt) return
-      trouble()
+      reconciler.absences.trouble()
       return this.grant()
     }
     if (phase === "storing" && !takeover.arrivals.has(clientId)) return this.finish(this.unavailable)

@@ -2,10 +2,12 @@
 // members join or leave, and when a link is new. At the end each peer is told that the list is complete. Plain code
 // that runs in slices, in the cluster's turns. Invariants: if the queue of a member is full, it gets the rest later,
 // and no other member waits for it. The frame that says "this was all" comes after all announcements.
-import { type Bus, FrameKind } from "../../Bus.ts"
+import { BodyWriter } from "../../BodyWriter.ts"
+import { FrameKind } from "../../Bus.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import type { DirectoryTable } from "./DirectoryTable.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
-import { HoldingsFrame } from "./directoryFrames.ts"
+import { writeHolding } from "./directoryFrames.ts"
 import { writeNames } from "../orderFrames.ts"
 import { rendezvous } from "../rendezvous.ts"
 
@@ -13,6 +15,7 @@ import { rendezvous } from "../rendezvous.ts"
 const hashedPerSlice = 25_000
 /** How many frames one slice sends. Each has up to 64 KiB, and this takes some milliseconds. */
 const framesPerSlice = 2
+const frameBytes = 61_440
 
 /** The client ids that still have to be announced to a peer. */
 interface Listener {
@@ -23,15 +26,12 @@ interface Listener {
   tellsAll: boolean
 }
 
-export interface AnnouncingOptions {
-  readonly bus: Bus
+export interface AnnouncingOptions extends ClusterContext {
   readonly view: DirectoryView
   /** The client ids that this node holds, with their tokens. */
   readonly held: ReadonlyMap<string, number>
   /** Gets the client ids that this node itself is responsible for. */
   readonly table: Pick<DirectoryTable, "announce">
-  /** ms since 1970. */
-  readonly now: () => number
 }
 
 export class Announcing {
@@ -42,7 +42,7 @@ export class Announcing {
   /** Members that do not know what this node holds. */
   private readonly uninformed = new Set<string>()
   private readonly listeners = new Map<string, Listener>()
-  private readonly frame = new HoldingsFrame()
+  private readonly frame = new BodyWriter(65_536)
 
   constructor(options: AnnouncingOptions) {
     this.options = options
@@ -144,12 +144,12 @@ export class Announcing {
     let left = most
     while (listener.at < listener.ids.length) {
       if (left === 0 || bus.isCongested(peer)) return left
-      frame.begin()
+      frame.reset()
       let at = listener.at
-      for (; at < listener.ids.length && !frame.isFull; at++) {
+      for (; at < listener.ids.length && frame.length <= frameBytes; at++) {
         const clientId = listener.ids[at] ?? ""
         const token = held.get(clientId)
-        if (token !== undefined) frame.add(clientId, token)
+        if (token !== undefined) writeHolding(clientId, token, frame)
       }
       if (!bus.send(peer, FrameKind.Announce, frame.written())) return left
       listener.at = at

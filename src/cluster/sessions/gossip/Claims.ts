@@ -3,6 +3,7 @@
 // that is responsible now.
 import { invariant } from "../../../otp/invariant.ts"
 import type { Wanted } from "../orderFrames.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
 
 export interface Granted {
@@ -38,12 +39,7 @@ export interface ClaimRoutes {
   answerHere(request: number): void
 }
 
-export interface ClaimsOptions {
-  /** ms since 1970. */
-  readonly now: () => number
-  readonly claimMillis: number
-  /** Members may take this many times as long as usual (config/crowding.ts). */
-  readonly slowdown?: number
+export interface ClaimsOptions extends ClusterContext {
   readonly view: Pick<DirectoryView, "memberFor">
   readonly directory: ClaimRoutes
 }
@@ -68,7 +64,7 @@ export class Claims {
 
   constructor(options: ClaimsOptions) {
     this.options = options
-    this.patienceMillis = usualPatienceMillis * (options.slowdown ?? 1)
+    this.patienceMillis = usualPatienceMillis * options.slowdown
   }
 
   open(clientId: string, wanted: Wanted, mark: string | null, done: (granted: Granted) => void): void {
@@ -80,7 +76,7 @@ export class Claims {
     directory.askMember(request, member)
   }
 
-  /** Opens a claim that only the holder can answer. Returns false if there are too many searches. */
+  /** Asks all peers, because the responsible member knows no holder. Returns false if there are too many searches. */
   search(clientId: string, wanted: Wanted, done: (granted: Granted) => void): boolean {
     const { claimMillis, directory, now } = this.options
     if (this.searchesLeft-- <= 0) return false
@@ -131,24 +127,12 @@ export class Claims {
     return claim
   }
 
-  /** The link to this member is down. Its claims go to the members that are responsible now. */
-  lost(member: string): void {
+  /** Sends the claims that went to `former` to other members, if those are responsible now. */
+  reassign(former: string): void {
     for (const [request, claim] of [...this.claims]) {
-      if (claim.member !== member) continue
+      if (claim.member !== former) continue
       claim.member = this.options.view.memberFor(claim.clientId)
-      this.options.directory.askMember(request, claim.member)
-    }
-  }
-
-  /**
-   * Some claims went to this node itself. Sends them to another member, if that one has a link and is responsible now.
-   */
-  reassign(self: string): void {
-    for (const [request, claim] of [...this.claims]) {
-      const member = this.options.view.memberFor(claim.clientId)
-      if (claim.member !== self || member === self) continue
-      claim.member = member
-      this.options.directory.askMember(request, member)
+      if (claim.member !== former) this.options.directory.askMember(request, claim.member)
     }
   }
 

@@ -4,15 +4,16 @@
 // the registry and of the cluster. Invariants: each claim is answered once, within `claimMillis`. If the member does
 // not answer, this node serves the client, and announces the session as soon as there is a link.
 import { invariant } from "../../../otp/invariant.ts"
-import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../../Bus.ts"
-import type { HybridClock } from "../../HybridClock.ts"
+import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import { Announcing } from "./Announcing.ts"
-import { type ClaimRoutes, Claims, type ClaimsOptions, type Granted } from "./Claims.ts"
+import { type ClaimRoutes, Claims, type Granted } from "./Claims.ts"
 import { type Claim, type DirectoryOrders, DirectoryTable } from "./DirectoryTable.ts"
 import { readNames, readYield, Wanted, writeYield, type Yield } from "../orderFrames.ts"
 import { DirectoryView } from "./DirectoryView.ts"
 import {
   type Answer,
+  type Question,
   readAnswer,
   readClaim,
   readHoldings,
@@ -20,10 +21,11 @@ import {
   readQuestionAnswer,
   writeAnswer,
   writeClaim,
-  writeHoldings
+  writeHolding,
+  writeQuestion,
+  writeQuestionAnswer
 } from "./directoryFrames.ts"
 import { ReassignedIds } from "./ReassignedIds.ts"
-import { UserQuestions, type UserQuestionsOptions } from "./UserQuestions.ts"
 import { WaitingClaims } from "./WaitingClaims.ts"
 import { FrameQueue, type FrameQueueCounts } from "./FrameQueue.ts"
 
@@ -32,22 +34,15 @@ const sweptPerSlice = 10_000
 /** The table waits this many times `moveMillis` for the end of a move, because the claimant may need several steps. */
 const movesWaitedFor = 3
 
-export interface DirectoryOptions extends Pick<UserQuestionsOptions, "judge">, Pick<ClaimsOptions, "slowdown"> {
-  readonly bus: Bus
-  readonly members: Members
-  readonly clock: HybridClock
-  /** ms since 1970. */
-  readonly now: () => number
-  readonly claimMillis: number
-  readonly moveMillis: number
-  /** True if this node was started with addresses of other nodes. */
-  readonly expectsPeers?: () => boolean
+export interface DirectoryOptions extends ClusterContext {
   /** True if this node has a session that the client may resume. */
   readonly hasSession?: (clientId: string) => boolean
   /** True if such a session is on its way to this node or from it. */
   readonly isInTransit?: (clientId: string) => boolean
   /** This node answers a search. The responsible member may give another answer to the same claim. */
   readonly onFound?: () => void
+  /** Checks whether the session here belongs to this user or to none. `reply` is called in a turn of the cluster. */
+  readonly judge: (clientId: string, mark: string, reply: (may: boolean) => void) => void
   /** This node has to hand a session over. */
   readonly onYield: (order: Yield) => void
   readonly counts?: FrameQueueCounts
@@ -81,11 +76,10 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
   private sureFrom = -1
   /** Client ids whose sessions have stayed here, although another node has claimed them. */
   private readonly doubted = new Set<string>()
-  private readonly claims: Claims
+  readonly claims: Claims
   private readonly announcing: Announcing
   private readonly frames: FrameQueue
   private readonly waitingClaims: WaitingClaims
-  private readonly questions: UserQuestions
   private readonly reassigned: ReassignedIds
   /** True while another slice of work is posted. */
   private goesOn = false
@@ -99,27 +93,17 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     this.options = options
     const { bus, clock, moveMillis } = options
     const table = this.table = new DirectoryTable(clock, this, moveMillis * movesWaitedFor)
-    const view = this.view = new DirectoryView({ expectsPeers: () => false, ...options })
+    const view = this.view = new DirectoryView(options)
     const frames = this.frames = new FrameQueue(bus, options.counts ?? { cluster_words_dropped_total: 0 })
     const shared = { ...options, self: this.self, directory: this, table, view, frames }
     const announcing = this.announcing = new Announcing({ ...shared, held: this.held })
-    const waitingClaims = this.waitingClaims = new WaitingClaims({ ...shared, announcing })
-    this.questions = new UserQuestions({ ...shared, waitingClaims })
+    this.waitingClaims = new WaitingClaims({ ...shared, announcing })
     this.reassigned = new ReassignedIds(shared)
     this.claims = new Claims(shared)
   }
 
-  get hasClaims(): boolean {
-    return this.claims.size > 0
-  }
-
   get heldCount(): number {
     return this.held.size
-  }
-
-  /** The number of claims that this node answered itself, because the member did not. */
-  get unanswered(): number {
-    return this.claims.unanswered
   }
 
   // --- this node's sessions ----------------------------------------------------------------------------------------
@@ -160,14 +144,6 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     this.claims.open(clientId, wanted, mark, done)
   }
 
-  /**
-   * Asks all peers for a session whose holder the responsible member does not know. Returns false if this is not
-   * possible now.
-   */
-  search(clientId: string, done: (granted: Granted) => void): boolean {
-    return this.claims.search(clientId, Wanted.State, done)
-  }
-
   askAll(request: number): void {
     const claim = this.claims.get(request)
     if (claim === undefined) return
@@ -197,7 +173,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     if (claim === undefined) return
     const { clientId, mark } = claim
     if (mark === null) return this.sendClaim(request)
-    this.questions.ask({ request, clientId, claimant: this.self, mark, passedOn: false }, member)
+    this.askAboutUser({ request, clientId, claimant: this.self, mark, passedOn: false }, member)
   }
 
   private sendClaim(request: number): void {
@@ -209,32 +185,18 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     this.answerHere(request)
   }
 
-  userJudged(request: number, may: boolean): void {
-    if (may) return this.sendClaim(request)
-    this.claims.take(request)?.done({ token: 0, from: "", refused: true })
-  }
-
   /** The session is here, or this node continues without it. The next claim may be served. */
   settled(clientId: string, token: number): void {
     const key = moveKey(clientId, token)
     const members = new Set([this.grantedBy.get(key)?.member ?? this.memberFor(clientId), this.memberFor(clientId)])
     this.grantedBy.delete(key)
-    this.saySettled(members, clientId, token)
+    for (const member of members) this.saySettled(clientId, token, member)
   }
 
-  private saySettled(members: Iterable<string>, clientId: string, token: number): void {
-    for (const member of members) {
-      if (member === this.self) this.table.settled(clientId, this.self, token, this.options.now())
-      else this.frames.send(member, FrameKind.Settled, writeHoldings([{ clientId, token }]))
-    }
-  }
-
-  /**
-   * Tells `member` that this node has carried out its order, or cannot do so. The receiving node may not know of the
-   * order.
-   */
-  carriedOut(clientId: string, token: number, member = this.self): void {
-    this.saySettled([member], clientId, token)
+  /** Tells a member that its order is carried out, or cannot be. */
+  saySettled(clientId: string, token: number, member = this.self): void {
+    if (member === this.self) this.table.settled(clientId, this.self, token, this.options.now())
+    else this.frames.send(member, FrameKind.Settled, writeHolding(clientId, token))
   }
 
   /**
@@ -279,17 +241,47 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
   released(clientId: string): void {
     const token = this.held.get(clientId)
     if (token === undefined) return
-    this.held.delete(clientId)
-    this.doubted.delete(clientId)
+    this.gaveUp(clientId)
     const member = this.memberFor(clientId)
     if (member === this.self) this.table.release(clientId, this.self, token)
-    else this.frames.send(member, FrameKind.Release, writeHoldings([{ clientId, token }]))
+    else this.frames.send(member, FrameKind.Release, writeHolding(clientId, token))
   }
 
   /** Another node has got the session. */
   gaveUp(clientId: string): void {
     this.held.delete(clientId)
     this.doubted.delete(clientId)
+  }
+
+  // --- the user of a session ---------------------------------------------------------------------------------------
+
+  /** The question goes through the responsible member. The answer is yes if no node with the session can be reached. */
+  private askAboutUser(question: Question, node: string): void {
+    if (node === this.self) this.onQuestion(question)
+    else if (!this.frames.send(node, FrameKind.Question, writeQuestion(question))) this.answerQuestion(question, true)
+  }
+
+  private onQuestion(question: Question): void {
+    const { claimant, clientId, mark, passedOn } = question
+    if (passedOn || this.holds(clientId)) {
+      return this.options.judge(clientId, mark, (may) => this.answerQuestion(question, may))
+    }
+    // Like a claim, the question waits until a node has announced the session.
+    this.waitingClaims.whenKnown(clientId, claimant, () => {
+      const holder = this.table.holder(clientId) ?? this.self
+      if (holder === this.self || holder === claimant || !this.reachable(holder)) this.answerQuestion(question, true)
+      else this.askAboutUser({ ...question, passedOn: true }, holder)
+    })
+  }
+
+  private answerQuestion({ claimant, request }: Question, may: boolean): void {
+    if (claimant === this.self) this.userJudged(request, may)
+    else this.frames.send(claimant, FrameKind.QuestionAnswer, writeQuestionAnswer(request, may))
+  }
+
+  private userJudged(request: number, may: boolean): void {
+    if (may) return this.sendClaim(request)
+    this.claims.take(request)?.done({ token: 0, from: "", refused: true })
   }
 
   // --- orders of the table -----------------------------------------------------------------------------------------
@@ -329,7 +321,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     this.frames.linkDown(peer.name)
     this.announcing.linkDown(peer.name)
     this.look()
-    this.claims.lost(peer.name)
+    this.claims.reassign(peer.name)
     this.waitingClaims.look()
   }
 
@@ -355,7 +347,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
         return
       }
       case FrameKind.Question:
-        return this.questions.onQuestion(readQuestion(body))
+        return this.onQuestion(readQuestion(body))
       case FrameKind.QuestionAnswer: {
         const { may, request } = readQuestionAnswer(body)
         return this.userJudged(request, may)
@@ -444,7 +436,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     // is merged.
     this.settled(clientId, token)
     // That node may not be responsible any more. Its table still waits for the move.
-    if (by !== this.memberFor(clientId)) this.saySettled([by], clientId, token)
+    if (by !== this.memberFor(clientId)) this.saySettled(clientId, token, by)
     if (this.held.has(clientId)) return
     this.held.set(clientId, token)
     this.released(clientId)
@@ -458,7 +450,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     const { clientId } = claim
     const token = this.options.clock.next()
     this.answered({ request, clientId, token, from: "" }, this.self)
-    this.announcing.one(this.memberFor(clientId), clientId)
+    this.announce(clientId)
   }
 
   private yielding(order: Yield): void {

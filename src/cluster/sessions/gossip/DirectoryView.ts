@@ -2,8 +2,8 @@
 // member that has just died is not asked. It also knows whether each peer has announced all its sessions. Plain state.
 // Invariant: if a node sees fewer members, each remaining member keeps all its client ids and may get more. So if this
 // node sees all members that a peer sees, the peer has announced all client ids for which this node is responsible.
-import type { Bus, Members } from "../../Bus.ts"
 import { rendezvous } from "../rendezvous.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 
 /** After its start, a node waits this long for the members that it knows of, in ms. */
 const startMillis = 2_000
@@ -18,24 +18,15 @@ interface Announcement {
   covered: boolean
 }
 
-export interface DirectoryViewOptions {
-  readonly bus: Bus
-  readonly members: Members
-  /** ms since 1970. */
-  readonly now: () => number
-  /** True if this node was started with addresses of other nodes. */
-  readonly expectsPeers: () => boolean
-}
-
 export class DirectoryView {
   /** The sorted names, including this node. */
   names: ReadonlyArray<string>
-  private readonly options: DirectoryViewOptions
+  private readonly options: ClusterContext
   private readonly startedAt: number
   private changedAt: number
   private readonly announcements = new Map<string, Announcement>()
 
-  constructor(options: DirectoryViewOptions) {
+  constructor(options: ClusterContext) {
     this.options = options
     this.startedAt = this.changedAt = options.now()
     this.names = this.seen()

@@ -4,19 +4,16 @@
 // `attached` and `ended` first note their change. All other code runs in the cluster's turns.
 import { isSuperseded, isTooLateToSearch } from "../../../session/move/outdatedConnect.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
-import type { Sessions } from "../../../session/Sessions.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
-import { BodyReader } from "../../BodyReader.ts"
 import { FrameKind, type Peer, reconciles } from "../../Bus.ts"
-import type { PeerRequests } from "../../requests/PeerRequests.ts"
 import type { OnArrival } from "../Arrivals.ts"
-import { Wanted, type Yield } from "../orderFrames.ts"
+import { readSignal, Wanted, type Yield } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { MoveName } from "../step.ts"
 import type { Takeover } from "../Takeover.ts"
 import type { Granted } from "./Claims.ts"
-import { Confirmations, readWantedQuestion, type WantedQuestion } from "./Confirmations.ts"
+import { Confirmations, readWantedQuestion } from "./Confirmations.ts"
 import { Directory, type DirectoryOptions } from "./Directory.ts"
 import { Orders } from "./Orders.ts"
 import { type ConnectClaim, Resumptions } from "./Resumptions.ts"
@@ -33,8 +30,6 @@ const answerMillis = 500
 const confirmationKinds = [FrameKind.AskWanted, FrameKind.SessionWanted, FrameKind.SessionUnwanted]
 
 export interface GossipOwnershipOptions extends Omit<DirectoryOptions, "judge" | "onYield"> {
-  readonly requests: PeerRequests
-  readonly sessions: Sessions
   readonly reconciler?: ClusterReconciler
 }
 
@@ -69,7 +64,7 @@ export class GossipOwnership implements Ownership {
       onFound: this.trouble.bind(this),
       hasSession: this.hasResumableSession.bind(this),
       isInTransit: takeover.isInTransit.bind(takeover),
-      judge: this.judgeUser.bind(this)
+      judge: takeover.judgeUser.bind(takeover)
     })
     this.kinds = [...directory.kinds, ...confirmationKinds]
     this.resumptions = reconciler && new Resumptions({
@@ -85,7 +80,8 @@ export class GossipOwnership implements Ownership {
       sessions,
       directory,
       arrivals: takeover.arrivals,
-      answer: this.answerWanted.bind(this)
+      answer: (peer, question, isWanted) =>
+        takeover.signal(isWanted ? FrameKind.SessionWanted : FrameKind.SessionUnwanted, { ...question, peer })
     })
     this.unlisted = new UnlistedSessions({
       clientIds: sessions.clientIds.bind(sessions),
@@ -153,9 +149,9 @@ export class GossipOwnership implements Ownership {
     if (isSuperseded(this.options.reconciler ?? null, claim)) return done({ _tag: "Superseded" })
     if (this.resumptions?.admits(claim) === false) return
     const { directory } = this
-    const { unanswered } = directory
+    const { unanswered } = directory.claims
     directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, (granted) => {
-      if (granted.token > 0 && directory.unanswered > unanswered) this.trouble()
+      if (granted.token > 0 && directory.claims.unanswered > unanswered) this.trouble()
       this.answered({ ...claim, searches: 0 }, granted)
     })
   }
@@ -178,7 +174,8 @@ export class GossipOwnership implements Ownership {
     const { directory, takeover } = this
     const { clientId, done, searches } = search
     const searchAnswered = (granted: Granted) => this.answered({ ...search, searches: searches + 1 }, granted)
-    const isSearching = this.needsSearch(search, from, state) && directory.search(clientId, searchAnswered)
+    const isSearching = this.needsSearch(search, from, state) &&
+      directory.claims.search(clientId, Wanted.State, searchAnswered)
     if (!isSearching && state !== null && state.row.outdated !== true) {
       const installed = (batch: number) => this.installed({ clientId, token, peer: state.from.node }, batch)
       return done({ _tag: "Granted", token, state, from, installed })
@@ -253,8 +250,8 @@ export class GossipOwnership implements Ownership {
   orderDone({ by, clientId, token, wanted }: Order): void {
     // If this node has a newer session, the responsible member has to learn of it.
     this.directory.announce(clientId)
-    // A node that has claimed a session reports the end of the move itself.
-    if (wanted === Wanted.Merge) this.directory.carriedOut(clientId, token, by)
+    // A node that has claimed a session reports the end of the move itself. It may not know of a merge.
+    if (wanted === Wanted.Merge) this.directory.saySettled(clientId, token, by)
   }
 
   arrivalDone({ clientId, token }: MoveName): void {
@@ -282,23 +279,11 @@ export class GossipOwnership implements Ownership {
     return reconciler?.isConsulting === false && sessions.get(clientId)?.move.isOutdated === false
   }
 
-  private judgeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
-    this.options.sessions.claiming.judge(clientId, mark, (may) => this.takeover.post(() => reply(may)))
-  }
-
   /** True if the directory has the client id, or will learn of it when a claim, a move or an end is complete. */
   private isKnown(clientId: string): boolean {
     const { directory, ending, takeover } = this
     return directory.holds(clientId) || directory.isClaiming(clientId) || takeover.isMoving(clientId) ||
       ending.has(clientId)
-  }
-
-  private answerWanted(peer: string, { clientId, token }: WantedQuestion, isWanted: boolean): void {
-    this.takeover.signals.send(isWanted ? FrameKind.SessionWanted : FrameKind.SessionUnwanted, {
-      clientId,
-      peer,
-      token
-    })
   }
 
   // --- frames ------------------------------------------------------------------------------------------------------
@@ -308,9 +293,7 @@ export class GossipOwnership implements Ownership {
     if (kind !== FrameKind.SessionWanted && kind !== FrameKind.SessionUnwanted) {
       return this.directory.receive(peer, kind, bytes)
     }
-    const reader = new BodyReader(bytes)
-    const move = { token: reader.uint64(), clientId: reader.text(), peer: peer.name }
-    this.orders.answered(move, kind === FrameKind.SessionWanted)
+    this.orders.answered({ ...readSignal(bytes), peer: peer.name }, kind === FrameKind.SessionWanted)
   }
 
   linkUp(peer: Peer): void {

@@ -2,19 +2,17 @@
 // repeated, so the tokens and the connection of the session count too. Plain code in the cluster's turns.
 // Invariant: in an unsettled cluster, an order closes a connection only after the other node was asked.
 import type { Session } from "../../../session/Session.ts"
-import type { Sessions } from "../../../session/Sessions.ts"
-import { type Bus, FrameKind, reconciles } from "../../Bus.ts"
+import { FrameKind, reconciles } from "../../Bus.ts"
 import { Wanted } from "../orderFrames.ts"
 import type { Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { MoveName } from "../step.ts"
 import type { Takeover } from "../Takeover.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import { writeWantedQuestion } from "./Confirmations.ts"
 import type { Directory } from "./Directory.ts"
 
-export interface OrdersOptions {
-  readonly bus: Bus
-  readonly sessions: Sessions
+export interface OrdersOptions extends ClusterContext {
   readonly directory: Pick<Directory, "gaveUp" | "raise" | "tokenOf">
   readonly takeover: Pick<Takeover, "departures" | "isOffering">
   readonly reconciler?: Pick<ClusterReconciler, "absences" | "facts"> | undefined

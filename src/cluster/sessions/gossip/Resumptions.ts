@@ -5,16 +5,15 @@
 // and every peer has said that it has none.
 import { isOfClient, shownId } from "../../../config/sessionIds.ts"
 import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
-import type { Sessions } from "../../../session/Sessions.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
-import { type Bus, FrameKind } from "../../Bus.ts"
-import type { PeerRequests } from "../../requests/PeerRequests.ts"
+import { FrameKind } from "../../Bus.ts"
 import { shortFrames } from "../../requests/requestFrames.ts"
 import { requestKind } from "../../requests/RequestKind.ts"
 import type { Absence } from "../reconcile/absenceFrames.ts"
 import type { AwaitedMembers } from "../reconcile/AwaitedMembers.ts"
 import type { Takeover } from "../Takeover.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import type { Directory } from "./Directory.ts"
 
 /** Nodes that start together, such as workers, meet within this time, in ms. A CONNECT waits for that. */
@@ -50,14 +49,10 @@ export interface ConnectClaim extends ClaimRequest {
   readonly deadline: number
 }
 
-export interface ResumptionsOptions {
-  readonly bus: Bus
-  readonly requests: PeerRequests
-  readonly now: () => number
-  readonly sessions: Pick<Sessions, "get" | "services">
+export interface ResumptionsOptions extends Omit<ClusterContext, "members"> {
+  readonly members: AwaitedMembers
   readonly takeover: Pick<Takeover, "closing" | "isMoving">
   readonly directory: Pick<Directory, "announce" | "holds" | "view">
-  readonly members: AwaitedMembers
   readonly claimAgain: (claim: ConnectClaim) => void
 }
 

@@ -1,6 +1,7 @@
 // Delays claims and questions if this member knows no holder of their client id. They wait because some node may not
 // have announced its sessions yet. Plain state in the cluster's turns.
 // Invariant: each of them runs once, after a limited time at the latest.
+import type { ClusterContext } from "../ClusterContext.ts"
 import type { Announcing } from "./Announcing.ts"
 import type { DirectoryTable } from "./DirectoryTable.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
@@ -10,11 +11,7 @@ const waitMillis = 2_000
 /** A node that has announced sessions within this time is still announcing, in ms. */
 const progressMillis = 1_000
 
-export interface WaitingClaimsOptions {
-  /** ms since 1970. */
-  readonly now: () => number
-  /** After this time the claimant continues without an answer. */
-  readonly claimMillis: number
+export interface WaitingClaimsOptions extends ClusterContext {
   readonly table: Pick<DirectoryTable, "holder" | "isMoving">
   readonly view: Pick<DirectoryView, "haveAllAnnounced">
   readonly announcing: Pick<Announcing, "done">

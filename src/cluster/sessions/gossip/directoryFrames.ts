@@ -37,32 +37,8 @@ export const readAnswer = (bytes: Buffer): Answer => {
 }
 
 /** The body of Announce, Release and Settled: any number of client ids with their tokens. */
-export const writeHoldings = (holdings: ReadonlyArray<Holding>) => {
-  body.reset()
-  for (const { clientId, token } of holdings) body.uint64(token).text(clientId)
-  return body.written()
-}
-
-/** Writes the same body one client id at a time, up to 64 KiB. */
-export class HoldingsFrame {
-  private readonly body = new BodyWriter(65_536)
-
-  get isFull(): boolean {
-    return this.body.length > 61_440
-  }
-
-  begin(): void {
-    this.body.reset()
-  }
-
-  add(clientId: string, token: number): void {
-    this.body.uint64(token).text(clientId)
-  }
-
-  written(): Uint8Array {
-    return this.body.written()
-  }
-}
+export const writeHolding = (clientId: string, token: number, to = body.reset()) =>
+  to.uint64(token).text(clientId).written()
 
 export const readHoldings = (bytes: Buffer): ReadonlyArray<Holding> => {
   const reader = new BodyReader(bytes)
@@ -85,11 +61,6 @@ export interface Question {
   readonly passedOn: boolean
 }
 
-export interface QuestionAnswer {
-  readonly request: number
-  readonly may: boolean
-}
-
 export const writeQuestion = ({ claimant, clientId, mark, passedOn, request }: Question) =>
   body.reset().uint32(request).uint8(passedOn ? 1 : 0).text(claimant).text(mark).text(clientId).written()
 
@@ -104,10 +75,10 @@ export const readQuestion = (bytes: Buffer): Question => {
   }
 }
 
-export const writeQuestionAnswer = ({ may, request }: QuestionAnswer) =>
+export const writeQuestionAnswer = (request: number, may: boolean) =>
   body.reset().uint32(request).uint8(may ? 1 : 0).written()
 
-export const readQuestionAnswer = (bytes: Buffer): QuestionAnswer => {
+export const readQuestionAnswer = (bytes: Buffer) => {
   const reader = new BodyReader(bytes)
   return { request: reader.uint32(), may: reader.uint8() === 1 }
 }

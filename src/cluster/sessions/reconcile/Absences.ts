@@ -1,20 +1,17 @@
 // Knows whether the cluster is unsettled: a node misses a member, or did so a short time ago. A client can have
 // sessions on two nodes only in this state. So nodes record facts about clients and received messages only then.
 // Invariant: each peer knows whether this node has trouble, even if the peer itself sees all members.
-import { type Bus, type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
+import { type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 
 /** The cluster stays unsettled for this long after the last sign of trouble, in ms. */
 const settleMillis = 30_000
 /** A member that has just joined gets its links within this time, in ms. */
 const joinMillis = 2_000
 
-export interface AbsencesOptions {
-  readonly bus: Bus
-  readonly now: () => number
+export interface AbsencesOptions extends ClusterContext {
   /** All other nodes that have not left and are not forgotten. */
   readonly others: () => Iterable<string>
-  /** True if this node was started with addresses of other nodes. */
-  readonly expectsPeers: () => boolean
 }
 
 export class Absences implements BusPart, MembersListener {

@@ -3,12 +3,11 @@
 // Invariant: lists are only in memory, because a member may have run again while this node was down. So after its own
 // stop, a node expects any session on each member, until it meets that member or a peer that knows better.
 import type { SessionServices } from "../../../session/SessionServices.ts"
-import { type Bus, type BusPart, FrameKind, type Members, type MembersListener, type Peer } from "../../Bus.ts"
-import type { HybridClock } from "../../HybridClock.ts"
+import { type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
 import { FrameQueue } from "../gossip/FrameQueue.ts"
-import { type Absence, absenceFrames, AbsenceReader, causes } from "./absenceFrames.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
+import { type Absence, absenceFrames, AbsenceReader, causes, isListed, sessionListOf } from "./absenceFrames.ts"
 import type { ReplicatedFacts } from "./ReplicatedFacts.ts"
-import { isListed, sessionListOf } from "./SessionList.ts"
 
 /** The kind of the records that name the members for which the next start has to wait. */
 export const awaitedKind = "cluster_awaited"
@@ -18,11 +17,7 @@ const settleMillis = 30_000
 
 const empty = new Uint8Array(0)
 
-export interface AwaitedMembersOptions {
-  readonly bus: Bus
-  readonly members: Pick<Members, "status">
-  readonly clock: HybridClock
-  readonly now: () => number
+export interface AwaitedMembersOptions extends ClusterContext {
   readonly facts: Pick<ReplicatedFacts, "get">
   readonly services: Pick<SessionServices, "counters" | "journal" | "settings">
 }

@@ -1,18 +1,15 @@
 // Puts the parts of this folder together for the sessions of one node, and decides whether a will is still valid.
 // The registry and the sessions call the methods of Reconciler in their own turns.
 // Invariant: while the cluster is settled, the only work here for a CONNECT is to copy its will.
-import { slowdownOf } from "../../../config/crowding.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { Place } from "../../../router/RemoteRoutes.ts"
 import { ReceiptKeepers } from "../../../session/move/ReceiptKeepers.ts"
 import type { ClientFact, Reconciler, WillCopy, WillOrigin } from "../../../session/move/Reconciler.ts"
-import type { Sessions } from "../../../session/Sessions.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { LastWill } from "../../../session/will/LastWill.ts"
-import type { BusPart, Members } from "../../Bus.ts"
-import { type HybridClock, stampsIn } from "../../HybridClock.ts"
+import type { BusPart } from "../../Bus.ts"
+import { stampsIn } from "../../HybridClock.ts"
 import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"
-import type { PeerRequests } from "../../requests/PeerRequests.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
 import { AwaitedMembers } from "./AwaitedMembers.ts"
 import { ReplicatedFacts } from "./ReplicatedFacts.ts"
@@ -22,11 +19,7 @@ import { WillExecutor, type WillExecutorOptions } from "./WillExecutor.ts"
 import { Receipts, type StoredReceipts } from "../../../session/move/Receipts.ts"
 
 export interface ClusterReconcilerOptions extends AbsencesOptions, Pick<WillExecutorOptions, "hasLease"> {
-  readonly requests: PeerRequests
-  readonly members: Members
-  readonly clock: HybridClock
   readonly services: SessionServices
-  readonly sessions: Sessions
   readonly retained: () => RetainedReplica | undefined
   readonly placeOf: (message: Message) => Place | undefined
   /** Runs the task in a turn of the cluster. */
@@ -53,23 +46,17 @@ export class ClusterReconciler implements Reconciler, BusPart {
   constructor(options: ClusterReconcilerOptions) {
     this.options = options
     this.placeOf = options.placeOf
-    const { services: { counters, journal, settings: { cluster } }, sessions } = options
+    const { services: { counters, settings: { cluster } }, sessions } = options
     const absences = this.absences = new Absences(options)
     const facts = this.facts = new ReplicatedFacts({
       ...options,
-      journal,
       counts: counters,
       rememberMillis: cluster.forgetAfterMillis,
       mostFacts: cluster.maxFacts,
       onNews: (clientId) => sessions.transfers.reconcile(clientId)
     })
     this.awaited = new AwaitedMembers({ ...options, facts })
-    this.consultation = new Consultation({
-      ...options,
-      absences,
-      facts,
-      slowdown: slowdownOf(options.services.settings)
-    })
+    this.consultation = new Consultation({ ...options, absences, facts })
     this.receipts = new ReceiptKeepers(options.now, cluster.maxReceiptBlocks, counters)
     this.copies = new WillCopies({
       ...options,

@@ -2,10 +2,10 @@
 // have answered, it publishes no will, and neither resumes a session nor gives one away.
 // Invariant: a consultation ends after `longestMillis`, so a node without peers still serves its clients.
 import { tickMillisAt } from "../../../config/crowding.ts"
-import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../../Bus.ts"
-import type { PeerRequests } from "../../requests/PeerRequests.ts"
+import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import { shortFrames } from "../../requests/requestFrames.ts"
 import { requestKind } from "../../requests/RequestKind.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import type { Absences } from "./Absences.ts"
 import type { ReplicatedFacts } from "./ReplicatedFacts.ts"
 
@@ -23,15 +23,9 @@ const factsRequest = requestKind<void, void>("facts", {
   isUrgent: true
 })
 
-export interface ConsultationOptions {
-  readonly bus: Bus
-  readonly requests: PeerRequests
-  readonly members: Pick<Members, "status">
+export interface ConsultationOptions extends ClusterContext {
   readonly absences: Pick<Absences, "absent" | "missesMembers">
   readonly facts: Pick<ReplicatedFacts, "hasSentAll">
-  readonly now: () => number
-  /** The other nodes wait this many times as long before they suspect this one (config/crowding.ts). */
-  readonly slowdown: number
 }
 
 export class Consultation implements BusPart {

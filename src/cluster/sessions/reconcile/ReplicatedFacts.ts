@@ -3,13 +3,13 @@
 // new link a node sends its own facts, and also sends facts on behalf of some other nodes.
 // Invariant: the tokens of a fact only grow, so facts can arrive twice and in any order.
 import type { ClientFact } from "../../../session/move/Reconciler.ts"
-import type { Journal } from "../../../store/Journal.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
-import { type Bus, type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
-import { type HybridClock, millisOfStamp } from "../../HybridClock.ts"
+import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
+import { millisOfStamp } from "../../HybridClock.ts"
 import { rendezvous } from "../rendezvous.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 
 export const factKind = "cluster_client"
 
@@ -32,10 +32,7 @@ interface Backlog {
   readonly standsIn: Map<string, boolean>
 }
 
-export interface ReplicatedFactsOptions {
-  readonly bus: Bus
-  readonly journal: Journal
-  readonly clock: HybridClock
+export interface ReplicatedFactsOptions extends ClusterContext {
   readonly rememberMillis: number
   /** Above this number, the oldest fact is dropped. */
   readonly mostFacts: number

@@ -1,10 +1,10 @@
 // Copies the wills of this node's clients to one peer, its executor (WillExecutor.ts). One frame has all changes of a
 // turn, and no client waits for it. Invariant: a new executor gets all wills, and the former one is told to drop its copies.
 import type { WillCopy } from "../../../session/move/Reconciler.ts"
+import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, reconciles } from "../../Bus.ts"
 import { rendezvous } from "../rendezvous.ts"
-import { writeWill } from "./willFrames.ts"
 
 export interface WillCopiesOptions {
   readonly bus: Bus
@@ -19,6 +19,9 @@ const frameBytes = 32 * 1024
 const sessionsPerTick = 2_000
 /** Limit of changes that wait for a congested link. Above it, all wills are copied again later. */
 const mostChanged = 100_000
+
+/** A larger will may not fit into a frame. Its payload has at most 64 KiB, so only huge properties exceed this. */
+const mostWillBytes = 128 * 1024
 
 const hostOf = (name: string): string => name.slice(name.indexOf("@") + 1)
 
@@ -98,5 +101,29 @@ export class WillCopies implements BusPart {
       }
       if (!bus.send(executor, FrameKind.Wills, body.written())) this.beginAgain()
     }
+  }
+}
+
+/**
+ * The first byte of a frame is 1 if all earlier copies are void. Then each entry has a client id and the bytes of its
+ * will. Without bytes, the client has no will any more.
+ */
+const writeWill = (to: BodyWriter, clientId: string, copy: WillCopy | undefined): void => {
+  const start = to.text(clientId).uint32(0).length
+  if (copy === undefined || copy.packet.length > mostWillBytes) return
+  to.uint64(copy.token).float64(copy.delayMillis).uint8(copy.isArmed ? 1 : 0).data(Buffer.from(copy.by)).data(
+    copy.packet
+  )
+  to.overwriteUint32(start - 4, to.length - start)
+}
+
+export const readWill = (bytes: Buffer): WillCopy => {
+  const from = new BodyReader(bytes)
+  return {
+    token: from.uint64(),
+    delayMillis: from.float64(),
+    isArmed: from.uint8() === 1,
+    by: from.data().toString(),
+    packet: from.data()
   }
 }

@@ -4,17 +4,15 @@
 // off.
 import type { WillCopy } from "../../../session/move/Reconciler.ts"
 import { BodyReader } from "../../BodyReader.ts"
-import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "../../Bus.ts"
+import { type BusPart, FrameKind, type Peer } from "../../Bus.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import type { Absences } from "./Absences.ts"
-import { readWill } from "./willFrames.ts"
+import { readWill } from "./WillCopies.ts"
 
-export interface WillExecutorOptions {
-  readonly bus: Bus
-  readonly members: Pick<Members, "status">
+export interface WillExecutorOptions extends ClusterContext {
   readonly absences: Pick<Absences, "absent">
   /** True if the member renews its lease in the shared database. Then it is only cut off, and still has its clients. */
   readonly hasLease?: (name: string) => boolean
-  readonly now: () => number
   /** The caller drops the will if the facts say that its client has connected again. */
   readonly publish: (node: string, clientId: string, will: WillCopy) => void
 }

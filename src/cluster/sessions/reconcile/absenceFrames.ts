@@ -2,7 +2,7 @@
 // end throws a RangeError, which closes the link.
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
-import type { SessionList } from "./SessionList.ts"
+import { fnv1a, mixed } from "../../../router/textHash.ts"
 
 /** A later cause in this list is more exact, so it wins between two reports about one life of a member. */
 export const causes = ["unseen", "lost", "stopped", "gone"] as const
@@ -23,6 +23,25 @@ export interface Absence {
   readonly sessions: SessionList
   /** The nodes that a stopped member has told itself. */
   readonly told: ReadonlyArray<string>
+}
+
+const hashOf = (clientId: string): number => mixed(fnv1a(clientId))
+
+/** Client ids as sorted hashes of 4 bytes. With 500,000 ids, the list also has one in 8,600 other ids. */
+type SessionList = Uint32Array
+
+export const sessionListOf = (clientIds: ReadonlyArray<string>): SessionList =>
+  Uint32Array.from(clientIds, hashOf).sort()
+
+export const isListed = (list: SessionList, clientId: string): boolean => {
+  const hash = hashOf(clientId)
+  let [low, high] = [0, list.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if ((list[middle] ?? 0) < hash) low = middle + 1
+    else high = middle
+  }
+  return list[low] === hash
 }
 
 const hashesPerFrame = 16_384
