@@ -42,6 +42,9 @@ describe("the removal of a dead member", { timeout: 120_000 }, () => {
     const counted = await remove(a, "c", { dry_run: true })
     assert.deepInclude(counted, { members: ["c"], messages: 3, delivered: 0, missing: [] })
     assert.deepStrictEqual(counted.nodes.map(({ messages, node }) => `${node} ${messages}`), ["a 1", "b 2"])
+    const kept = counted.kinds.filter(({ lost }) => !lost).map(({ kind }) => kind)
+    assert.deepStrictEqual(kept, ["retained", "settings", "access"])
+    assert.deepInclude(counted.kinds[0], { kind: "sessions", count: null, lost: true })
     assert.deepStrictEqual(await remove(a, "c", {}), counted)
     await until("b has dropped them", () => b.broker.counters.forward_dropped_removed_total === 2)
     assert.deepStrictEqual(dropLine(b), {

@@ -128,7 +128,7 @@ export const probes = {
     return {
       write: async (values) => {
         const peer = await startPeer()
-        await eventually("the link is up", () => peer.broker.clusteredNode.links.peers.size === 1)
+        await eventually("the link is up", () => peer.broker.clusteredNode.links.peers.has("own@test"))
         await sleepOn(await peer.connect(5, durable("far")), "forwarded")
         await peer.end()
         await Promise.all(values.map((value) => publishAll(node, "forwarded", [value])))
@@ -136,7 +136,7 @@ export const probes = {
       read: async () => {
         node.setClock(0)
         const peer = await startPeer()
-        await eventually("the link is up", () => peer.broker.clusteredNode.links.peers.size === 1)
+        await eventually("the link is up", () => peer.broker.clusteredNode.links.peers.has("own@test"))
         return (await drain(node, "forwarded", await peer.connect(5, durable("far")))).sort()
       }
     }

@@ -105,6 +105,7 @@ const settingsOf = (settings: Settings, { staying }: Regrouping, { name, worker 
     // All members share the memory of this process, and nothing has to wait for clients or a load balancer.
     node: { ...own.node, name, workers: 1, shutdownDelayMillis: 0 },
     admin: worker === 1 ? own.admin : { ...own.admin, socket: "" },
+    sys: { ...own.sys, intervalMillis: 0 },
     listeners: own.listeners.map((listener) => ({ ...listener, enabled: false })),
     cluster: { ...own.cluster, drainTimeoutMillis: 0, ...(worker > workers && { listen, advertise: "" }) }
   }

@@ -176,7 +176,9 @@ const leave = Command.make(
     }
     // A worker that has left would refuse its share of the clients. It goes on dialling after a refusal.
     const join = { payload: { address: staying.address } }
-    if (node.hasWorkers) yield* askAll((api) => Effect.catchTag(api.cluster.join(join), "Refused", () => Effect.void))
+    if (workers.some(({ state }) => state === "left")) {
+      yield* askAll((api) => Effect.catchTag(api.cluster.join(join), "Refused", () => Effect.void))
+    }
     if (behind.length > 0) return yield* staysMember(behind)
     return yield* exitWith(ExitCode.Refused, refusals.flatMap((one) => one ? `emqttd: ${one.message}` : []), "Refused")
   })

@@ -75,35 +75,41 @@ export const runStandIn = Effect.fnUntraced(function* (
   return sessions
 }, Effect.scoped)
 
-const emptyStore = Effect.fnUntraced(
-  function* ({ clusteredNode: node, services }: Broker, { guard }: ClusteredNode, store: AdoptedStore) {
-    invariant(node !== undefined, "a stand-in is in a cluster")
-    const { introductions, leaving, links, membership, membership: { self } } = node
-    const { journal, log } = services
-    const hasMet = (name: string) => name === self || (links.peers.has(name) && introductions.details.has(name))
-    const isForeign = (name: string) => guard?.refusals.some((refusal) => refusal.node === name) === true
-    const unmet = () => store.members(membership).find((name) => !hasMet(name) && !isForeign(name))
-    const options = { notTo: [], mayLeave: () => unmet() === undefined }
-    yield* store.ready
-    for (let reported = "";; yield* Effect.sleep(retryMillis)) {
-      yield* Effect.timeoutOption(until(options.mayLeave, checkMillis), patienceMillis)
-      const leftovers = options.mayLeave() ? yield* leaving.leave(options) : []
-      if (node.state === "left") break
-      const unreached = node.guard?.refusals[0]?.reason ?? `the stand-in cannot reach ${unmet() ?? "all members"}`
-      const reason = describeHoldings(leftovers) || unreached
-      if (store.givesUp) return yield* Effect.fail(storeFailure("other", reason))
-      if (reason !== reported) log.warning("cluster: the stand-in stays", { node: self, reason })
-      reported = reason
+const emptyStore = Effect.fnUntraced(function* (standIn: Broker, host: ClusteredNode, store: AdoptedStore) {
+  const { clusteredNode: node, services: { journal, log } } = standIn
+  invariant(node !== undefined, "a stand-in is in a cluster")
+  const { introductions, leaving, links, membership, membership: { self }, routes: { forwarder } } = node
+  const hasMet = (name: string) => name === self || (links.peers.has(name) && introductions.details.has(name))
+  const isForeign = (name: string) => host.guard?.refusals.some((refusal) => refusal.node === name) === true
+  const unmet = () => store.members(membership).find((name) => !hasMet(name) && !isForeign(name))
+  const options = { notTo: [], mayLeave: () => unmet() === undefined }
+  // The store may have messages for a member that the cluster has forgotten since. The forwarder logs their loss.
+  const forgetFormerMembers = () => {
+    const known = new Set([...store.members(membership), ...host.routes.others(), ...links.peers.keys()])
+    for (const name of forwarder.awaitedPeers) {
+      if (!known.has(name) && host.membership.status(name) === undefined) forwarder.memberChanged(name, "forgotten")
     }
-    const committed = Effect.retry(Effect.suspend(() => awaitBatch(journal, journal.barrier())), Schedule.spaced(1_000))
-    yield* committed
-    if ((yield* store.engine.stats).deliveries + leaving.held(options).length > 0) {
-      return yield* Effect.fail(storeFailure("other", "a session or a message has arrived while the stand-in left"))
-    }
-    store.onEmpty?.(journal)
-    yield* committed
   }
-)
+  yield* store.ready
+  for (let reported = "";; yield* Effect.sleep(retryMillis)) {
+    yield* Effect.timeoutOption(until(options.mayLeave, checkMillis), patienceMillis)
+    if (options.mayLeave()) node.cluster.post(forgetFormerMembers)
+    const leftovers = options.mayLeave() ? yield* leaving.leave(options) : []
+    if (node.state === "left") break
+    const unreached = node.guard?.refusals[0]?.reason ?? `the stand-in cannot reach ${unmet() ?? "all members"}`
+    const reason = describeHoldings(leftovers) || unreached
+    if (store.givesUp) return yield* Effect.fail(storeFailure("other", reason))
+    if (reason !== reported) log.warning("cluster: the stand-in stays", { node: self, reason })
+    reported = reason
+  }
+  const committed = Effect.retry(Effect.suspend(() => awaitBatch(journal, journal.barrier())), Schedule.spaced(1_000))
+  yield* committed
+  if ((yield* store.engine.stats).deliveries + leaving.held(options).length > 0) {
+    return yield* Effect.fail(storeFailure("other", "a session or a message has arrived while the stand-in left"))
+  }
+  store.onEmpty?.(journal)
+  yield* committed
+})
 
 /** The stand-in opens its links itself, so no firewall has to know its port. */
 const settingsOfStandIn = (host: Broker, members: Membership, name: string): Settings => {
@@ -116,6 +122,8 @@ const settingsOfStandIn = (host: Broker, members: Membership, name: string): Set
     node: { ...settings.node, name, dataDir, worker: 0, shutdownDelayMillis: 0 },
     admin: { ...settings.admin, socket: "" },
     http: { ...settings.http, enabled: false },
+    // Statistics would add to the streams and queues that the stand-in has to empty.
+    sys: { ...settings.sys, intervalMillis: 0 },
     http_listeners: [],
     listeners: settings.listeners.map((listener) => ({ ...listener, enabled: false })),
     // The files of sinks must outlive the data directory of the stand-in.
