@@ -24,7 +24,7 @@ const start = (settings: Partial<Settings["cluster"]>, ...names: ReadonlyArray<s
 }
 
 const remove = ({ broker }: ClusteredBroker, name: string, removal: Removal) =>
-  Effect.runPromise(removeMembers(broker.clusteredNode, name, removal))
+  Effect.runPromise(removeMembers(broker, broker.clusteredNode, name, removal))
 
 const publish = async (node: ClusteredBroker, topic: string, ...payloads: ReadonlyArray<string>) =>
   publishAll(await node.connect(5), () => topic, payloads)
@@ -136,7 +136,9 @@ describe("the removal of a dead member", { timeout: 120_000 }, () => {
     await killAndWait(cluster, "d")
     await cluster.part("a", "b")
     const { clusteredNode } = a.broker
-    const { message } = await Effect.runPromise(Effect.flip(removeMembers(clusteredNode, "d", { deliver: true })))
+    const { message } = await Effect.runPromise(
+      Effect.flip(removeMembers(a.broker, clusteredNode, "d", { deliver: true }))
+    )
     assert.match(message, /^nothing was removed, .*: b \(/)
     assert.strictEqual(clusteredNode.membership.status("d"), "dead")
     assert.deepStrictEqual((await remove(a, "d", {})).missing.map(({ node }) => node), ["b"])

@@ -45,14 +45,14 @@ export interface LeaveOptions {
 }
 
 /** The sessions, messages or records of one kind on a node, and the reason if they cannot move. */
-export interface Holding {
+export interface HeldState {
   readonly kind: StateKind
   readonly count: number
   readonly reason: string | undefined
 }
 
-export const describeHoldings = (holdings: ReadonlyArray<Holding>): string =>
-  holdings.map(({ count, kind, reason }) => `${kind}: ${count} (${reason})`).join(", ")
+export const describeHeld = (held: ReadonlyArray<HeldState>): string =>
+  held.map(({ count, kind, reason }) => `${kind}: ${count} (${reason})`).join(", ")
 
 export interface ClusteredNode {
   readonly cluster: Cluster
@@ -82,15 +82,17 @@ export interface ClusteredNode {
   /** handOver/Leaving.ts describes these. */
   readonly leaving: {
     handOvers: HandOvers | undefined
-    readonly leftovers: ReadonlyArray<Holding>
-    plan(options: LeaveOptions): ReadonlyArray<Holding>
-    held(options: LeaveOptions): ReadonlyArray<Holding>
-    leave(options: LeaveOptions): Effect.Effect<ReadonlyArray<Holding>>
+    readonly leftovers: ReadonlyArray<HeldState>
+    plan(options: LeaveOptions): ReadonlyArray<HeldState>
+    held(options: LeaveOptions): ReadonlyArray<HeldState>
   }
   /** Has to be called in the turn of the cluster's actor. */
   readonly join: (address: NodeAddress) => Target
-  /** Short for `leaving.leave`. Returns what has not moved. */
-  readonly leave: (notTo: ReadonlyArray<string>) => Effect.Effect<ReadonlyArray<Holding>>
+  /** Returns the state that has not moved. */
+  readonly leave: (
+    notTo: ReadonlyArray<string>,
+    options?: Omit<LeaveOptions, "notTo">
+  ) => Effect.Effect<ReadonlyArray<HeldState>>
   /**
    * Called before the broker disconnects its clients to stop. The returned effect waits until the sessions have
    * followed their clients to other nodes, or until the time limit.

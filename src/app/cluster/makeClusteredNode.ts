@@ -165,7 +165,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
       }
       return links.dialer.callNow(address, scheduler.now)
     },
-    leave: (notTo) => leaving.leave({ notTo }),
+    leave: (notTo, options) => leaving.leave({ ...options, notTo }),
     isStopping: false,
     standIns: 0,
     prepareStop: () => Effect.void,

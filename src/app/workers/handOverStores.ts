@@ -13,7 +13,7 @@ import { errorMessage } from "../../platform/errors.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
 import { memberStoreKind } from "../../store/postgres/MemberStores.ts"
 import { Broker, BrokerStartFailed } from "../Broker.ts"
-import type { ClusteredNode, LeaveOptions } from "../cluster/ClusteredNode.ts"
+import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import type { Regrouping, StoreOwner } from "./Regrouping.ts"
 
 interface Member extends StoreOwner {
@@ -62,23 +62,20 @@ const exchange = Effect.fnUntraced(function* (
       exitCode: 69
     })
   }
-  const optionsOf = ({ node }: Member): LeaveOptions => ({
-    notTo: node.membership.present.filter((name) => !staying.some((one) => one.name === name)),
-    // The node has to start in any case. A store that is not empty stays for the next start.
-    force: true
-  })
   const results = []
   for (const member of leaving) {
-    results.push({ member, leftovers: yield* member.node.leaving.leave(optionsOf(member)) })
+    const notTo = member.node.membership.present.filter((name) => !staying.some((one) => one.name === name))
+    // The node has to start in any case. A store that is not empty stays for the next start.
+    results.push({ member, leftovers: yield* member.node.leave(notTo, { force: true }) })
     for (const { broker } of all) broker.services.journal.deleteRecord(memberStoreKind, member.name)
   }
   // Without other nodes, no message for a former name is left now. So the workers can forget these names.
   const renamed = isOnNetwork(settings.cluster) ? [] : staying.filter(({ name, nextName }) => name !== nextName)
   yield* forgetNames(staying, renamed, leaving)
   yield* Effect.forEach(all, ({ stop }) => stop, { concurrency: "unbounded", discard: true })
-  return results.map(({ leftovers, member, member: { name, nextName, node, worker } }) => ({
+  return results.map(({ leftovers, member: { name, nextName, node, worker } }) => ({
     owner: { name, nextName, worker },
-    leftovers: leftovers.length > 0 ? leftovers : node.leaving.held(optionsOf(member))
+    leftovers: leftovers.length > 0 ? leftovers : node.leaving.held({ notTo: [] })
   }))
 })
 

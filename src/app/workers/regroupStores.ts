@@ -12,7 +12,7 @@ import { lossKind } from "../../store/Loss.ts"
 import { openEngine } from "../../store/openEngine.ts"
 import { emptyStore } from "../../store/transfer/emptyStore.ts"
 import { readStoredMember, storedMemberRecord } from "../../store/workers/storedMember.ts"
-import { describeHoldings, type Holding } from "../cluster/ClusteredNode.ts"
+import { describeHeld, type HeldState } from "../cluster/ClusteredNode.ts"
 import { logSink } from "../makeFoundation.ts"
 import { handOverStores } from "./handOverStores.ts"
 import type { Regrouping, StoreOwner } from "./Regrouping.ts"
@@ -42,12 +42,12 @@ const rename = Effect.fnUntraced(function* (engine: Engine, { nextName }: StoreO
   yield* engine.commit({ ...noChanges, records }, engine.highest.committedAt)
 })
 
-const retire = Effect.fnUntraced(function* (engine: Engine, heir: Engine, leftovers: ReadonlyArray<Holding>) {
+const retire = Effect.fnUntraced(function* (engine: Engine, heir: Engine, leftovers: ReadonlyArray<HeldState>) {
   const store = engine.description
   if (leftovers.length > 0) {
     return yield* Effect.logWarning(
       "workers: the store of a former worker still has data, and the next start tries again",
-      { store, reason: describeHoldings(leftovers) }
+      { store, reason: describeHeld(leftovers) }
     )
   }
   const dropped = yield* copyOwnRecords(engine, heir)

@@ -116,7 +116,9 @@ const leaveFields = {
 const LeavePlan = Schema.Struct({
   kinds: Schema.Array(KindOutcome),
   /** The state that the last leave of this process has not moved. */
-  left_behind: Schema.Array(KindOutcome)
+  left_behind: Schema.Array(KindOutcome),
+  /** Records that never move, and that do not prevent a leave. */
+  local: Schema.Array(KindOutcome)
 })
 
 const MembersRemoved = Schema.Struct({

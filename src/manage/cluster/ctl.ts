@@ -126,7 +126,7 @@ const kindLines = (kinds: ReadonlyArray<KindOutcome>, kept: string, lost: string
 const byKind = (kinds: ReadonlyArray<KindOutcome>): ReadonlyArray<KindOutcome> =>
   Object.values(Array.groupBy(kinds, ({ kind }) => kind)).map((same) => ({
     ...same.find(({ lost }) => lost) ?? same[0],
-    count: same.reduce((sum, { count }) => sum + (count ?? 0), 0)
+    count: same.some(({ count }) => count === null) ? null : same.reduce((sum, { count }) => sum + (count ?? 0), 0)
   }))
 
 const staysMember = (kinds: ReadonlyArray<KindOutcome>) =>
@@ -151,12 +151,16 @@ const leave = Command.make(
     const plans = askAll((api) =>
       Effect.catchTag(api.cluster.planLeave({ payload: { not_to, force } }), "NotFound", () => Effect.undefined)
     )
-    const kinds = byKind((yield* plans).flatMap((plan) => plan?.kinds ?? []))
+    const before = yield* plans
+    const kinds = byKind(before.flatMap((plan) => plan?.kinds ?? []))
+    const local = byKind(before.flatMap((plan) => plan?.local ?? []))
     const isEarlierRelease = kinds.length === 0
     if (dryRun && isEarlierRelease) {
       return yield* exitWith(ExitCode.Refused, ["emqttd: the release of this node has no --dry-run"])
     }
-    if (dryRun) return yield* print({ left: false, kinds }, () => kindLines(kinds, "moves", "lost with --force"))
+    if (dryRun) {
+      return yield* print({ left: false, kinds, local }, () => kindLines([...kinds, ...local], "moves", "cannot move"))
+    }
     const obstacles = kinds.filter(({ lost }) => lost)
     const isMember = (yield* statuses).some(({ state }) => state === "member")
     if (obstacles.length > 0 && isMember && !force) return yield* staysMember(obstacles)
@@ -171,8 +175,8 @@ const leave = Command.make(
     const behind = byKind((yield* plans).flatMap((plan) => plan?.left_behind ?? []))
     const staying = workers.find(({ state }) => state === "member")
     if (staying === undefined) {
-      const lines = ["left the cluster", ...kindLines(behind, "", "left in its store")]
-      return yield* print({ left: true, left_behind: behind }, () => lines)
+      const lines = ["left the cluster", ...kindLines([...behind, ...local], "", "left in its store")]
+      return yield* print({ left: true, left_behind: [...behind, ...local] }, () => lines)
     }
     // A worker that has left would refuse its share of the clients. It goes on dialling after a refusal.
     const join = { payload: { address: staying.address } }

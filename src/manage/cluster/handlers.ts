@@ -2,7 +2,8 @@
 // Invariant: a change runs in the turn of the cluster's actor.
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { Effect, Fiber } from "effect"
-import { type ClusteredNode, describeHoldings, type Holding } from "../../app/cluster/ClusteredNode.ts"
+import { type ClusteredNode, describeHeld, type HeldState } from "../../app/cluster/ClusteredNode.ts"
+import { localRecords } from "../../app/cluster/handOver/localRecords.ts"
 import { keyOf } from "../../cluster/links/Dialer.ts"
 import type { Links } from "../../cluster/links/Links.ts"
 import type { Member } from "../../cluster/membership/MemberTable.ts"
@@ -34,20 +35,28 @@ export const handlers: Handlers<typeof ClusterApi> = (node) => {
     leave: Effect.fnUntraced(function* ({ payload: { force = false, not_to: notTo } }) {
       const clusteredNode = yield* clustered
       yield* logChange(node, "cluster: asked to leave", force ? { force } : {})
-      const leaving = yield* Effect.forkDetach(clusteredNode.leaving.leave({ notTo, force }))
+      const leaving = yield* Effect.forkDetach(clusteredNode.leave(notTo, { force }))
       const done = yield* Effect.timeoutOption(Fiber.join(leaving), longestMillis)
       if (clusteredNode.state === "left") return
       return yield* new Refused({
         message: done._tag === "Some"
-          ? `the node stays a member, because it still holds ${describeHoldings(done.value)}`
+          ? `the node stays a member, because it still holds ${describeHeld(done.value)}`
           : "the node is leaving: sessions are still being handed over (emqttd ctl cluster status)"
       })
     }),
-    planLeave: ({ payload: { force, not_to: notTo } }) =>
-      Effect.map(clustered, ({ leaving }) => ({
+    planLeave: Effect.fnUntraced(function* ({ payload: { force, not_to: notTo } }) {
+      const { leaving } = yield* clustered
+      // A node with a failing store must still be able to leave.
+      const local = yield* Effect.catch(
+        localRecords(node),
+        ({ message }) => Effect.succeed([{ kind: "plugin_state", count: null, reason: message }])
+      )
+      return {
         kinds: leaving.plan({ notTo, force }).map(outcomeOf),
-        left_behind: leaving.leftovers.map(outcomeOf)
-      })),
+        left_behind: leaving.leftovers.map(outcomeOf),
+        local: local.map((records) => ({ ...records, lost: true }))
+      }
+    }),
     remove: Effect.fnUntraced(function* ({ params: { name } }) {
       const clusteredNode = yield* clustered
       yield* logChange(node, "cluster: asked to remove a member", { node: name })
@@ -64,7 +73,7 @@ export const handlers: Handlers<typeof ClusterApi> = (node) => {
   }
 }
 
-const outcomeOf = ({ count, kind, reason = "" }: Holding) => ({ kind, count, lost: reason !== "", reason })
+const outcomeOf = ({ count, kind, reason = "" }: HeldState) => ({ kind, count, lost: reason !== "", reason })
 
 const noCluster = new Refused({
   message:

@@ -19,7 +19,8 @@ import type { Journal } from "../../../store/Journal.ts"
 import { Broker } from "../../Broker.ts"
 import { readLatestRevision } from "../../settings/Revisions.ts"
 import { AdoptedAt } from "../../store/StoredClock.ts"
-import { type ClusteredNode, describeHoldings, StandInDetails } from "../ClusteredNode.ts"
+import { type ClusteredNode, describeHeld, StandInDetails } from "../ClusteredNode.ts"
+import { localRecords } from "../handOver/localRecords.ts"
 import { nextEpoch } from "../nextEpoch.ts"
 import { standInFolder } from "./standInFolder.ts"
 
@@ -94,10 +95,10 @@ const emptyStore = Effect.fnUntraced(function* (standIn: Broker, host: Clustered
   for (let reported = "";; yield* Effect.sleep(retryMillis)) {
     yield* Effect.timeoutOption(until(options.mayLeave, checkMillis), patienceMillis)
     if (options.mayLeave()) node.cluster.post(forgetFormerMembers)
-    const leftovers = options.mayLeave() ? yield* leaving.leave(options) : []
+    const leftovers = options.mayLeave() ? yield* node.leave([], options) : []
     if (node.state === "left") break
     const unreached = node.guard?.refusals[0]?.reason ?? `the stand-in cannot reach ${unmet() ?? "all members"}`
-    const reason = describeHoldings(leftovers) || unreached
+    const reason = describeHeld(leftovers) || unreached
     if (store.givesUp) return yield* Effect.fail(storeFailure("other", reason))
     if (reason !== reported) log.warning("cluster: the stand-in stays", { node: self, reason })
     reported = reason
@@ -107,6 +108,7 @@ const emptyStore = Effect.fnUntraced(function* (standIn: Broker, host: Clustered
   if ((yield* store.engine.stats).deliveries + leaving.held(options).length > 0) {
     return yield* Effect.fail(storeFailure("other", "a session or a message has arrived while the stand-in left"))
   }
+  for (const records of yield* localRecords(standIn)) log.warning("cluster: records not adopted", records)
   store.onEmpty?.(journal)
   yield* committed
 })

@@ -6,7 +6,7 @@ import { until } from "../../../otp/until.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import type { HandOvers, StateKind } from "../../../store/StoredState.ts"
 import { commitLastBatches } from "../../store/commitLastBatches.ts"
-import { type ClusteredNode, type Holding, type LeaveOptions, leavingReason } from "../ClusteredNode.ts"
+import { type ClusteredNode, type HeldState, type LeaveOptions, leavingReason } from "../ClusteredNode.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
 const mostRounds = 10
@@ -17,7 +17,7 @@ type Services = Pick<SessionServices, "journal" | "log" | "scheduler" | "setting
 export class Leaving {
   state: ClusteredNode["state"] = "member"
   /** The state that the last leave has not moved. */
-  leftovers: ReadonlyArray<Holding> = []
+  leftovers: ReadonlyArray<HeldState> = []
   /** Set before the first link is up. The kinds move in the order of their keys. */
   handOvers: HandOvers | undefined
   private readonly failures = new Map<StateKind, string>()
@@ -30,7 +30,7 @@ export class Leaving {
   }
 
   /** Lists what this node holds. A kind has a reason if it is known that it cannot move. */
-  plan(options: LeaveOptions): ReadonlyArray<Holding> {
+  plan(options: LeaveOptions): ReadonlyArray<HeldState> {
     const receivers = () => this.receivers(options)
     const unfit = this.candidates(options).map((name) => `${name} ${this.whyUnfit(name)}`).join(", ")
     const noReceiver = receivers().length > 0 ? undefined : unfit || "no other member stays"
@@ -41,7 +41,7 @@ export class Leaving {
   }
 
   /** Lists the kinds that have not moved, each with a reason. */
-  held(options: LeaveOptions): ReadonlyArray<Holding> {
+  held(options: LeaveOptions): ReadonlyArray<HeldState> {
     return this.plan(options).filter(({ count }) => count > 0).map(({ count, kind, reason }) => ({
       kind,
       count,
@@ -50,7 +50,7 @@ export class Leaving {
   }
 
   /** Returns what has not moved. A second call waits for the first one. */
-  leave(options: LeaveOptions): Effect.Effect<ReadonlyArray<Holding>> {
+  leave(options: LeaveOptions): Effect.Effect<ReadonlyArray<HeldState>> {
     return Effect.gen({ self: this }, function* () {
       if (this.state === "member") yield* Effect.ensuring(this.attempt(options), this.stayUnlessLeft)
       yield* until(() => this.state !== "leaving")
@@ -85,7 +85,7 @@ export class Leaving {
         if (yield* this.inTurn(() => this.conclude(options, (kind) => round === mostRounds || stuck.has(kind)))) break
       }
     }
-    for (const holding of this.leftovers) log.warning("cluster: not handed over, stays in this store", { ...holding })
+    for (const held of this.leftovers) log.warning("cluster: not handed over, stays in this store", { ...held })
     yield* commitLastBatches(this.services)
   })
 

@@ -27,9 +27,10 @@ const isCovered = ([key, own]: Entry, stamps: ReadonlyMap<string, Stamp>): boole
 }
 
 export const replicaHandOvers = (
-  { cluster, later, later: { records, retained }, links, requests }: ClusteredNode,
+  node: ClusteredNode,
   { journal, settings: { cluster: { takeoverTimeoutMillis: limitMillis } } }: SessionServices
 ) => {
+  const { cluster, later, later: { records, retained }, links, requests } = node
   invariant(records !== undefined && retained !== undefined, "the replication has started")
   const committed = Effect.gen(function* () {
     // The other kinds may need the streams, bridges and limits of the stored settings.
@@ -64,26 +65,31 @@ export const replicaHandOvers = (
   const handOverOf = (replica: Stamped, selects: (entry: Entry) => boolean): HandOver => {
     /** The last receiver, and the changes that it has committed. */
     let confirmed: { readonly by: Peer; readonly stamps: WeakSet<Stamp> } | undefined
-    const entries = (isOpen: (stamp: Entry[1]) => boolean) =>
-      Array.from(
-        { length: bucketCount },
-        (_, at) => [...replica.stamps.bucket(at)].filter((entry) => selects(entry) && isOpen(entry[1]))
-      )
     // After the confirmation, a change of another member is the concern of that member.
     const isHeld = (stamp: Stamp) =>
       confirmed === undefined || (stamp.node === links.self.name && !confirmed.stamps.has(stamp))
     return {
-      held: () => entries(isHeld).flat().length,
+      held: () => {
+        if (node.state === "member") confirmed = undefined
+        let count = 0
+        for (let at = 0; at < bucketCount; at++) {
+          for (const entry of replica.stamps.bucket(at)) if (isHeld(entry[1]) && selects(entry)) count++
+        }
+        return count
+      },
       move: Effect.fnUntraced(function* (receivers) {
         const former = confirmed
         confirmed = undefined
         for (const by of receivers().flatMap((name) => links.peers.get(name) ?? [])) {
           const stamps = former?.by === by ? former.stamps : new WeakSet<Stamp>()
-          const open = entries((stamp) => !stamps.has(stamp))
+          const open = Array.from(
+            { length: bucketCount },
+            (_, at) => [...replica.stamps.bucket(at)].filter((entry) => selects(entry) && !stamps.has(entry[1]))
+          )
           if (open.some(({ length }) => length > 0) && !(yield* verify(replica, by.name, [...open]))) continue
           // The receiver may have restarted, or begun its own leave.
           if (links.peers.get(by.name) !== by || !receivers().includes(by.name)) continue
-          for (const [, stamp] of open.flat()) stamps.add(stamp)
+          for (const bucket of open) for (const [, stamp] of bucket) stamps.add(stamp)
           confirmed = { by, stamps }
           return
         }

@@ -3,6 +3,9 @@ import { Effect } from "effect"
 import { afterEach, expect, it, vi } from "vitest"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import { handlers } from "../../src/manage/cluster/handlers.ts"
+import { stateKind } from "../../src/plugin/PluginStates.ts"
+import { awaitBatch } from "../../src/store/awaitBatch.ts"
 import { withService } from "../messageRules/withService.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { freePort } from "../support/freePort.ts"
@@ -26,7 +29,7 @@ const start = async (tablesOf) => {
   return nodes
 }
 
-const leave = ({ broker }, force = false) => Effect.runPromise(broker.clusteredNode.leaving.leave({ notTo: [], force }))
+const leave = ({ broker }, force = false) => Effect.runPromise(broker.clusteredNode.leave([], { force }))
 const stateOf = ({ broker }) => broker.clusteredNode.state
 const leftover = (kind, reason) => ({ kind, count: 1, reason: expect.stringContaining(reason) })
 
@@ -37,6 +40,13 @@ it("the last node keeps its clients, and leaves only by force", async () => {
   await client.subscribe("still/here", 1)
   expect(await leave(a, true)).toContainEqual(leftover("sessions", "no other member"))
   expect(stateOf(a)).toBe("left")
+})
+
+it("the plan names the state of plugins", async () => {
+  const [{ broker, broker: { services: { journal } } }] = await start({ a: {} })
+  await Effect.runPromise(awaitBatch(journal, journal.putRecord(stateKind, "p/count", Buffer.from("1"))))
+  const { local } = await Effect.runPromise(handlers(broker).planLeave({ payload: { not_to: [] } }))
+  expect(local).toMatchObject([{ kind: "plugin_state", count: 1, lost: true }])
 })
 
 it("a member without a disk gets sessions only by force", async () => {
