@@ -76,23 +76,12 @@ export class Sessions extends MailboxActor<SessionsMessage>
     return this.byClientId.size - this.ownIds.size
   }
 
-  /** How many sessions are leaving for other nodes, without copies that only relay messages. */
   get departingCount(): number {
-    let count = 0
-    for (const { move } of this.transfers.all()) if (!move.messages.isLingering) count++
-    return count
+    return this.transfers.leaving.length
   }
 
   get isStopping(): boolean {
     return !this.supervisor.isRunning
-  }
-
-  get hasClaims(): boolean {
-    return this.claiming.size > 0
-  }
-
-  get isBridgeDeparting(): boolean {
-    return [...this.transfers.all()].some(({ kind, move }) => !move.messages.isLingering && kind === "bridge")
   }
 
   get(clientId: string): Session | undefined {
@@ -134,24 +123,6 @@ export class Sessions extends MailboxActor<SessionsMessage>
       const session = this.byClientId.get(id)
       if (session !== undefined) yield session
     }
-  }
-
-  /** The ids of connected clients whose sessions outlive their connections. */
-  keptOfClients(): ReadonlyArray<string> {
-    const found: Array<string> = []
-    for (const { clientId, connected, expiryMillis } of this.ofClients()) {
-      if (connected && expiryMillis > 0) found.push(clientId)
-    }
-    return found
-  }
-
-  /** The ids whose clients may find a session to resume on this node, also if a move fails or a claim brings one. */
-  resumableIds(): ReadonlyArray<string> {
-    const found = [...this.claiming.clientIds()]
-    for (const session of this.withDeparting()) {
-      if (session.isOfClient && session.expiryMillis > 0 && !session.move.isOutdated) found.push(session.clientId)
-    }
-    return found
   }
 
   /** A CONNECT overtakes other requests, because a take-over has to be quick. Returns false if the mailbox is full. */

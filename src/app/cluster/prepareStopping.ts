@@ -22,7 +22,7 @@ export const prepareStopping = (
   const { drainTimeoutMillis } = settings.cluster
   clusteredNode.prepareStop = () => {
     clusteredNode.isStopping = true
-    const awaited = sessions.keptOfClients()
+    const awaited = [...sessions.ofClients()].filter((one) => one.connected && one.expiryMillis > 0).map(idOf)
     cluster.post(() => {
       takeover.sayClosing()
       // Slow clients can use up the time for the stop, so a first list goes out now.
@@ -51,10 +51,20 @@ export const prepareStopping = (
   }
 }
 
+const idOf = ({ clientId }: { readonly clientId: string }): string => clientId
+
+/** The ids whose clients may find a session to resume on this node, also if a move fails or a claim brings one. */
+const resumableIds = (sessions: Sessions): ReadonlyArray<string> => [
+  ...sessions.claiming.clientIds(),
+  ...[...sessions.withDeparting()].filter((one) => one.isOfClient && one.expiryMillis > 0 && !one.move.isOutdated).map(
+    idOf
+  )
+]
+
 /** Tells the peers which sessions stay on this node, so that their clients wait for its return. */
 const announceStop = ({ later }: ClusteredNode, takeover: Takeover, sessions: Sessions): void => {
   if (takeover.ownership.name === "database") return
-  const clientIds = sessions.services.journal.enabled ? sessions.resumableIds() : []
+  const clientIds = sessions.services.journal.enabled ? resumableIds(sessions) : []
   later.reconciler?.awaited.announceStop(clientIds)
 }
 

@@ -46,6 +46,11 @@ export class Transfers {
     for (const sessions of this.departing.values()) yield* sessions
   }
 
+  /** The departing sessions, without copies that only relay messages. */
+  get leaving(): ReadonlyArray<Session> {
+    return [...this.all()].filter(({ move }) => !move.messages.isLingering)
+  }
+
   of(clientId: string): ReadonlyArray<Session> {
     return this.departing.get(clientId) ?? none
   }

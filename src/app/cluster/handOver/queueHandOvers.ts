@@ -25,7 +25,7 @@ export const queueHandOvers = (node: ClusteredNode, { services, sessions }: Core
   invariant(takeover !== undefined, "sessions can move")
   const { counters, groups, log, settings: { cluster: { takeoverTimeoutMillis } } } = services
   const deadLetters = deadLetterHandOver(node, services.journal)
-  const moving = () => Number(sessions.hasClaims) + takeover.moving + takeover.departures.relaying
+  const moving = () => Number(sessions.claiming.size > 0) + takeover.moving + takeover.departures.relaying
   const ofKind = (kind: SessionKind) => [...sessions.ofBridgesAndRules()].filter((one) => one.kind === kind)
   const stored = (kind: SessionKind) => ofKind(kind).filter(({ expiryMillis, owed }) => expiryMillis > 0 && owed > 0)
 
@@ -68,7 +68,7 @@ export const queueHandOvers = (node: ClusteredNode, { services, sessions }: Core
       move: Effect.fnUntraced(function* (receivers) {
         yield* handOverBridges(node, sessions, takeoverTimeoutMillis)
         // A long queue needs more time. A move that makes no progress ends by its own time-out.
-        yield* until(() => !sessions.isBridgeDeparting)
+        yield* until(() => sessions.transfers.leaving.every(({ kind }) => kind !== "bridge"))
         yield* offerToReaders(ofKind("bridge"), receivers)
       })
     },
