@@ -204,7 +204,11 @@ describe("a join", () => {
       const one = await start("e@t")
       const other = count === 1 ? one : await start("f@t")
       if (other !== one) assert.strictEqual(await link(one, other), "")
+      // Each of two empty nodes accepts its founder before it hears of the other one.
+      const between = [one, other].flatMap(({ broker }) => [...broker.clusteredNode?.links.links.values() ?? []])
+      for (const { socket } of between) socket.pause()
       await Promise.all([link(one, a), link(other, b)])
+      for (const { socket } of between) socket.resume()
       await until("a refusal", () => [one, other].flatMap(refusedAt).length > 0 && rateOf(one) * rateOf(other) > 0)
       assert.include(await link(a, b), "foreign node")
       for (const node of [a, b, one, other]) assert.lengthOf(node.broker.nodeSettings.revisions.all, 1)

@@ -2,6 +2,7 @@
 // share them. A node keeps its provenance in its store and shows it in each handshake. Pure.
 import { Option, Schema } from "effect"
 import { createHmac } from "node:crypto"
+import { readJson } from "../../platform/json/readJson.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 
 export const provenanceKind = "cluster_provenance"
@@ -62,11 +63,11 @@ export const areForeign = (one: Standing, other: Standing): boolean => {
   return !overlap(one.marks, other.marks)
 }
 
-const decodeStanding = Schema.decodeUnknownSync(Schema.fromJsonString(Standing))
+const decodeStanding = Schema.decodeUnknownSync(Standing)
 
 /** Earlier releases send "", so they may have data. Throws for an invalid text. */
 export const standingOf = (text: string): Standing =>
-  text === "" ? { ...noProvenance, accepts: "members", hasData: true, family: [] } : decodeStanding(text)
+  text === "" ? { ...noProvenance, accepts: "members", hasData: true, family: [] } : decodeStanding(readJson(text))
 
 export const provenanceRecord = (provenance: Provenance): RecordRow => ({
   kind: provenanceKind,
@@ -74,8 +75,8 @@ export const provenanceRecord = (provenance: Provenance): RecordRow => ({
   value: Buffer.from(JSON.stringify(provenance))
 })
 
-const decodeRecord = Schema.decodeUnknownOption(Schema.fromJsonString(Provenance))
+const decodeRecord = Schema.decodeUnknownOption(Provenance)
 
 /** Returns undefined if the record is damaged. */
 export const provenanceOf = (value: Uint8Array): Provenance | undefined =>
-  Option.getOrUndefined(decodeRecord(Buffer.from(value).toString()))
+  Option.getOrUndefined(decodeRecord(readJson(Buffer.from(value).toString())))
