@@ -210,6 +210,7 @@ describe("a join", () => {
       await Promise.all([link(one, a), link(other, b)])
       for (const { socket } of between) socket.resume()
       await until("a refusal", () => [one, other].flatMap(refusedAt).length > 0 && rateOf(one) * rateOf(other) > 0)
+      await until("they have parted", () => one.broker.clusteredNode?.links.peers.has(other.name) === false)
       assert.include(await link(a, b), "foreign node")
       for (const node of [a, b, one, other]) assert.lengthOf(node.broker.nodeSettings.revisions.all, 1)
     })

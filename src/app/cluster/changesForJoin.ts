@@ -7,7 +7,7 @@ import { keyKind } from "../../access/keys/ApiKey.ts"
 import { rankedLast, ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { scramKind } from "../../access/scram/Scram.ts"
 import { userKind } from "../../access/users/User.ts"
-import { noProvenance, provenanceKind, provenanceRecord } from "../../cluster/membership/Provenance.ts"
+import { noProvenance, provenanceRecord } from "../../cluster/membership/Provenance.ts"
 import { losingStampOf, recordStampKind } from "../../cluster/replicas/RecordReplica.ts"
 import { stampOf } from "../../cluster/replicas/ReplicaStamps.ts"
 import { retainedStampKind } from "../../cluster/replicas/RetainedReplica.ts"
@@ -17,6 +17,7 @@ import { isAuthorityName } from "../../listener/certificates/issueCertificate.ts
 import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { type Changes, type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
+import { provenanceKind } from "../../store/workers/storedMember.ts"
 import { readLatestRevision } from "../settings/Revisions.ts"
 
 const mergedByKey = [userKind, keyKind, scramKind, uploadKind, banRecords]

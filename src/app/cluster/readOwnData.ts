@@ -10,7 +10,6 @@ import type { OwnData } from "../../cluster/membership/JoinGuard.ts"
 import {
   noProvenance,
   type Provenance,
-  provenanceKind,
   provenanceOf,
   provenanceRecord,
   wasMember
@@ -25,7 +24,7 @@ import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { loader, recordState } from "../../store/StoredState.ts"
-import { readStoredMember } from "../../store/workers/storedMember.ts"
+import { provenanceKind, readStoredMember } from "../../store/workers/storedMember.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import type { ReplicatedParts } from "./startReplication.ts"
 

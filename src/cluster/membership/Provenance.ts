@@ -4,8 +4,7 @@ import { Option, Schema } from "effect"
 import { createHmac } from "node:crypto"
 import { readJson } from "../../platform/json/readJson.ts"
 import type { RecordRow } from "../../store/Engine.ts"
-
-export const provenanceKind = "cluster_provenance"
+import { provenanceKind } from "../../store/workers/storedMember.ts"
 
 const fields = {
   /** Identifies data that a node got outside any cluster. All nodes that take this data inherit it. "" if none. */

@@ -3,15 +3,15 @@ import { Effect } from "effect"
 import { eachRecord } from "../eachRecord.ts"
 import { eachSession } from "../eachSession.ts"
 import { type Engine, growingChanges, type StoreFailure } from "../Engine.ts"
-import { storedMemberKind } from "../workers/storedMember.ts"
+import { provenanceKind, storedMemberKind } from "../workers/storedMember.ts"
 
 const pageSize = 1_000
 
-/** A store that only knows its own name counts as empty. */
+/** A store that only knows its own name and cluster counts as empty. */
 export const isEmpty = Effect.fnUntraced(function* (
   store: Pick<Engine, "readRetained" | "readSessions" | "recordKinds">
 ): Effect.fn.Return<boolean, StoreFailure> {
-  return (yield* store.recordKinds).every((kind) => kind === storedMemberKind) &&
+  return (yield* store.recordKinds).every((kind) => kind === storedMemberKind || kind === provenanceKind) &&
     (yield* store.readSessions(0, 1)).length === 0 &&
     (yield* store.readRetained("", 1)).length === 0
 })

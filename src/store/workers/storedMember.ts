@@ -4,6 +4,8 @@ import { Effect, Option, Schema } from "effect"
 import type { Engine, RecordRow, StoreFailure } from "../Engine.ts"
 
 export const storedMemberKind = "cluster_self"
+/** The record of cluster/membership/Provenance.ts. */
+export const provenanceKind = "cluster_provenance"
 
 const StoredMember = Schema.Struct({ name: Schema.String, epoch: Schema.Finite })
 export type StoredMember = typeof StoredMember.Type
