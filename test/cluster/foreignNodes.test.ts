@@ -206,9 +206,10 @@ describe("a join", () => {
       if (other !== one) assert.strictEqual(await link(one, other), "")
       // Each of two empty nodes accepts its founder before it hears of the other one.
       const between = [one, other].flatMap(({ broker }) => [...broker.clusteredNode?.links.links.values() ?? []])
-      for (const { socket } of between) socket.pause()
-      await Promise.all([link(one, a), link(other, b)])
-      for (const { socket } of between) socket.resume()
+      for (const held of between) held.flush = () => {}
+      const errors = await Promise.all([link(one, a), link(other, b)])
+      assert.lengthOf(errors.filter((error) => error === ""), count, errors.join())
+      for (const held of between) Reflect.deleteProperty(held, "flush")
       await until("a refusal", () => [one, other].flatMap(refusedAt).length > 0 && rateOf(one) * rateOf(other) > 0)
       await until("they have parted", () => one.broker.clusteredNode?.links.peers.has(other.name) === false)
       assert.include(await link(a, b), "foreign node")

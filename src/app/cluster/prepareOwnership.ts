@@ -93,6 +93,8 @@ const startDatabase = (
     self: links.self.name,
     others: knownOthers(needs),
     isGossipBusy: () => takeover.ownership instanceof GossipOwnership && takeover.ownership.directory.claims.size > 0,
+    mayRefuse: (name) =>
+      needs.clusteredNode.guard?.isOutsider === true && name !== links.self.name && !links.peers.has(name),
     endGossip: () => {
       if (takeover.ownership !== database) cluster.parts.remove(takeover.ownership)
       takeover.ownership = database

@@ -21,6 +21,8 @@ export interface Changeover {
   readonly self: string
   /** The other members that gossip knows. Undefined while the node still looks for them. */
   readonly others: () => ReadonlyArray<string> | undefined
+  /** True for a member that may refuse this node as foreign. */
+  readonly mayRefuse: (name: string) => boolean
   /** True while gossip still answers a claim of this node. */
   readonly isGossipBusy: () => boolean
   /** Ends the gossip directory, in a turn of the cluster. */
@@ -58,8 +60,8 @@ const behind = (stage: Stage) => (stages: ReadonlyMap<string, Stage>): ReadonlyA
 }
 
 /** Returns undefined while the node does not know all members. */
-const unregistered = ({ others }: Changeover, stages: ReadonlyMap<string, Stage>) =>
-  hasChangedOver(stages) ? [] : others()?.filter((name) => !stages.has(name))
+const unregistered = ({ mayRefuse, others }: Changeover, stages: ReadonlyMap<string, Stage>) =>
+  hasChangedOver(stages) ? [...stages.keys()].filter(mayRefuse) : others()?.filter((name) => !stages.has(name))
 
 const awaitMembers = Effect.fnUntraced(function* (
   { log, table }: Changeover,
@@ -67,9 +69,11 @@ const awaitMembers = Effect.fnUntraced(function* (
   awaited: (stages: ReadonlyMap<string, Stage>) => ReadonlyArray<string> | undefined
 ) {
   for (let looks = 0;; looks++) {
-    const names = awaited(yield* untilAnswered(table.reach(stage)))
+    const stages = yield* untilAnswered(table.reach(stage))
+    const names = awaited(stages)
     if (names?.length === 0) return
-    if (looks === quietLooks) {
+    // A foreign node has logged its refusal instead.
+    if (looks === quietLooks && !(stage === Stage.Registered && hasChangedOver(stages))) {
       const message = stage === Stage.Registered
         ? "cluster: gossip decides about sessions until all members have cluster.ownership"
         : "cluster: durable clients wait until all members have entered their sessions in the database"
