@@ -203,7 +203,11 @@ describe("a join", () => {
       const [a, b] = [await startForeign("a@t", 100), await startForeign("b@t", 200)]
       const one = await start("e@t")
       const other = count === 1 ? one : await start("f@t")
-      if (other !== one) assert.strictEqual(await link(one, other), "")
+      if (other !== one) {
+        assert.strictEqual(await link(one, other), "")
+        await cluster.part(a.name, other.name)
+        await cluster.part(b.name, one.name)
+      }
       // Each of two empty nodes accepts its founder before it hears of the other one.
       const between = [one, other].flatMap(({ broker }) => [...broker.clusteredNode?.links.links.values() ?? []])
       for (const held of between) held.flush = () => {}
