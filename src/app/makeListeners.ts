@@ -9,7 +9,7 @@ import { Listeners } from "../listener/Listeners.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { openFileLimit } from "../platform/openFileLimit.ts"
 import { lockReason } from "../store/Losses.ts"
-import { leavingReason } from "./cluster/ClusteredNode.ts"
+import { isInMinority, leavingReason } from "./cluster/ClusteredNode.ts"
 import { ProgramParts } from "./ProgramParts.ts"
 import type { CatchUp } from "./settings/CatchUp.ts"
 import type { Shutdown } from "./Shutdown.ts"
@@ -31,7 +31,7 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
     if (losses.isLocked) return unavailable(lockReason)
     if (clusteredNode === undefined) return undefined
     if (catchUp.closedBecause !== undefined) return unavailable(catchUp.closedBecause)
-    if (!clusteredNode.membership.seesMajority && settings.cluster.minority === "refuse") {
+    if (settings.cluster.minority === "refuse" && isInMinority(clusteredNode)) {
       return unavailable("this node sees no majority of its cluster")
     }
     return clusteredNode.state === "member" ? undefined : { reasonCode: ReasonCode.ServerMoved, reason: leavingReason }

@@ -1,13 +1,15 @@
 // Publishes the messages of the caller's program, as the broker itself. No access rule applies to them.
 // Invariants: messages are published in the order of the calls. Each promise settles, at the latest when the broker has
 // closed.
+import type { Broker } from "../app/Broker.ts"
+import { isOutOfCluster, leavingReason } from "../app/cluster/ClusteredNode.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import type { Task } from "../otp/Scheduler.ts"
 import { isFields, isQoS, payloadOf, propertyFault, shown, topicFault } from "../plugin/readOutcome.ts"
-import { type MessageLimits, sizeExcess, topicExcess } from "../publish/messageLimits.ts"
+import { messageLimitsOf, sizeExcess, topicExcess } from "../publish/messageLimits.ts"
 import { publishAcknowledged } from "../publish/publishAcknowledged.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { Answer, brokerSource } from "../publish/Source.ts"
@@ -25,7 +27,7 @@ interface Publication {
 
 export class OwnPublisher implements Task {
   private readonly services: ConnectionServices
-  private readonly limits: () => MessageLimits
+  private readonly node: Broker
   private readonly queue: PublishQueue
   /** The messages that wait for a turn, from `taken` on. */
   private waiting: Array<Publication> = []
@@ -33,9 +35,9 @@ export class OwnPublisher implements Task {
   private readonly unanswered = new Set<Publication>()
   private onAllAnswered: (() => void) | undefined
 
-  constructor(services: ConnectionServices, limits: () => MessageLimits) {
-    this.services = services
-    this.limits = limits
+  constructor(node: Broker) {
+    this.node = node
+    const services = this.services = node.services
     // The queue needs no limit, because only the program can make it grow.
     this.queue = new PublishQueue(services, { ...brokerSource, answer: Answer.ReasonCode }, Infinity)
   }
@@ -43,6 +45,9 @@ export class OwnPublisher implements Task {
   publish(topic: string, payload: unknown, options: PublishOptions): Promise<void> {
     return new Promise((resolve, reject) => {
       const publication = { message: this.messageOf(topic, payload, options), resolve, reject }
+      const { catchUp: { closedBecause }, clusteredNode } = this.node
+      if (closedBecause !== undefined) throw refused({ topic }, ReasonCode.ServerUnavailable, closedBecause)
+      if (isOutOfCluster(clusteredNode)) throw refused({ topic }, ReasonCode.ServerMoved, leavingReason)
       this.unanswered.add(publication)
       if (this.waiting.push(publication) === 1) this.services.scheduler.enqueue(this)
     })
@@ -102,7 +107,7 @@ export class OwnPublisher implements Task {
     try {
       const now = scheduler.refresh()
       const message = Message.make({ topic: topics.of(topic), payload, qos, retain, publisher: "", properties, now })
-      const limits = this.limits()
+      const limits = messageLimitsOf(this.node.currentSettings)
       const [deep, large] = [topicExcess(message, limits), sizeExcess(message, limits)]
       if (deep !== undefined) throw refused(message, ReasonCode.TopicNameInvalid, deep)
       if (large !== undefined) throw refused(message, ReasonCode.PacketTooLarge, large)

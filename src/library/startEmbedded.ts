@@ -15,7 +15,6 @@ import { isJoining } from "../config/loadSettings.ts"
 import { isClustered } from "../config/sections/cluster.ts"
 import type { Settings } from "../config/Settings.ts"
 import { errorMessage } from "../platform/errors.ts"
-import { messageLimitsOf } from "../publish/messageLimits.ts"
 import { brokerClosed, brokerError } from "./brokerError.ts"
 import { Calls } from "./Calls.ts"
 import { ClientListeners } from "./ClientListeners.ts"
@@ -60,7 +59,7 @@ export const startEmbedded = async (given: BrokerOptions): Promise<Broker> => {
     throw startFailure(started.cause)
   }
   const node = started.value
-  const publisher = new OwnPublisher(node.services, () => messageLimitsOf(node.currentSettings))
+  const publisher = new OwnPublisher(node)
   const listeners = new ClientListeners(node.followers, calls)
 
   let isClosing = false

@@ -3,7 +3,10 @@ import { Effect } from "effect"
 import { afterEach, expect, it, vi } from "vitest"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import { OwnPublisher } from "../../src/library/OwnPublisher.ts"
 import { handlers } from "../../src/manage/cluster/handlers.ts"
+import { lazyApi } from "../../src/manage/server/lazyApi.ts"
+import { socketCaller } from "../../src/manage/server/socketCaller.ts"
 import { stateKind } from "../../src/plugin/PluginStates.ts"
 import { awaitBatch } from "../../src/store/awaitBatch.ts"
 import { withService } from "../messageRules/withService.ts"
@@ -40,6 +43,17 @@ it("the last node keeps its clients, and leaves only by force", async () => {
   await client.subscribe("still/here", 1)
   expect(await leave(a, true)).toContainEqual(leftover("sessions", "no other member"))
   expect(stateOf(a)).toBe("left")
+})
+
+it("a node that has left acknowledges no message of the API or the library", async () => {
+  const [a] = await start({ a: {}, b: {} })
+  const body = JSON.stringify({ topic: "a", payload: "x", qos: 1 })
+  const request = { method: "POST", headers: { "content-type": "application/json" }, body }
+  const post = () => lazyApi(a.broker, "refuse")(new Request("http://localhost/api/v1/publish", request), socketCaller)
+  expect((await post()).status).toBe(200)
+  await leave(a)
+  expect((await post()).status).toBe(503)
+  await expect(new OwnPublisher(a.broker).publish("a", "x", { qos: 1 })).rejects.toMatchObject({ reasonCode: 0x9d })
 })
 
 it("the plan names the state of plugins", async () => {

@@ -35,6 +35,16 @@ export const StandInDetails = Context.Reference<Partial<NodeDetails> | undefined
 
 export const leavingReason = "this node leaves its cluster"
 
+/** True while the node leaves, and afterwards. A message that it took then would never reach the other nodes. */
+export const isOutOfCluster = (node: ClusteredNode | undefined): boolean =>
+  node !== undefined && node.state !== "member"
+
+/** A node that has restarted during a split knows the other side only from its store. */
+export const isInMinority = ({ membership, routes }: ClusteredNode): boolean => {
+  const members = 1 + [...routes.others()].filter((name) => membership.status(name) !== "left").length
+  return !membership.seesMajority || new Set([membership.self, ...membership.present]).size * 2 <= members
+}
+
 export interface LeaveOptions {
   /** Members that get nothing, such as other workers of this node. */
   readonly notTo: ReadonlyArray<string>

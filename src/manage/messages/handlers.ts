@@ -97,6 +97,7 @@ export const statusOf = (reasonCode: number, retryAfterSeconds?: number): number
       return 429
     case ReasonCode.QuotaExceeded:
     case ReasonCode.ServerBusy:
+    case ReasonCode.ServerMoved:
     case ReasonCode.UnspecifiedError:
       return 503
     default:

@@ -2,6 +2,7 @@
 // that reads the packets of clients, so the same checks and limits hold.
 // Invariant: a caller waits only for its own messages: a slow access rule holds up one request.
 import type { Permissions } from "../../access/rules/Permissions.ts"
+import { isOutOfCluster, leavingReason } from "../../app/cluster/ClusteredNode.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { type ConnectionServices, publishLimitsOf } from "../../connection/ConnectionServices.ts"
@@ -62,6 +63,9 @@ export const publishMessages = (
 ): Promise<Outcome> =>
   new Promise((resolve, reject) => {
     if (messages.length === 0) return resolve({ results: [] })
+    if (isOutOfCluster(node.clusteredNode)) {
+      return resolve({ fault: { reasonCode: ReasonCode.ServerMoved, message: leavingReason }, index: 0 })
+    }
     const publishing = new Publishing(partsOf(node), settingsFor(node, caller), messages, caller, resolve, reject)
     node.services.scheduler.enqueue(publishing)
   })
