@@ -137,6 +137,20 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual(stage.statuses, ["online", "online", "online"])
   },
 
+  "a node that reaches two sessions of a client resumes the later one": async (stage) => {
+    const { a, b, c, network, world } = stage
+    // Only c is asked, and b cannot tell it of the later session.
+    const isApart = (id: string) => rendezvous(["a", "b", "c"], id) === "c" && rendezvous(["a", "b"], id) === "b"
+    const client = stage.client(Array.from({ length: 99 }, (_, index) => `sub${index}`).find(isApart))
+    await stage.visit(client, c)
+    network.cut([[b.name, c.name], [c.name, b.name]])
+    await world.advance(15_000)
+    await stage.visit(client, b, 7_000)
+    assert.deepEqual([b, c].map(({ broker }) => broker.sessions.size), [1, 1])
+    await stage.visit(client, a, 5_000)
+    assert.deepEqual([client.isConnected, client.visit.sessionPresent, b.broker.sessions.size], [true, true, 0])
+  },
+
   "a will that waits for the facts survives a crash": async (stage) => {
     const { a, world } = stage
     const device = stage.device()

@@ -202,11 +202,19 @@ export class GossipOwnership implements Ownership {
   /** True if all peers have to be asked, because the node `from` has sent no current session. */
   private needsSearch(search: Search, from: string, state: SessionState | null): boolean {
     const { clientId, mark, resume, searches } = search
-    const isMissing = state === null || state.row.outdated === true
+    const isMissing = state === null || state.row.outdated === true || this.hasSuccessor(search, state)
     // The node that has answered a search may have given the session to another claimant first.
     const hasTries = searches === 0 || (from !== "" && searches < mostSearches)
     const maySearch = hasTries && (state !== null || !isTooLateToSearch(this.options.reconciler ?? null, search))
     return isMissing && maySearch && resume && mark === null && this.mayBeElsewhere(clientId, from)
+  }
+
+  /** True if the client had a later session on another peer before this CONNECT. The sender may have no link there. */
+  private hasSuccessor({ askedAt, clientId }: Search, { from, row }: SessionState): boolean {
+    const { bus, reconciler } = this.options
+    if (reconciler === undefined) return false
+    const { node, token } = reconciler.facts.get(clientId)
+    return (row.token ?? Infinity) < token && token <= askedAt && node !== from.node && bus.peers.has(node)
   }
 
   /** In an unsettled cluster the directory may be out of date, so a peer may still have the session. */
