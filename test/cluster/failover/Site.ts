@@ -155,7 +155,7 @@ export class Site {
   get summary(): string {
     const acknowledged = this.fleet.sent.filter(({ isAcknowledged }) => isAcknowledged).length
     const excused = this.fleet.receivers(this.failures).filter(({ keepsOrder }) => !keepsOrder).length
-    return `${acknowledged} messages acknowledged, ${excused} moves met a failure`
+    return `${acknowledged} messages acknowledged, ${excused} receivers without a promise of order`
   }
 
   tell(event: string): void {
