@@ -54,7 +54,13 @@ const clusterFlagsOf = (name: string, { database, names }: Site) => ({
     { "cluster.ownership": "database", "store.engine": "postgres", "store.url": "postgres://database/mqtt" }
 })
 
-const loadFlags = (flags: Record<string, unknown>): LoadedSettings => {
+const loadedFlags = new Map<string, LoadedSettings>()
+
+/** Decoding is a large part of a start, and all runs together have few different settings. */
+const loadFlags = (flags: Record<string, unknown>): LoadedSettings =>
+  loadedFlags.getOrInsertComputed(JSON.stringify(flags), () => decodeFlags(flags))
+
+const decodeFlags = (flags: Record<string, unknown>): LoadedSettings => {
   const assignments = Object.entries(flags).map(([key, value]) => ({ path: key.split("."), value, origin: "--set" }))
   const source = assignmentSource(assignments)
   const settings = Result.getOrThrowWith(decodeSettings([source]), (errors) => new Error(JSON.stringify(errors)))
