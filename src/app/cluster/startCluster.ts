@@ -11,6 +11,7 @@ import type { Core } from "../startCore.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import type { ClusterFailed } from "./ClusterFailed.ts"
+import { keepClusterTime } from "./keepClusterTime.ts"
 import { nextEpoch } from "./nextEpoch.ts"
 import type { ReplicatedParts } from "./startReplication.ts"
 
@@ -33,6 +34,7 @@ export const prepareCluster = Effect.fnUntraced(function* (
   const former = engine === undefined ? undefined : yield* readStoredMember(engine)
   if (former !== undefined && former.epoch >= Date.now()) yield* nextEpoch(node.dataDir, former.epoch)
   const clusteredNode = yield* makeClusteredNode({ ...foundation, journal }, leaseOf(engine), data)
+  yield* keepClusterTime(clusteredNode.time, store)
   const { key, kind, value } = storedMemberRecord(clusteredNode.links.self)
   journal.putRecord(kind, key, value)
   return clusteredNode

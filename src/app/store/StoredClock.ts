@@ -9,7 +9,7 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import type { Changes, Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import { beatMillis, type Journal } from "../../store/Journal.ts"
 
-const kind = "clock"
+export const clockKind = "clock"
 /** Smaller steps are stored, but not reported, in ms. */
 const reportedFromMillis = 5_000
 /** Both clocks count whole ms, so they seem to differ by this much. */
@@ -124,15 +124,19 @@ export class StoredClock {
 
 /** Earlier releases read and write only "behind". They skip a value that is not one number. */
 const recordsOf = ({ behind, isAdopted, isAnchored, mostBehind }: Offsets): ReadonlyArray<RecordRow> => [
-  { kind, key: "behind", value: Buffer.from(String(behind)) },
-  { kind, key: "offsets", value: Buffer.from(`${behind} ${mostBehind} ${Number(isAnchored)}${isAdopted ? " 1" : ""}`) }
+  { kind: clockKind, key: "behind", value: Buffer.from(String(behind)) },
+  {
+    kind: clockKind,
+    key: "offsets",
+    value: Buffer.from(`${behind} ${mostBehind} ${Number(isAnchored)}${isAdopted ? " 1" : ""}`)
+  }
 ]
 
 /** Each record stands in for the other if that is damaged. A store without both has never seen a step. */
 const readOffsets = Effect.fnUntraced(function* (engine: Engine | undefined): Effect.fn.Return<Offsets, StoreFailure> {
   const records = new Map<string, ReadonlyArray<number>>()
   if (engine !== undefined) {
-    yield* eachRecord(engine, kind, ({ key, value }) => {
+    yield* eachRecord(engine, clockKind, ({ key, value }) => {
       const numbers = Buffer.from(value).toString().split(" ").map(Number)
       if (numbers.every(Number.isFinite)) records.set(key, numbers)
     })

@@ -9,11 +9,16 @@ import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 const mostLeadMillis = 24 * 60 * 60 * 1000
 /** Smaller differences may come from rounding. Following them would drive the time forward step by step. In ms. */
 const leastStepMillis = 3
+/** The offset of the last run counts this long, so that the lead of a wrong clock does not last for ever. */
+const restoredMillis = 10 * 60 * 1000
+const storedStepMillis = 50
 
 export class ClusterTime implements BusPart {
   readonly kinds = [FrameKind.Time]
   /** Gets each time that is too far ahead to be followed. */
   onRejected = (_time: number): void => {}
+  /** Gets the offset that the next start has to restore. */
+  onOffset = (_millis: number): void => {}
   private readonly bus: Bus
   private readonly system: () => number
   private readonly steady: () => number
@@ -21,6 +26,8 @@ export class ClusterTime implements BusPart {
   /** `offset` is the distance from the steady clock. `told` is the last offset that was sent to the peers. */
   private offset = -Infinity
   private reportedOffset = -Infinity
+  private storedOffset = 0
+  private restored: { readonly offset: number; readonly until: number } | undefined
 
   /** Both clocks return ms. */
   constructor(bus: Bus, system: () => number, steady: () => number, isBounded = () => true) {
@@ -37,6 +44,16 @@ export class ClusterTime implements BusPart {
     const lead = steady + this.offset - system
     if (lead < 0 || (lead > mostLeadMillis && this.isBounded())) this.offset = system - steady
     return steady + this.offset
+  }
+
+  /** Like `now`, but after a start it continues the time of the last run. */
+  readonly ofStamps = (): number =>
+    this.restored === undefined ? this.now() : Math.max(this.now(), this.steady() + this.restored.offset)
+
+  restore(offset: number): void {
+    const steady = this.steady()
+    if (Number.isFinite(offset)) this.storedOffset = offset
+    if (steady + offset < this.system() + mostLeadMillis) this.restored = { offset, until: steady + restoredMillis }
   }
 
   /** Some clock of the cluster has shown this time. */
@@ -57,6 +74,9 @@ export class ClusterTime implements BusPart {
 
   tick(): void {
     this.now()
+    if (this.restored !== undefined && this.steady() > this.restored.until) this.restored = undefined
+    const offset = Math.max(this.offset, this.restored?.offset ?? -Infinity)
+    if (Math.abs(offset - this.storedOffset) > storedStepMillis) this.onOffset(this.storedOffset = offset)
     if (Math.abs(this.offset - this.reportedOffset) <= leastStepMillis) return
     this.reportedOffset = this.offset
     for (const peer of this.bus.peers.values()) this.linkUp(peer)

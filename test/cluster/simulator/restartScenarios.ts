@@ -36,6 +36,21 @@ const answerTo = async (stage: Stage, client: Client, machine: Machine, millis =
 }
 
 export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "a node with a slow clock that restarts during a split keeps the later connection": async (stage) => {
+    const { a, b, network, world } = stage
+    b.process.clockError = 120_000
+    await world.advance(1_000)
+    const heal = network.cut([["a", "b"], ["b", "a"], ["a", "c"], ["c", "a"]])
+    await stage.restart(a)
+    const device = stage.device()
+    await stage.visit(device, b, 8_000)
+    await stage.visit(device, a, 8_000)
+    heal()
+    await world.advance(20_000)
+    assert.ok(device.isConnected)
+    assert.deepEqual(stage.statuses, ["online", "online", "online"])
+  },
+
   "restart: only the clients of the stopped node wait": async (stage) => {
     const { a, b, c } = stage
     const [own, other] = [await sleeper(stage, a), await sleeper(stage, b, "sub1")]
