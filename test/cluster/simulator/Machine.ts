@@ -198,7 +198,9 @@ export class Machine {
   /** Does what app/startNode.ts and cli/start.ts do. */
   private readonly startNode = Effect.gen({ self: this }, function* () {
     const { name, site, site: { database } } = this
-    const loaded = loadFlags({ ...flagsOf(name, site), ...!this.isAlone && clusterFlagsOf(name, site), ...site.flags })
+    // Scenarios change the settings of a running broker, so they cannot share them.
+    const load = site.flags === undefined ? decodeFlags : loadFlags
+    const loaded = load({ ...flagsOf(name, site), ...!this.isAlone && clusterFlagsOf(name, site), ...site.flags })
     const settings = site.beforeStored ? { ...loaded, settings: site.beforeStored(loaded.settings) } : loaded.settings
     if (database === undefined || this.isAlone) {
       this.broker = yield* Broker.start(settings, Effect.sync(() => this.disk.open()))
