@@ -124,6 +124,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   cluster.add(time, membership, requests, introductions, bridges)
   const read = () => ({ system: Date.now(), steady: scheduler.clock.now() })
   const clocks = new PeerClocks({ bus: links, requests, read, counters, log })
+  time.onJump = () => links.peers.size > 0 && cluster.post(() => time.tick())
   time.onRejected = (millis) => clocks.rejected(millis)
   membership.listen(clocks)
   // The workers of a single node have one clock.

@@ -19,6 +19,8 @@ export class ClusterTime implements BusPart {
   onRejected = (_time: number): void => {}
   /** Gets the offset that the next start has to restore. */
   onOffset = (_millis: number): void => {}
+  /** Has to call `tick` soon. The peers need a new time before a publisher moves to them. */
+  onJump = (): void => {}
   private readonly bus: Bus
   private readonly system: () => number
   private readonly steady: () => number
@@ -43,6 +45,7 @@ export class ClusterTime implements BusPart {
     const steady = this.steady()
     const lead = steady + this.offset - system
     if (lead < 0 || (lead > mostLeadMillis && this.isBounded())) this.offset = system - steady
+    if (lead < -leastStepMillis) this.onJump()
     return steady + this.offset
   }
 

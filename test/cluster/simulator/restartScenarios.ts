@@ -36,6 +36,18 @@ const answerTo = async (stage: Stage, client: Client, machine: Machine, millis =
 }
 
 export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "the peers follow a step of the clock before a publisher can move to them": async ({ a, b, world }) => {
+    const timeOf = ({ broker }: Machine) => broker.clusteredNode.time.now()
+    // At least one of the steps falls between two ticks.
+    for (const clockError of [60_000, 120_000, 180_000]) {
+      a.process.clockError = clockError
+      let stamped = Infinity
+      world.after(0, () => (stamped = timeOf(a)), a.process)
+      await world.advance(30)
+      assert.ok(timeOf(b) >= stamped)
+    }
+  },
+
   "a node with a slow clock that restarts during a split keeps the later connection": async (stage) => {
     const { a, b, network, world } = stage
     b.process.clockError = 120_000
