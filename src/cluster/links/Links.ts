@@ -358,6 +358,8 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       if (other === link || other.role !== "initiator" || other.phase !== "proving") continue
       if (other.theirs?.name !== theirs.name) continue
       if (this.self.name < theirs.name) return Refusal.Twice
+      // The attempt has not failed, so `ctl cluster join` must not report an error.
+      this.refused(other, true, Refusal.Twice, "")
       other.close("the link opened by the other node is used", this.options.scheduler.now)
     }
     return undefined
