@@ -275,14 +275,14 @@ describe("who is connected and would not be let in any more", () => {
 
   it('is sent away, 0x87, one line each; with when_revoked = "keep" it stays', async () => {
     const broker = await start(all)
-    const keep = (settings: Settings): Settings => ({
+    const revoking = (whenRevoked: string) => (settings: Settings): Settings => ({
       ...anonymous("nowhere")(settings),
-      authentication: { ...settings.authentication, whenRevoked: "keep" }
+      authentication: { ...settings.authentication, whenRevoked }
     })
     const [five, four] = [await broker.connect(5, { clientId: "five" }), await broker.connect(4)]
-    await reload(broker, all, keep)
+    await reload(broker, all, revoking("keep"))
     await settle(five, four)
-    await reload(broker, all, anonymous("nowhere"))
+    await reload(broker, all, revoking("disconnect"))
     await five.expectRefused(0x87)
     await four.expectClosed()
     assert.strictEqual(broker.broker.counters.connections_revoked_total, 2)

@@ -123,7 +123,7 @@ describe("stored settings in a cluster", () => {
       ] as const
     ) assert.match((await adminCall(c, method, `/api/v1/${path}`, body)).body.message, /sees no majority/, path)
     assert.isFalse((await get(c, "config")).writable)
-    assert.strictEqual(await anonymousGets(c.port), 0x88)
+    assert.strictEqual(await anonymousGets(c.broker.addresses[0].port), 0x88)
     await cluster.startOne("a@t")
     await until("a majority", () => c.broker.clusteredNode?.membership.present.includes("a@t") === true)
     assert.strictEqual((await setRate(c, 2)).status, 200)

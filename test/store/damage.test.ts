@@ -169,7 +169,7 @@ describe("a damaged file", () => {
       // As a crash leaves it: the log is there, and its last pages are not.
       fs.copyFileSync(folder.file, copy.file)
       fs.copyFileSync(`${folder.file}-wal`, `${copy.file}-wal`)
-      fs.truncateSync(`${copy.file}-wal`, fs.statSync(`${copy.file}-wal`).size - 1_000)
+      fs.truncateSync(`${copy.file}-wal`, fs.readFileSync(`${copy.file}-wal`).indexOf("client-5"))
       const again = yield* copy.open()
       assert.deepStrictEqual((yield* again.readSessions(0, 10)).map(({ row }) => row.session), [1, 2, 3, 4])
       assert.strictEqual(again.highest.committedAt, 4)

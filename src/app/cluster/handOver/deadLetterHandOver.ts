@@ -38,7 +38,9 @@ export const deadLetterHandOver = (node: ClusteredNode, journal: Journal): HandO
           letters()?.remove(record.rule, record.id)
         }
       }
-      if (held() > 0) yield* Effect.fail({ message: "no member takes the refused results; retry or discard them" })
+      if (held() > 0) {
+        return yield* Effect.fail({ message: "no member takes the refused results; retry or discard them" })
+      }
     })
   }
 }

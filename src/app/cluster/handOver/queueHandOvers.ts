@@ -79,7 +79,9 @@ export const queueHandOvers = (node: ClusteredNode, { services, sessions }: Core
         const result = yield* offer(sessions.ofClients(), receivers)
         log.info("cluster: sessions handed over", result)
         yield* drain(moving)
-        if (result.stayed > 0) yield* Effect.fail({ message: "no member has taken them; see session.max_sessions" })
+        if (result.stayed > 0) {
+          return yield* Effect.fail({ message: "no member has taken them; see session.max_sessions" })
+        }
       })
     },
     rule_queues: {
@@ -99,7 +101,9 @@ export const queueHandOvers = (node: ClusteredNode, { services, sessions }: Core
       held: () => groups.waiting,
       move: Effect.fnUntraced(function* (receivers) {
         yield* drain(() => receivers().length === 0 ? 0 : groups.waiting)
-        if (groups.waiting > 0) yield* Effect.fail({ message: "no node that stays has a member that takes them" })
+        if (groups.waiting > 0) {
+          return yield* Effect.fail({ message: "no node that stays has a member that takes them" })
+        }
       })
     },
     // Only this node can send its outboxes, because the peer recognizes a repetition by their positions.

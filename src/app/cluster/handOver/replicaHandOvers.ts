@@ -93,7 +93,7 @@ export const replicaHandOvers = (
           confirmed = { by, stamps }
           return
         }
-        yield* Effect.fail({ message: "no member confirms that it has stored all of them" })
+        return yield* Effect.fail({ message: "no member confirms that it has stored all of them" })
       })
     }
   }
