@@ -85,8 +85,10 @@ test-cluster: $(READY) #- kill, restart and split real clusters under load; CLUS
 test-failover: build #- kill, freeze, restart and upgrade nodes behind HAProxy: SEEDS=5 FORMER=/path/to/emqttd; CASE=frozen SEED=3
 	@FAILOVER=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=3 test/cluster/failover $(ARGS)
 
+# The second optimizing compiler pays off only in a long run.
 simulate: $(READY) #- simulate clusters with faults: SEEDS=10000 JOBS=2; SEED=7 TRACE=1 shows one run
-	@$(BUSY_BUN) BUN_JSC_numberOfGCMarkers=1 BUN_JSC_useConcurrentGC=0 $(BUN) test/cluster/simulator/main.ts
+	@$(BUSY_BUN) BUN_JSC_useFTLJIT=$$(($${SEEDS:-0} >= 500)) BUN_JSC_numberOfGCMarkers=1 BUN_JSC_useConcurrentGC=0 \
+	  $(BUN) test/cluster/simulator/main.ts
 
 build: $(READY) ## build the executable dist/emqttd, its manual pages and its licence files
 	@$(BUN) scripts/release/compile.ts
