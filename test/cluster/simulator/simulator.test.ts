@@ -7,9 +7,9 @@ import { simulate, suiteOptions } from "./simulate.ts"
 const seedsOf = isReleaseCheck ? { gossip: 150, planned: 50, database: 60 } : { gossip: 8, planned: 4, database: 4 }
 
 /** A run stops at its first violation, which may be of another kind. */
-const isFound = async (SABOTAGE: string, MODE: string, FAULTS: string, violation: RegExp) => {
+const isFound = async (SABOTAGE: string, MODE: string, FAULTS: string, violation: RegExp, LOADS = "none") => {
   for (let seed = 1;;) {
-    const { code, text } = await simulate({ SEED: `${seed}`, SEEDS: `${101 - seed}`, SABOTAGE, MODE, FAULTS })
+    const { code, text } = await simulate({ SEED: `${seed}`, SEEDS: `${101 - seed}`, SABOTAGE, MODE, FAULTS, LOADS })
     expect(code, text).toBe(1)
     seed = Number(/^seed (\d+): /m.exec(text)?.[1]) + 1
     if (violation.test(text) || !(seed <= 100)) return void expect(text).toMatch(violation)
@@ -33,10 +33,10 @@ describe("a simulated cluster", suiteOptions, () => {
     ["no-receipts", "gossip", "freeze", /: duplicate /],
     ["early-ack", "gossip", "crash", /: lost /],
     ["late-wills", "gossip", "split", /: status .* wrongly offline/],
-    ["no-notice", "gossip", "", /: lost .* has no notice/],
-    ["no-shift", "gossip", "", /: early /],
-    ["no-return", "gossip", "", /: lost .* the shared group lacks/],
-    ["no-merge", "gossip", "", /: setting .* is undone/],
+    ["no-notice", "gossip", "", /: lost .* has no notice/, "all"],
+    ["no-shift", "gossip", "", /: early /, "all"],
+    ["no-return", "gossip", "", /: lost .* the shared group lacks/, "all"],
+    ["no-merge", "gossip", "", /: setting .* is undone/, "all"],
     ["any-token", "database", "", /^seed \d+: /m],
     ["no-owner", "database", "", /: session /],
     ["no-end", "database", "", /: (revived|error .* only the owner serves) /],
