@@ -9,6 +9,7 @@ import type { SessionServices } from "../../../session/SessionServices.ts"
 import { LastWill } from "../../../session/will/LastWill.ts"
 import type { BusPart } from "../../Bus.ts"
 import { stampsIn } from "../../HybridClock.ts"
+import type { Stamp } from "../../replicas/ReplicaStamps.ts"
 import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
 import { AwaitedMembers } from "./AwaitedMembers.ts"
@@ -136,7 +137,9 @@ export class ClusterReconciler implements Reconciler, BusPart {
     this.consultation.afterwards(() => {
       const { retained, services } = this.options
       if (this.isOutdated(will, token, node, hasWaited)) return void services.counters.wills_outdated_total++
-      if (this.isUnsettled) this.facts.recordWill(will.publisher, token, node)
+      const status = this.statusBefore(will)
+      const mayBeLate = node !== this.node || (status !== undefined && status.node !== node && status.stamp > token)
+      if (this.isUnsettled) this.facts.recordWill(will.publisher, token, mayBeLate)
       if (will.retain) retained()?.backdate(will, token)
       publish()
     })
@@ -152,17 +155,22 @@ export class ClusterReconciler implements Reconciler, BusPart {
 
   /** `node` is the node that had the will's connection. */
   private isOutdated(will: Message, token: number, node: string, hasWaited: boolean): boolean {
-    const { bus, retained, services: { retainer } } = this.options
     const fact = this.facts.get(will.publisher)
     // A take-over on this node publishes the former will at once, before the new connection can publish anything.
-    if (fact.token > token && (hasWaited || fact.node !== bus.self.name)) return true
-    const wasPublished = fact.willsBefore > token
-    const status = will.retain ? retainer.get(will.topic) : undefined
-    if (status?.publisher !== will.publisher || status.payload.equals(will.payload)) return wasPublished
+    if (fact.token > token && (hasWaited || fact.node !== this.node)) return true
+    const status = this.statusBefore(will)
+    if (status === undefined) return fact.willsBefore > token
     // The client's own retained message is still in force. An executor may have missed it. The message may also be from
     // a later connection on an unreachable node, because third nodes pass retained messages on.
-    const change = retained()?.stamps.get(will.topic)
-    return change !== undefined && change.node !== node && change.stamp > token + stampsIn(takeoverMillis)
+    return status.node !== node && status.stamp > token + stampsIn(takeoverMillis)
+  }
+
+  /** The stamp of the client's own retained message, if its will would replace that. */
+  private statusBefore(will: Message): Stamp | undefined {
+    const { retained, services: { retainer } } = this.options
+    const status = will.retain ? retainer.get(will.topic) : undefined
+    if (status?.publisher !== will.publisher || status.payload.equals(will.payload)) return undefined
+    return retained()?.stamps.get(will.topic) ?? { node: this.node, stamp: 0 }
   }
 
   /** Publishes the will of a client whose node is lost. */

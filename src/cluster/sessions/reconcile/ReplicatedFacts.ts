@@ -21,7 +21,7 @@ interface KeptFact extends ClientFact {
   readonly isOwn: boolean
   /** The stamp of the change that has raised `willsBefore` last. It is not sent. */
   readonly willStamp?: number
-  /** The stamp at which this node has published a will of the client for another node. It is not sent either. */
+  /** The stamp at which this node has published a will of the client that may be late. It is not sent either. */
   readonly executedAt?: number
 }
 
@@ -96,12 +96,12 @@ export class ReplicatedFacts implements BusPart {
     this.unsent.add(clientId)
   }
 
-  /** This node has published the will of the connection with this token, which was on `node`. */
-  recordWill(clientId: string, token: number, node: string): void {
-    const { bus, clock } = this.options
+  /** This node has published the will of the connection with this token. `mayBeLate`: perhaps during a later one. */
+  recordWill(clientId: string, token: number, mayBeLate: boolean): void {
+    const { clock } = this.options
     this.record(clientId, { willsBefore: token + 1 })
     const fact = this.facts.get(clientId)
-    if (fact !== undefined && node !== bus.self.name) this.facts.set(clientId, { ...fact, executedAt: clock.next() })
+    if (fact !== undefined && mayBeLate) this.facts.set(clientId, { ...fact, executedAt: clock.next() })
   }
 
   /** Takes a record of the store. Returns false if it is damaged. */
