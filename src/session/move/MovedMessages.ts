@@ -179,7 +179,7 @@ export class MovedMessages {
       if (row.state !== DeliveryState.AwaitingPubrec || placeOfRow(row) !== undefined) return row
       const [own] = this.services.router.remote.places()
       if (own === undefined || this.receipts === null || !this.session.isOfClient) return row
-      const name = nameOfExchange(row) ?? { ...own, node: `/${own.node}/${row.session}`, sequence: row.sequence }
+      const name = nameOfExchange(row) ?? newName(own.node, row)
       this.receipts.add(name)
       return renamed(row, name)
     })
@@ -238,6 +238,7 @@ export class MovedMessages {
       this.takeUnknown(state, (row, isSure) => {
         if (!isSure) owed ??= this.owedMessages()
         if (session.keepsExchanges && row.state !== DeliveryState.Queued) return this.take(row)
+        if (nameOfExchange(row) !== undefined) return this.take(row)
         if (row.state === DeliveryState.AwaitingPubcomp) return
         if (!isSure && owed?.take(messageOf(row.stored, this.services.topics)) === true) return
         this.take({ ...row, state: DeliveryState.Queued, packetIdentifier: 0 })
@@ -300,7 +301,8 @@ export class MovedMessages {
       if (place === undefined || !hadReceipts) {
         const name = nameOfExchange(row)
         if (name !== undefined && receipts?.add(name) === false) continue
-        if (untaken.has(row)) take(name === undefined ? row : renamed(row, undefined), false)
+        // An outdated session passes the exchange on with its name, because the client may have completed it elsewhere.
+        if (untaken.has(row)) take(name === undefined || session.move.isOutdated ? row : renamed(row, undefined), false)
       } else if (isNew) take(row, true)
       else if (held?.delete(keyOf(place)) === true) {
         overtaken.add(keyOf(place))
@@ -436,6 +438,13 @@ const placeOfRow = ({ stored, topicFilter }: StoredDelivery): Place | undefined 
 
 /** The name of an exchange has the form of a place. No node's name begins with a slash. */
 const hasName = ({ publisher }: StoredDelivery["stored"]): boolean => publisher.includes("\0/")
+
+/** A row has the same name after a restart. The store can use its numbers again then, so the name also has a time. */
+const newName = (node: string, { message, sequence, session, stored }: StoredDelivery): Place => ({
+  node: `/${node}/${session}/${message}`,
+  epoch: stored.receivedAt,
+  sequence
+})
 
 const nameOfExchange = ({ state, stored }: StoredDelivery): Place | undefined =>
   state === DeliveryState.AwaitingPubrec && hasName(stored) ? placeIn(stored.publisher) : undefined

@@ -53,12 +53,12 @@ export const judgeGrant = (
 ): GrantedToken | "outdated" => {
   if (facts === null || grant.isFinal === true) return grant
   const { askedAt, clientId, connect, connection } = waiting
-  const isLate = grant.state === null && facts.hasWaitedLong(askedAt)
+  const isLate = facts.hasWaitedLong(askedAt)
   // The claim of a clean start may have closed the later connection. Then the client would lose both.
   const isClean = connect.cleanStart || first.connect.cleanStart
-  const seemsAbandoned = connection.hasClosed === true || (isLate && !isClean)
+  const seemsAbandoned = connection.hasClosed === true || (isLate && grant.state === null && !isClean)
   if (seemsAbandoned && isSuperseded(facts, waiting)) return "outdated"
-  // The new session of a late CONNECT must not outrank one that the client has used since.
+  // A late CONNECT must not outrank a session that the client has used or ended since, on a node out of reach.
   const token = isLate ? askedAt : grant.token
   return hasLostSession(facts, { clientId, askedAt: token }, grant) ? "outdated" : { token }
 }

@@ -2,6 +2,7 @@
 // simulator.test.ts runs this file. It prints one line for each scenario, and arguments choose some by their names.
 import assert from "node:assert/strict"
 import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
+import { oldCopyScenarios } from "./oldCopyScenarios.ts"
 import { replacePlatform } from "./platform.ts"
 import { restartScenarios } from "./restartScenarios.ts"
 import type { Stage } from "./Stage.ts"
@@ -57,6 +58,7 @@ const endLater = async (stage: Stage, how: "close" | "vanish"): Promise<void> =>
 }
 
 const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  ...oldCopyScenarios,
   ...restartScenarios,
 
   "one connection is left when connections with one client id race on starved nodes": async (stage) => {
