@@ -290,7 +290,8 @@ export class PeerStream {
   /** The peer has everything up to this position. The entries stay until they are acknowledged. */
   onPosition(position: Position): void {
     // The clock was set back. New entries must come after all that the peer has seen of this node.
-    if (position.epoch > this.epoch || (position.epoch === this.epoch && position.sequence > this.sequence)) {
+    // A copy for a gap keeps its position, so this stream may have sent more than it has numbered.
+    if (isAfter(position, { epoch: this.epoch, sequence: this.sequence }) && isAfter(position, this.sentTo)) {
       this.restamp(position.epoch + 1)
     }
     this.ready = true

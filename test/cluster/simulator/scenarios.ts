@@ -4,6 +4,7 @@ import assert from "node:assert/strict"
 import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
 import { oldCopyScenarios } from "./oldCopyScenarios.ts"
 import { replacePlatform } from "./platform.ts"
+import { positionScenarios } from "./positionScenarios.ts"
 import { restartScenarios } from "./restartScenarios.ts"
 import type { Stage } from "./Stage.ts"
 
@@ -59,6 +60,7 @@ const endLater = async (stage: Stage, how: "close" | "vanish"): Promise<void> =>
 
 const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   ...oldCopyScenarios,
+  ...positionScenarios,
   ...restartScenarios,
 
   "one connection is left when connections with one client id race on starved nodes": async (stage) => {
