@@ -33,6 +33,8 @@ export interface WillOrigin {
   readonly token: number
   /** The node of that connection. Undefined: this node. */
   readonly node: string | undefined
+  /** The will comes from a store or another node, so it may have been published already. */
+  readonly isRestored?: true
 }
 
 export interface Reconciler {

@@ -80,7 +80,7 @@ export class LastWill {
       { topic, payload, qos, retain, properties, delayIntervalSeconds: row.delaySeconds },
       subject,
       mountpoint,
-      token === 0 && node === undefined ? noOrigin : { token, node }
+      token === 0 && node === undefined ? noOrigin : { token, node, isRestored: true }
     )
     will.packet = row.packet
     will.dueAt = row.dueAt

@@ -7,7 +7,7 @@ import { ReceiptKeepers } from "../../../session/move/ReceiptKeepers.ts"
 import type { ClientFact, Reconciler, WillCopy, WillOrigin } from "../../../session/move/Reconciler.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { LastWill } from "../../../session/will/LastWill.ts"
-import type { BusPart } from "../../Bus.ts"
+import { type BusPart, reconciles } from "../../Bus.ts"
 import { stampsIn } from "../../HybridClock.ts"
 import type { Stamp } from "../../replicas/ReplicaStamps.ts"
 import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"
@@ -132,14 +132,17 @@ export class ClusterReconciler implements Reconciler, BusPart {
     this.copies.willChanged(clientId)
   }
 
-  passWill(will: Message, { node = this.options.bus.self.name, token }: WillOrigin, publish: () => void): void {
+  passWill(will: Message, origin: WillOrigin, publish: () => void): void {
+    const { node = this.node, token } = origin
     const hasWaited = this.isConsulting
     this.consultation.afterwards(() => {
-      const { retained, services } = this.options
-      if (this.isOutdated(will, token, node, hasWaited)) return void services.counters.wills_outdated_total++
-      const status = this.statusBefore(will)
-      const mayBeLate = node !== this.node || (status !== undefined && status.node !== node && status.stamp > token)
-      if (this.isUnsettled) this.facts.recordWill(will.publisher, token, mayBeLate)
+      const { clock, retained, services } = this.options
+      if (this.isOutdated(will, origin, hasWaited)) return void services.counters.wills_outdated_total++
+      if (this.isUnsettled) {
+        // A retained will outranks the status that it replaces, and so each status with an earlier stamp.
+        const countsAt = node === this.node ? this.statusBefore(will)?.stamp ?? 0 : clock.next()
+        this.facts.recordWill(will.publisher, token, countsAt)
+      }
       if (will.retain) retained()?.backdate(will, token)
       publish()
     })
@@ -153,8 +156,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
     if (!this.isUnsettled) this.receipts.endOld()
   }
 
-  /** `node` is the node that had the will's connection. */
-  private isOutdated(will: Message, token: number, node: string, hasWaited: boolean): boolean {
+  private isOutdated(will: Message, { isRestored, node = this.node, token }: WillOrigin, hasWaited: boolean): boolean {
     const fact = this.facts.get(will.publisher)
     // A take-over on this node publishes the former will at once, before the new connection can publish anything.
     if (fact.token > token && (hasWaited || fact.node !== this.node)) return true
@@ -162,7 +164,10 @@ export class ClusterReconciler implements Reconciler, BusPart {
     if (status === undefined) return fact.willsBefore > token
     // The client's own retained message is still in force. An executor may have missed it. The message may also be from
     // a later connection on an unreachable node, because third nodes pass retained messages on.
-    return status.node !== node && status.stamp > token + stampsIn(takeoverMillis)
+    if (status.node === node || status.stamp <= token + stampsIn(takeoverMillis)) return false
+    // A linked node would have reported a later connection. So it has only been late with the status of an earlier one.
+    const peer = this.options.bus.peers.get(status.node)
+    return isRestored === true || fact.token !== token || peer === undefined || !reconciles(peer)
   }
 
   /** The stamp of the client's own retained message, if its will would replace that. */

@@ -21,7 +21,7 @@ interface KeptFact extends ClientFact {
   readonly isOwn: boolean
   /** The stamp of the change that has raised `willsBefore` last. It is not sent. */
   readonly willStamp?: number
-  /** The stamp at which this node has published a will of the client that may be late. It is not sent either. */
+  /** A will from this node may have replaced the status of connections before this stamp. It is stored, but not sent. */
   readonly executedAt?: number
 }
 
@@ -72,7 +72,7 @@ export class ReplicatedFacts implements BusPart {
   }
 
   /** The change is stored with the next batch, so it is on disk with the session that it is about. */
-  record(clientId: string, change: Partial<ClientFact>): void {
+  record(clientId: string, change: Partial<KeptFact>): void {
     if (this.store(clientId, change)) this.spread(clientId)
   }
 
@@ -83,11 +83,12 @@ export class ReplicatedFacts implements BusPart {
   }
 
   /** Returns true if the change is new. */
-  private store(clientId: string, change: Partial<ClientFact>): boolean {
+  private store(clientId: string, change: Partial<KeptFact>): boolean {
     const { bus, clock, journal } = this.options
     const fact = { ...nothing, ...change, author: bus.self.name, stamp: clock.next(), isOwn: true }
     if (!this.join(clientId, fact)) return false
-    journal.putRecordLazily(factKind, clientId, this.write(this.body.reset(), clientId).written().slice())
+    const record = this.write(this.body.reset(), clientId).uint64(this.facts.get(clientId)?.executedAt ?? 0)
+    journal.putRecordLazily(factKind, clientId, record.written().slice())
     return true
   }
 
@@ -96,19 +97,16 @@ export class ReplicatedFacts implements BusPart {
     this.unsent.add(clientId)
   }
 
-  /** This node has published the will of the connection with this token. `mayBeLate`: perhaps during a later one. */
-  recordWill(clientId: string, token: number, mayBeLate: boolean): void {
-    const { clock } = this.options
-    this.record(clientId, { willsBefore: token + 1 })
-    const fact = this.facts.get(clientId)
-    if (fact !== undefined && mayBeLate) this.facts.set(clientId, { ...fact, executedAt: clock.next() })
+  /** This node has published the will of the connection with this token. It counts as a change at `executedAt`. */
+  recordWill(clientId: string, token: number, executedAt: number): void {
+    this.record(clientId, { willsBefore: token + 1, executedAt })
   }
 
   /** Takes a record of the store. Returns false if it is damaged. */
   restore(_: string, value: Uint8Array): boolean {
     try {
       const reader = new BodyReader(Buffer.from(value))
-      this.join(reader.text(), readFact(reader, true))
+      this.join(reader.text(), { ...readFact(reader, true), executedAt: reader.atEnd ? 0 : reader.uint64() })
       return true
     } catch {
       return false
@@ -172,8 +170,10 @@ export class ReplicatedFacts implements BusPart {
   private join(clientId: string, news: KeptFact): boolean {
     const { clock, counts, mostFacts } = this.options
     const known = this.get(clientId)
+    const executedBefore = this.facts.get(clientId)?.executedAt ?? 0
+    const executedAt = Math.max(news.executedAt ?? 0, executedBefore)
     const isNew = news.token > known.token || news.endedBefore > known.endedBefore ||
-      news.willsBefore > known.willsBefore
+      news.willsBefore > known.willsBefore || executedAt > executedBefore
     if (!isNew || !clock.observe(news.stamp)) return false
     const isOwn = news.isOwn || this.facts.get(clientId)?.isOwn === true
     const { node, token } = news.token > known.token ? news : known
@@ -181,7 +181,6 @@ export class ReplicatedFacts implements BusPart {
     const willsBefore = Math.max(news.willsBefore, known.willsBefore)
     const { author, stamp } = news
     const willStamp = willsBefore > known.willsBefore ? stamp : this.willStampOf(clientId)
-    const executedAt = this.facts.get(clientId)?.executedAt ?? 0
     this.facts.delete(clientId)
     this.facts.set(clientId, { node, token, endedBefore, willsBefore, author, stamp, isOwn, willStamp, executedAt })
     if (this.facts.size <= mostFacts) return true

@@ -1,0 +1,73 @@
+// Scripted runs in which a will meets the retained status of another connection. scenarios.ts plays them.
+import assert from "node:assert/strict"
+import type { Client } from "./Client.ts"
+import type { Stage } from "./Stage.ts"
+
+/** The device leaves a status in the socket of the frozen b, and goes to a. Then b reads that status. */
+const publishLate = async (stage: Stage, device: Client): Promise<void> => {
+  const { a, b, world } = stage
+  await stage.visit(device, b)
+  b.process.frozen = []
+  device.onAccepted()
+  device.leave("close")
+  await stage.visit(device, a, 11_000)
+  assert.ok(device.isConnected)
+  world.thaw(b.process)
+  await world.advance(4_000)
+}
+
+/** The device connects again if its node has closed the connection. */
+const expectOnline = async (stage: Stage, device: Client): Promise<void> => {
+  device.reconnects = true
+  await stage.world.advance(15_000)
+  assert.deepEqual(stage.statuses, ["online", "online", "online"])
+}
+
+const replaceInSplit = async (stage: Stage, restarts: boolean): Promise<void> => {
+  const { b, network, world } = stage
+  const heal = network.cut([["a", "b"], ["b", "a"], ["a", "c"], ["c", "a"]])
+  await world.advance(10_000)
+  const device = stage.device()
+  await publishLate(stage, device)
+  assert.deepEqual(stage.statuses, ["online", "offline", "offline"])
+  if (restarts) await stage.restart(b)
+  heal()
+  await expectOnline(stage, device)
+}
+
+export const statusScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "a status is repaired when a will has replaced the copy from a third node": async (stage) => {
+    const { b, c, network, world } = stage
+    const heal = network.cut([["b", "c"], ["c", "b"]])
+    await world.advance(20_000)
+    const device = stage.device()
+    // Each node grants the claim itself, as when they see different members.
+    for (const { broker: { clusteredNode: { later: { reconciler, takeover } } } } of [b, c]) {
+      takeover.ownership.claim = (_, done) => {
+        delete takeover.ownership.claim
+        done({ _tag: "Granted", token: reconciler.arrivalToken(), state: null, from: "" })
+      }
+      takeover.ownership.unlisted.tick = () => {}
+    }
+    await stage.visit(device, c, 100)
+    await stage.visit(device, b, 25_000)
+    assert.ok(device.isConnected)
+    assert.equal(stage.statuses[2], "offline")
+    heal()
+    await expectOnline(stage, device)
+  },
+
+  "a status is repaired when a will has followed a late status in a split": (stage) => replaceInSplit(stage, false),
+
+  "a status is repaired when the node of a late will has restarted": (stage) => replaceInSplit(stage, true),
+
+  "a will replaces the late status of an earlier connection": async (stage) => {
+    const device = stage.device()
+    device.terms = { ...device.terms, cleanStart: true }
+    await publishLate(stage, device)
+    assert.ok(device.isConnected)
+    device.leave("close")
+    await stage.world.advance(1_000)
+    assert.deepEqual(stage.statuses, ["offline", "offline", "offline"])
+  }
+}
