@@ -51,6 +51,8 @@ export interface Queues {
   get(key: string): Queue | undefined
   /** Makes the queue if the group has none. Returns undefined if the group has no member on any node. */
   open(key: string): Queue | undefined
+  /** Takes a peer's message for a group without a known member. The queue drops it when no node can have one. */
+  keep(key: string, message: Message): void
   /** Its subscriber puts a new message at the end of the queue. Undefined: the group has no member. */
   entrance(key: string): Route | undefined
   keys(): Iterable<string>
@@ -63,6 +65,7 @@ export const noQueues: Queues = {
   memberFor: (group, message) => group.pickConnected(message),
   get: () => undefined,
   open: () => undefined,
+  keep: () => {},
   entrance: () => undefined,
   keys: () => [],
   joined: () => {},

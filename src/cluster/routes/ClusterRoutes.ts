@@ -748,7 +748,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       const queue = queues.open(key)
       const search = (["running", "awaited", "over"] as const).find((one) => searchHops[one] === hops)
       const remote = this.routes.table.group(key)
-      if (queue === undefined) this.options.counts.forward_nobody_total++
+      if (queue === undefined) this.serveUnknown(key, message)
       else if (search === undefined) queue.takeOver(message)
       else queue.takeRefused(message, search, remote !== undefined && this.shared.nodeWithBacklog(remote) !== undefined)
       return null
@@ -761,8 +761,14 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       member?.subscriber.deliver(message, member)
       if (member !== undefined) return null
     }
-    if (!this.enqueue(key, message)) this.options.counts.forward_nobody_total++
+    if (!this.enqueue(key, message)) this.serveUnknown(key, message)
     return null
+  }
+
+  /** This node knows no member of the group. But a node out of reach may have one. */
+  private serveUnknown(key: string, message: Message): void {
+    if (message.qos === 0 || this.otherMembers.areKnown) this.options.counts.forward_nobody_total++
+    if (message.qos > 0) this.router.queues.keep(key, message)
   }
 
   /** The sender has chosen this node for its connected members, unless it has only followed the backlog. */

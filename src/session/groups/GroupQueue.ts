@@ -239,7 +239,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     this.keepers.recall()
     if (served === 0 || isOrphan || this.heir !== null) this.refusals.giveBack()
     const hadMessages = !this.lines.isEmpty
-    if (served === 0 && this.lines.size > 0) this.announce(true)
+    // A queue without a known member has no limits, so it must not attract new messages.
+    if (served === 0 && this.lines.size > 0) this.announce(this.hasMembers)
     const isWanted = served > 0 || isOrphan || this.heir !== null
     this.lines.read(isWanted)
     if (isWanted) this.giveOut(present)

@@ -62,6 +62,11 @@ export class GroupQueues implements Groups, QueueList, Queues {
     return isHere === true || isElsewhere ? this.create(key, []) : undefined
   }
 
+  keep(key: string, message: Message): void {
+    const queue = this.get(key) ?? this.create(key, [])
+    queue.takeOver(message)
+  }
+
   /** A group whose members have no capacity left gets no queue. So a client cannot make one for each of its groups. */
   entrance(key: string): Route | undefined {
     const services = this.services()

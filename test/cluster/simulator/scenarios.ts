@@ -3,10 +3,12 @@
 import assert from "node:assert/strict"
 import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
 import { oldCopyScenarios } from "./oldCopyScenarios.ts"
+import { leaveScenarios } from "./leaveScenarios.ts"
 import { replacePlatform } from "./platform.ts"
 import { positionScenarios } from "./positionScenarios.ts"
 import { restartScenarios } from "./restartScenarios.ts"
 import type { Stage } from "./Stage.ts"
+import { statusScenarios } from "./statusScenarios.ts"
 
 /** The directory names no holder, as after a change of the members. So each CONNECT has to search. */
 const blindDirectory = ({ machines }: Stage): void => {
@@ -61,7 +63,9 @@ const endLater = async (stage: Stage, how: "close" | "vanish"): Promise<void> =>
 const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   ...oldCopyScenarios,
   ...positionScenarios,
+  ...leaveScenarios,
   ...restartScenarios,
+  ...statusScenarios,
 
   "one connection is left when connections with one client id race on starved nodes": async (stage) => {
     const { machines, world } = stage
