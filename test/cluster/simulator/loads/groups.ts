@@ -25,7 +25,10 @@ export const groups = (run: Run): Load => {
     return publisher.sent.flatMap(({ at, payload, qos }) => {
       const times = (receipts.get(payload) ?? []).map((receipt) => receipt.at)
       if (qos === 1 || times.length < 2) return []
-      const broken = breaks.find(({ visit: { acceptedAt } }) => acceptedAt > at && acceptedAt <= Math.max(...times))
+      // A CONNECT that was given up begins the other session. So another member can get the repetition before the CONNACK.
+      const broken = breaks.find(({ from, limit, visit: { acceptedAt } }) =>
+        acceptedAt > at && (limit === "older session" ? from : acceptedAt) <= Math.max(...times)
+      )
       return [{ kind: "duplicate", text: `the shared group got ${payload} twice`, excuse: broken?.limit }]
     })
   }
