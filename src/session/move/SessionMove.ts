@@ -1,7 +1,7 @@
 // The cluster's state of one session: its token, whether it is outdated or leaving, and the doubts about its will. The
 // session reports the events of its life here. Without a cluster, no session has this part. The methods run in the
 // session's turn, but the registry calls `outdate` and `applyFact` in its own.
-// Invariant: no client resumes an outdated session, and its will is not published.
+// Invariant: no client resumes an outdated session, and its will is published only to replace its own retained status.
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Place } from "../../router/RemoteRoutes.ts"
 import type { SessionRow } from "../../store/Engine.ts"
@@ -146,6 +146,10 @@ export class SessionMove {
     // Other nodes have kept no messages for it since the client left. So later positions say nothing about what it has.
     this.messages.keepReceipts()
     this.willChanges()
+    const { node, token, willsBefore } = this.reconciler.factOf(session.clientId)
+    const hasLaterEnded = token > this.token && willsBefore > token && node !== this.reconciler.node
+    // The reconciler lets this will pass only if the status of its connection is still in force.
+    if (hasLaterEnded && !this.isLeaving) session.lastWill?.publish(session.services, session.clientId)
     if (session.lastWill?.content !== undefined && !this.isLeaving) session.services.counters.wills_outdated_total++
     session.lastWill = null
     session.save()

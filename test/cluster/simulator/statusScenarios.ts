@@ -61,6 +61,22 @@ export const statusScenarios: Record<string, (stage: Stage) => Promise<void>> = 
 
   "a status is repaired when the node of a late will has restarted": (stage) => replaceInSplit(stage, true),
 
+  "an outdated will replaces its own late status when the later connection has ended": async (stage) => {
+    const { a, b, world } = stage
+    const device = stage.device()
+    device.terms = { ...device.terms, cleanStart: true }
+    await stage.visit(device, b)
+    b.process.frozen = []
+    device.onAccepted()
+    await stage.visit(device, a, 11_000)
+    assert.ok(device.isConnected)
+    device.leave("close")
+    await world.advance(500)
+    world.thaw(b.process)
+    await world.advance(5_000)
+    assert.deepEqual(stage.statuses, ["offline", "offline", "offline"])
+  },
+
   "a will replaces the late status of an earlier connection": async (stage) => {
     const device = stage.device()
     device.terms = { ...device.terms, cleanStart: true }

@@ -158,9 +158,12 @@ export class ClusterReconciler implements Reconciler, BusPart {
 
   private isOutdated(will: Message, { isRestored, node = this.node, token }: WillOrigin, hasWaited: boolean): boolean {
     const fact = this.facts.get(will.publisher)
-    // A take-over on this node publishes the former will at once, before the new connection can publish anything.
-    if (fact.token > token && (hasWaited || fact.node !== this.node)) return true
     const status = this.statusBefore(will)
+    // A take-over on this node publishes the former will at once, before the new connection can publish anything.
+    if (fact.token > token && (hasWaited || fact.node !== this.node)) {
+      // The will of the latest connection may have lost against the status of this one. No other will replaces that.
+      return fact.willsBefore <= fact.token || status?.node !== node
+    }
     if (status === undefined) return fact.willsBefore > token
     // The client's own retained message is still in force. An executor may have missed it. The message may also be from
     // a later connection on an unreachable node, because third nodes pass retained messages on.
