@@ -60,7 +60,11 @@ export class GiveBack {
     if (groups.length === 0) return this.stop()
     for (const group of groups) group.messages ??= group.queue.beginReturn()
     outgoing.backlog?.leaveFreshOnDisk()
-    this.read(durable.number, range, range.after)
+    const read = () => this.read(durable.number, range, range.after)
+    const { inCluster, isFinished, services: { cluster: { reconciler } } } = this.session
+    if (isFinished || inCluster?.mayHaveCopies !== true || reconciler?.isConsulting !== true) return read()
+    // The messages may have moved with the session just before a crash. Only the merge can tell which ones.
+    reconciler.afterConsultation(() => this.isOver || inCluster.isSuperseded ? this.stop() : read())
   }
 
   stop(): void {

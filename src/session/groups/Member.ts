@@ -26,6 +26,7 @@ export interface MemberSession extends Subscriber {
   readonly awaitsAnswer: boolean
   readonly isLeaving: boolean
   readonly isFinished: boolean
+  readonly inCluster: { readonly token: number; readonly mayHaveCopies: boolean; readonly isSuperseded: boolean } | null
   /** Gives its shared groups the messages that its client does not take (GiveBack.ts). */
   giveBack(): void
   wake(): void

@@ -65,6 +65,13 @@ export class SessionMove {
     return (this.session.movedMessages?.receipts ?? null) !== null
   }
 
+  /** True if the client has a later session. With a database, a fact can say so before the row outdates this one. */
+  get isSuperseded(): boolean {
+    const { reconciler } = this
+    const fact = reconciler?.factOf(this.session.clientId)
+    return this.isOutdated || (fact !== undefined && this.token < fact.token && fact.node !== reconciler?.node)
+  }
+
   get columns(): ClusterColumns {
     const { token } = this
     return this.isOutdated ? { token, outdated: true } : token === 0 ? {} : { token }

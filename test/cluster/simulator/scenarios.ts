@@ -2,6 +2,7 @@
 // simulator.test.ts runs this file. It prints one line for each scenario, and arguments choose some by their names.
 import assert from "node:assert/strict"
 import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
+import { giveBackScenarios } from "./giveBackScenarios.ts"
 import { oldCopyScenarios } from "./oldCopyScenarios.ts"
 import { leaveScenarios } from "./leaveScenarios.ts"
 import { replacePlatform } from "./platform.ts"
@@ -61,6 +62,7 @@ const endLater = async (stage: Stage, how: "close" | "vanish"): Promise<void> =>
 }
 
 const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  ...giveBackScenarios,
   ...oldCopyScenarios,
   ...positionScenarios,
   ...leaveScenarios,
