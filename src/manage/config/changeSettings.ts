@@ -47,6 +47,8 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   yield* requireWritable(node)
   const { nodeSettings, services: { journal }, settingsPeers } = node
   const { revisions } = nodeSettings
+  // Before a merge, the latest revision lacks the changes of one side. Undoing one of them would seem to change nothing.
+  if (revisions.unmerged.length > 0) yield* nodeSettings.applyLatest()
   const restored = change.restore === undefined ? undefined : yield* revisionNamed(node, change.restore)
   if (change.revision !== undefined && revisions.find(change.revision) !== revisions.latest) {
     return yield* outdated(change.revision, revisions.latest)

@@ -8,6 +8,7 @@ import { leaveScenarios } from "./leaveScenarios.ts"
 import { replacePlatform } from "./platform.ts"
 import { positionScenarios } from "./positionScenarios.ts"
 import { restartScenarios } from "./restartScenarios.ts"
+import { settingsScenarios } from "./settingsScenarios.ts"
 import type { Stage } from "./Stage.ts"
 import { statusScenarios } from "./statusScenarios.ts"
 
@@ -67,6 +68,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   ...positionScenarios,
   ...leaveScenarios,
   ...restartScenarios,
+  ...settingsScenarios,
   ...statusScenarios,
 
   "one connection is left when connections with one client id race on starved nodes": async (stage) => {
