@@ -125,7 +125,7 @@ const askTogether = Effect.fnUntraced(function* (
   )
   // A cluster counts a node that refuses as missing. For ctl its refusal is the answer.
   const response = responseOf(joint.missing.flatMap(({ node }) => answers.get(node) ?? [])[0] ?? joint.answer)
-  // Of the workers that have responded, the last one knows most about the other nodes.
+  // The last worker that has responded knows most about the other nodes.
   const last = [...byName.keys()].flatMap((node) => answers.get(node) ?? []).at(-1)
   for (const name of [missingHeader, leftOutHeader]) {
     const value = last?.headers.find(([key]) => key === name)?.[1]

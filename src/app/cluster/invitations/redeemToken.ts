@@ -94,7 +94,7 @@ const askInviter = Effect.fnUntraced(function* (address: NodeAddress, settings: 
   const standing = yield* standingOnDisk(settings)
   const timeoutMillis = cluster.connectTimeoutMillis
   const socket = yield* open({ ...address, timeoutMillis, tls: cluster.tls ? yield* readTls(cluster) : undefined })
-  // Of all addresses of this machine, the one of this connection is on the network of the inviter.
+  // The local address of this connection is on the network of the inviter.
   const own = newMembership(settings, socket.localAddress ?? "")
   const request = Schema.encodeSync(JoinRequest)({
     node: own.node,
