@@ -48,7 +48,7 @@ export class RuleReaders {
       this.timer = setInterval(() => this.look(), lookMillis)
       this.parts.ruleSessions.get(this.clientId)?.outliveReader()
       this.readOwn(() => resume(Effect.void))
-    })
+    }).pipe(Effect.andThen(Effect.sync(() => this.readInherited())))
   }
 
   /** Opens no more sessions. The readers stay attached until others take their sessions over, or until `stop`. */
@@ -64,13 +64,19 @@ export class RuleReaders {
   }
 
   private look(): void {
-    const { rule, ruleSessions } = this.parts
+    const { ruleSessions } = this.parts
     if (!this.readers.has(this.clientId)) {
       // This node may be leaving its cluster. If it used the same client id again, it would fetch the results back from
       // other nodes.
       if (ruleSessions.get(this.clientId) === undefined) this.clientId = `${this.firstClientId}:${Date.now()}`
       this.readOwn(() => {})
     }
+    this.readInherited()
+  }
+
+  /** These results are older than those of the rule's own session, so a start reads them at once. */
+  private readInherited(): void {
+    const { rule, ruleSessions } = this.parts
     for (const { clientId, expiryMillis, owed, ruleName } of ruleSessions.all()) {
       if (ruleName !== rule.name || clientId === this.clientId) continue
       const reader = this.readers.get(clientId)

@@ -114,6 +114,9 @@ export const probes = {
       write: (values) => publishAll(node, "ruled", values),
       read: async () => {
         received = []
+        // After a hand-over the rule has two queues, and only the results of one client keep their order.
+        const stored = async () => (await node.ctl("message-rules", "list")).rules[0].stored
+        await eventually("the queues are empty", async () => await stored() === 0)
         await publishAll(node, "ruled", ["end"])
         await eventually("the sink has the last result", () => received.includes("end"))
         return received.slice(0, -1)
