@@ -1,5 +1,5 @@
 // Streams with a wrong clock, with lost records, and in a full store.
-import { afterEach, assert, describe, it } from "@effect/vitest"
+import { afterEach, assert, describe, it, vi } from "@effect/vitest"
 import { Effect } from "effect"
 import { awaitBatch } from "../../src/store/awaitBatch.ts"
 import { lossKind, newLoss, writeLoss } from "../../src/store/Loss.ts"
@@ -21,6 +21,7 @@ let node: DurableBroker
 const running: Array<{ stop(): Promise<unknown> }> = []
 afterEach(async () => {
   Date.now = realNow
+  vi.restoreAllMocks()
   for (const one of running.splice(0)) await one.stop()
 })
 
@@ -77,6 +78,16 @@ describe("a stream with a wrong clock", () => {
     assert.lengthOf((await readAll(node.broker, "#")).payloads, 6)
     letTimePass(2 * hour)
     assert.strictEqual(streams().bytes, 0)
+  })
+
+  it("has a corrected message in a range until now, although the two clocks tick at different moments", async () => {
+    await start()
+    const [now, steady] = [realNow(), streams().parts.steadyNow()]
+    vi.spyOn(node.broker.services.scheduler.clock, "now").mockReturnValue(steady)
+    Date.now = () => now + hour
+    publish("ahead")
+    Date.now = () => now + 1
+    assert.deepStrictEqual((await range(0, now)).payloads, ["ahead"])
   })
 
   it("expires no message early, and serves a live reader after a step back", async () => {

@@ -6,6 +6,8 @@ import { forever } from "../streamFilter.ts"
 
 /** A timestamp from the future stays in doubt this long after its time has come, so a long read sees one range. */
 const doubtMillis = 3_600_000
+/** Both clocks show whole ms, and tick at different moments. So a corrected time can be this much too late. */
+const roundingMillis = 2
 
 export interface RangeOptions {
   readonly since: number
@@ -43,10 +45,10 @@ export class TimeRange {
     const shift = this.shiftOf(span)
     // Otherwise each reader without an end would begin at a timestamp from the future.
     const end = until === forever && shift < 0 ? now : until
+    const shiftedEnd = shift === 0 ? until : until - shift + roundingMillis
     return {
-      has: (first, last = first) =>
-        (last >= since && first <= end) || (last + shift >= since && first + shift <= until),
-      latest: Math.max(until, until - shift),
+      has: (first, last = first) => (last >= since && first <= end) || (last + shift >= since && first <= shiftedEnd),
+      latest: Math.max(until, shiftedEnd),
       correction: !span.isDated || skew !== 0 || span.lastTime > now ? shift : 0
     }
   }
