@@ -12,6 +12,8 @@ const leastStepMillis = 3
 /** The offset of the last run counts this long, so that the lead of a wrong clock does not last for ever. */
 const restoredMillis = 10 * 60 * 1000
 const storedStepMillis = 50
+/** On a slow link, each time seems behind. So an exchange ends after this many responses. */
+const mostResponses = 4
 
 export class ClusterTime implements BusPart {
   readonly kinds = [FrameKind.Time]
@@ -66,13 +68,27 @@ export class ClusterTime implements BusPart {
   }
 
   linkUp({ name }: Pick<Peer, "name">): void {
-    this.bus.send(name, FrameKind.Time, new BodyWriter(8).uint64(this.now()).written())
+    this.send(name, mostResponses)
   }
 
   linkDown(): void {}
 
-  receive(_: Peer, __: FrameKind, body: Buffer): void {
-    this.follow(new BodyReader(body).uint64())
+  /**
+   * A time that has waited in a link or for a paused process leaves its receiver behind by that wait. Neither node can
+   * tell this from one frame. So a node responds with its own time until the two agree.
+   */
+  receive({ name }: Peer, _: FrameKind, body: Buffer): void {
+    const from = new BodyReader(body)
+    const time = from.uint64()
+    const responsesLeft = from.atEnd ? 1 : from.uint8()
+    const isInDoubt = responsesLeft === mostResponses || Math.abs(time - this.now()) > leastStepMillis
+    this.follow(time)
+    if (isInDoubt && responsesLeft > 0) this.send(name, responsesLeft - 1)
+  }
+
+  /** Earlier releases neither send nor read `responsesLeft`. */
+  private send(peer: string, responsesLeft: number): void {
+    this.bus.send(peer, FrameKind.Time, new BodyWriter(9).uint64(this.now()).uint8(responsesLeft).written())
   }
 
   tick(): void {

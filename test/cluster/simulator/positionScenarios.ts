@@ -1,4 +1,5 @@
-// Scripted runs about the positions of messages in the streams between nodes. scenarios.ts plays them.
+// Scripted runs about the positions of messages in streams and between nodes. scenarios.ts plays them.
+import { Effect } from "effect"
 import assert from "node:assert/strict"
 import type { Stage } from "./Stage.ts"
 
@@ -30,5 +31,22 @@ export const positionScenarios: Record<string, (stage: Stage) => Promise<void>> 
     release()
     await world.advance(3_000)
     assert.deepEqual(mover.received.map(({ payload }) => payload), ["copied", "overtaken"])
+  },
+
+  "a node that reads a jump of the time late stamps messages like its peers": async ({ a, b, world }) => {
+    // The first jump is shorter than the pause, so its time is already over when b reads it.
+    for (const clockError of [200, 60_000]) {
+      b.process.frozen = []
+      a.process.clockError = clockError
+      await world.advance(700)
+      world.thaw(b.process)
+      await world.advance(50)
+      const times: Array<number> = []
+      for (const one of [a, b]) {
+        one.run(Effect.sync(() => times.push(one.broker.services.streams.parts.now())), () => {})
+      }
+      await world.advance(1)
+      assert.ok(Math.abs(times[0] - times[1]) < 10, `b is ${times[0] - times[1]} ms behind`)
+    }
   }
 }
