@@ -60,14 +60,31 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
   "a claim that reaches the database late leaves no session after the end of a later one": async (stage) => {
     const { a, b, network, world } = stage
     const client = stage.client()
-    a.broker.clusteredNode.later.reconciler.absences.trouble()
+    assert.ok(!b.broker.clusteredNode.later.reconciler.isUnsettled)
     const heal = network.cut([[a.name, databaseHost]])
-    await stage.visit(client, a, 300)
+    await stage.visit(client, a, 450)
     client.terms = { cleanStart: true, isDurable: false }
     await stage.visit(client, b, 300)
     client.leave("disconnect")
     await world.advance(300)
     heal()
+    await world.advance(4_000)
+    assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 0])
+  },
+
+  "a claim that reaches the database late yields to a clean start that waits for the former owner": async (stage) => {
+    const { a, b, c, network, world } = stage
+    const client = stage.client()
+    await stage.visit(client, c)
+    const healDatabase = network.cut([[a.name, databaseHost]])
+    await stage.visit(client, a, 600)
+    const healLink = network.cut([[b.name, c.name]])
+    client.terms = { cleanStart: true, isDurable: false }
+    client.onAccepted = () => client.leave("disconnect")
+    await stage.visit(client, b, 100)
+    healDatabase()
+    await world.advance(1_200)
+    healLink()
     await world.advance(4_000)
     assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 0])
   },

@@ -55,6 +55,8 @@ type Phase =
 const rereadMillis = 1_000
 /** A clean start waits this long until the former owner has closed its connection, in ms. */
 const endMillis = 1_000
+/** A database that is only busy responds within this time, in ms. */
+const responseMillis = 250
 
 export class OwnerClaim {
   readonly clientId: string
@@ -148,6 +150,10 @@ export class OwnerClaim {
       // The owner has released the row, or has left the cluster.
       if (row === undefined) return this.ask("Claim")
       if (row.token !== this.token) return this.finish({ _tag: "Superseded" })
+      // The row shows a later clean start before its node has recorded the fact.
+      const { askedAt } = cause.request
+      const hasLaterSession = row.node !== bus.self.name && row.began > askedAt
+      if (hasLaterSession && reconciler.hasWaitedLong(askedAt)) return this.finish({ _tag: "Superseded" })
     }
     this.owner = row.node
     if (cause._tag === "Connect" && !cause.request.resume) return this.startClean(row)
@@ -277,6 +283,8 @@ export class OwnerClaim {
 
   tick(now: number): void {
     const { clientId, connect, parts: { reconciler, takeover }, phase } = this
+    // The client may give up, and end its session on another node. That leaves no row, so it has to leave a fact.
+    if (this.isStalled) reconciler.absences.trouble()
     if (phase === "ending") {
       if (now < this.nextStepAt) return
       reconciler.absences.trouble()
@@ -288,6 +296,13 @@ export class OwnerClaim {
     if (connect?.request.isAbandoned() === true) this.answer({ _tag: "Superseded" })
     else if (isLate) this.answer(this.unavailable)
     else if (phase === "waiting" && now >= this.nextStepAt) this.readAgain()
+  }
+
+  /** A claim that only queues behind a burst of others does not count, because facts would add to the load. */
+  private get isStalled(): boolean {
+    const { cause, owner, parts: { batches, reconciler, slowdown } } = this
+    if (cause._tag !== "Connect" || (owner === "" && batches.silentMillis < responseMillis * slowdown)) return false
+    return reconciler.hasWaitedLong(cause.request.askedAt)
   }
 
   private get awaitsDatabase(): boolean {
