@@ -122,6 +122,7 @@ export const sessionKnowledge = ({ services: { cluster }, sessions }: Core): Ses
     const fact = cluster.reconciler?.factOf(clientId)
     return fact !== undefined && token < fact.endedBefore && fact.node !== node
   },
+  pinFact: (clientId) => cluster.reconciler?.pinFact(clientId),
   mayLack: (clientId, place, isAgain) => {
     const session = sessions.get(clientId)
     // A session with receipts skips by itself what it has had.

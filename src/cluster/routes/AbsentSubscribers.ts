@@ -21,6 +21,8 @@ export interface AbsentSubscribersOptions {
   readonly routesHere: (topicName: TopicName) => ReadonlyArray<Route>
   /** True if the cluster knows that this session has ended, and that its client has not returned to `node`. */
   readonly hasEnded: (holder: Holder, node: string) => boolean
+  /** Makes this node send the client's fact on each new link, also after a restart. */
+  readonly pinFact: (clientId: string) => void
 }
 
 const checkMillis = 300
@@ -96,7 +98,7 @@ export class AbsentSubscribers implements BusPart, MembersListener {
   }
 
   private unneededOf(peer: string, list: HolderList): ReadonlySet<string> {
-    const { hasEnded, lists } = this.options
+    const { hasEnded, lists, pinFact } = this.options
     const unneeded = new Set<string>()
     for (const [filter, holders] of list) {
       const here = lists.ownHolders(filter) ?? []
@@ -104,7 +106,10 @@ export class AbsentSubscribers implements BusPart, MembersListener {
       if (holders.some((holder) => hasMoved(holder, here))) lists.prefer(filter)
       const living = [...here, ...this.holdersOnPeers(filter)]
       const isOver = (holder: Holder) => hasMoved(holder, living) || hasEnded(holder, peer)
-      if (holders.length > 0 && holders.every(isOver)) unneeded.add(filter)
+      if (holders.length === 0 || !holders.every(isOver)) continue
+      unneeded.add(filter)
+      // The peer may reach only this node. Without the facts, its sessions would count skipped messages as received.
+      for (const { clientId } of holders) pinFact(clientId)
     }
     return unneeded
   }

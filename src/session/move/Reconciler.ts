@@ -56,6 +56,8 @@ export interface Reconciler {
   /** True if a node that did not know of the connection with this token has published an older will during it. */
   hasWillOvertaken(clientId: string, token: number): boolean
   factOf(clientId: string): ClientFact
+  /** This node stores the client's fact, and sends it on each new link. */
+  pinFact(clientId: string): void
   /** `connected` and `ended` each record a fact for all nodes. */
   connected(clientId: string, token: number, cleanStart: boolean): void
   ended(clientId: string, token: number): void

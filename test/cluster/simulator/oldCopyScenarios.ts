@@ -50,6 +50,32 @@ export const oldCopyScenarios: Record<string, (stage: Stage) => Promise<void>> =
     await expectOnce(stage, await leaveCopies(stage, [stage.a, stage.b]), [])
   },
 
+  "old copy: messages that were not kept for its node do not count as received": async (stage) => {
+    const { a, b, c, network, world } = stage
+    const [client, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
+    client.topicFilter = "data"
+    // In a settled cluster, the first session keeps no receipts.
+    await world.advance(40_000)
+    await stage.visit(client, a)
+    a.kill()
+    await stage.visit(client, c, 8_000)
+    client.leave("disconnect")
+    await stage.visit(publisher, b)
+    publisher.publish("data", "skipped", 1)
+    await world.advance(500)
+    // Only the store of b can tell a of the later session.
+    const heal = network.cut([a, b].flatMap(({ name }) => [[name, c.name], [c.name, name]]))
+    await stage.restart(b)
+    a.start()
+    await stage.visit(publisher, b, 7_000)
+    publisher.publish("data", "kept", 1)
+    await world.advance(2_000)
+    await stage.visit(client, a, 7_000)
+    heal()
+    await world.advance(10_000)
+    assert.deepEqual(client.received.map(({ payload }) => payload).sort(), ["kept", "skipped"])
+  },
+
   "old copy: a CONNECT that finds its session late does not undo a later clean start": async (stage) => {
     const { a, b, c, network, world } = stage
     const ids = Array.from({ length: 99 }, (_, index) => `sub${index}`)

@@ -117,6 +117,10 @@ export class ClusterReconciler implements Reconciler, BusPart {
     return this.facts.get(clientId)
   }
 
+  pinFact(clientId: string): void {
+    this.facts.pin(clientId)
+  }
+
   connected(clientId: string, token: number, cleanStart: boolean): void {
     const fact = { node: this.node, token, endedBefore: cleanStart ? token : 0 }
     // If a crash undid the connection, this fact would make the client's only session count as outdated.

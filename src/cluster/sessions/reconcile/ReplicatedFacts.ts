@@ -17,8 +17,10 @@ interface KeptFact extends ClientFact {
   /** The node that has made the last change, and the stamp of that change. */
   readonly author: string
   readonly stamp: number
-  /** True if this node has made a change. Then the fact is in its store. */
+  /** True if this node has made a change, or has pinned the fact. Then the fact is in its store. */
   readonly isOwn: boolean
+  /** True if `pin` has stored this version of the fact. */
+  readonly isPinned?: true
   /** The stamp of the change that has raised `willsBefore` last. It is not sent. */
   readonly willStamp?: number
   /** A will from this node may have replaced the status of connections before this stamp. It is stored, but not sent. */
@@ -82,14 +84,26 @@ export class ReplicatedFacts implements BusPart {
     if (this.store(clientId, change)) whenCommitted(journal, journal.barrier(), () => this.spread(clientId))
   }
 
+  /** Treats the present fact like an own one: this node stores it, and sends it on each new link. */
+  pin(clientId: string): void {
+    const fact = this.facts.get(clientId)
+    if (fact === undefined || fact.isPinned === true) return
+    this.facts.set(clientId, { ...fact, isOwn: true, isPinned: true })
+    this.save(clientId)
+  }
+
   /** Returns true if the change is new. */
   private store(clientId: string, change: Partial<KeptFact>): boolean {
-    const { bus, clock, journal } = this.options
+    const { bus, clock } = this.options
     const fact = { ...nothing, ...change, author: bus.self.name, stamp: clock.next(), isOwn: true }
     if (!this.join(clientId, fact)) return false
-    const record = this.write(this.body.reset(), clientId).uint64(this.facts.get(clientId)?.executedAt ?? 0)
-    journal.putRecordLazily(factKind, clientId, record.written().slice())
+    this.save(clientId)
     return true
+  }
+
+  private save(clientId: string): void {
+    const record = this.write(this.body.reset(), clientId).uint64(this.facts.get(clientId)?.executedAt ?? 0)
+    this.options.journal.putRecordLazily(factKind, clientId, record.written().slice())
   }
 
   private spread(clientId: string): void {
