@@ -21,7 +21,7 @@ import type { Extension, ExtensionHost } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
-import type { Judgement } from "../publish/MessageHooks.ts"
+import type { HookResult } from "../publish/MessageHooks.ts"
 import { later, type PublishResult } from "../publish/publish.ts"
 import type { Source } from "../publish/Source.ts"
 import type { Sessions } from "../session/Sessions.ts"
@@ -53,8 +53,8 @@ const storePatienceMillis = 1_000
 
 /** Counts the messages of the peer that `publish` drops. Incoming counts those that the access rules deny. */
 const countingDrops = (services: ConnectionServices, tally: BridgeTally): ConnectionServices => {
-  const publish = (message: Message, source: Source, judgement?: Judgement): PublishResult => {
-    const result = services.publish(message, source, judgement)
+  const publish = (message: Message, source: Source, hookResult?: HookResult): PublishResult => {
+    const result = services.publish(message, source, hookResult)
     const { denied, isRepeated, reasonCode } = result
     if (isRepeated) tally.count("duplicate")
     if (reasonCode < 0x80 || result === later || denied !== undefined) return result

@@ -445,7 +445,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   connectionEnded(connection: PeerConnection, ending: PeerEnding): void {
     if (this.connection !== connection) return
     this.connection = null
-    this.judgeBarren(connection, ending)
+    this.detectPoisonMessage(connection, ending)
     if (ending.step === "connack" && ending.reasonCode !== undefined) this.habits.refused(ending.reasonCode)
     else if (ending.step !== "connected") this.habits.mayHaveNewSession = true
     if (!ending.isByPeer) {
@@ -506,7 +506,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
    * they do not accept. A bad link looks similar. So the lane blames a message only if it was alone in flight, and the
    * peer had just answered a PINGREQ. This has to happen several times.
    */
-  private judgeBarren(connection: PeerConnection, { mayBlameMessage, step }: PeerEnding): void {
+  private detectPoisonMessage(connection: PeerConnection, { mayBlameMessage, step }: PeerEnding): void {
     if (connection.acknowledged > 0) {
       this.barren = 0
       this.strikes = 0

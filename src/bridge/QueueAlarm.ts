@@ -22,11 +22,11 @@ export class QueueAlarm {
   /** `waiting` has one entry for each connection of the bridge. The limits hold for each of them. */
   check({ name, queueBytes, queueMessages }: BridgeSettings, waiting: ReadonlyArray<WaitingSize>): void {
     const most = (sizes: ReadonlyArray<number>): number => Math.max(0, ...sizes)
-    this.judge(name, "queue_messages", most(waiting.map(({ queuedMessages }) => queuedMessages)), queueMessages)
-    this.judge(name, "queue_bytes", most(waiting.map(({ queuedBytes }) => queuedBytes)), queueBytes)
+    this.checkLimit(name, "queue_messages", most(waiting.map(({ queuedMessages }) => queuedMessages)), queueMessages)
+    this.checkLimit(name, "queue_bytes", most(waiting.map(({ queuedBytes }) => queuedBytes)), queueBytes)
   }
 
-  private judge(bridge: string, limit: QueueLimit, reached: number, allowed: number): void {
+  private checkLimit(bridge: string, limit: QueueLimit, reached: number, allowed: number): void {
     const isRaised = this.raised.has(limit)
     const share = reached / allowed
     if (isRaised ? share >= endsBelow : share < beginsAt) return

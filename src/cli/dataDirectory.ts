@@ -1,5 +1,5 @@
 // Creates the node's data directory if it is missing, and checks that it is writable and safe before a port opens. The
-// broker uses `claimDataDirectory`. The commands of `emqttd store` use `prepareDataDirectory`, which does not judge the
+// broker uses `claimDataDirectory`. The commands of `emqttd store` use `prepareDataDirectory`, which does not check the
 // owner, because root runs them for the service's user.
 import { Data, Effect } from "effect"
 import * as fs from "node:fs"

@@ -1,5 +1,5 @@
-// Facts about this process and its user from the environment, to judge a data directory and its links. The threads of
-// the store also load this file, so it has few imports.
+// Facts about this process and its user from the environment, to validate a data directory and its links. The threads
+// of the store also load this file, so it has few imports.
 import { existsSync } from "node:fs"
 import type { ProcessFacts } from "../platform/directoryOwner.ts"
 import type { Environment } from "./environment.ts"

@@ -1,5 +1,5 @@
 // A connection calls these hooks before it accepts a client or grants subscriptions. The plugins of this node implement
-// them (plugin/ClientJudge.ts).
+// them (plugin/useForClients.ts).
 import type { Subject } from "../access/rules/Rule.ts"
 import type { SubscribingHook } from "../session/access/SubscribingHook.ts"
 import type { Refusal } from "./Refusal.ts"

@@ -15,13 +15,13 @@ import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { RequestDecoder } from "../mqtt/RequestDecoder.ts"
 import { Actor } from "../otp/Actor.ts"
-import type { Timed } from "../otp/TimerWheel.ts"
 import { invariant } from "../otp/invariant.ts"
+import type { Timed } from "../otp/TimerWheel.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import type { ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
-import type { FollowedClient } from "../session/PacketFollower.ts"
-import type { Outlet } from "../session/outgoing/Outlet.ts"
 import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
+import type { Outlet } from "../session/outgoing/Outlet.ts"
+import type { FollowedClient } from "../session/PacketFollower.ts"
 import type { Translation } from "../session/Translation.ts"
 import { acceptance, answerableVersion, fittingConnack, fittingDisconnect, refusalConnack } from "./answers.ts"
 import { BridgeClientTranslation } from "./BridgeClientTranslation.ts"
@@ -29,11 +29,11 @@ import { ChunkMailbox } from "./ChunkMailbox.ts"
 import { ConnectAttempt } from "./connect/ConnectAttempt.ts"
 import { type EnhancedAuth, type EnhancedStep, onlyAuth, withoutMethod } from "./connect/EnhancedAuth.ts"
 import { type ConnectingClient, goOnConnecting } from "./connect/goOnConnecting.ts"
-import { judgeFirstByte } from "./connect/judgeFirstByte.ts"
+import { validateFirstByte } from "./connect/validateFirstByte.ts"
 import { connectionLog } from "./connectionLog.ts"
-import type { ListenerHandle } from "./ListenerHandle.ts"
 import { type ConnectionServices, outletFor } from "./ConnectionServices.ts"
 import { IdleTimer } from "./IdleTimer.ts"
+import type { ListenerHandle } from "./ListenerHandle.ts"
 import { crashedEnding, endedFor, type Ending, endingOf, Phase, secondConnect, withoutDisconnect } from "./Phase.ts"
 import { Incoming, type Publisher } from "./publish/Incoming.ts"
 import type { Refusal } from "./Refusal.ts"
@@ -308,7 +308,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     }
     this.idle.lastReceivedAt = this.scheduler.now
     this.services.counters.bytes_received_total += chunk.length
-    if (this.phase === Phase.AwaitingConnect && this.reader.pendingBytes === 0) judgeFirstByte(chunk)
+    if (this.phase === Phase.AwaitingConnect && this.reader.pendingBytes === 0) validateFirstByte(chunk)
     this.reader.push(chunk)
     return true
   }

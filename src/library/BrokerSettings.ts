@@ -1114,7 +1114,7 @@ export interface BrokerSettings {
   readonly sparkplug?: {
     /** Memory for births, "64KiB" to "4GiB". Above it the largest publisher of the largest owner loses the birth that was not used for the longest time (sparkplug_births_forgotten_total). Its metrics then have only aliases. */
     readonly births_memory?: string | number | undefined
-    /** true: the broker retains a copy of each birth under "$sparkplug/certificates/" and its topic. So clients that have missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a restart. Access rules judge the copy by its own topic. */
+    /** true: the broker retains a copy of each birth under "$sparkplug/certificates/" and its topic. So clients that have missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a restart. Access rules check the copy by its own topic. */
     readonly retain_births?: boolean | undefined
   } | undefined
   readonly store?: {

@@ -168,7 +168,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
     // A handshake may finish after the listener has closed. No connection may live without its fiber.
     if (!supervisor.isRunning) return void socket.destroy()
     const network = overload.networkOf(socket)
-    const refusal = this.judge(network)
+    const refusal = this.checkLimits(network)
     if (refusal !== undefined && this.refusesNoMore) {
       services.counters.connections_refused_total++
       services.log.warning("connection closed: too many connections are being refused", {
@@ -276,7 +276,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
     return this.refusing + this.newcomers.size >= refusalsAtATime || refusing >= openFiles.refusals
   }
 
-  private judge(network: string): Refusal | undefined {
+  private checkLimits(network: string): Refusal | undefined {
     const { closedBecause, overload } = this.options
     const { name, type } = this.settings
     const now = this.services.scheduler.refresh()
@@ -286,12 +286,12 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
       return overload.refuse(now, `listeners.${name}.max_connections`, ReasonCode.QuotaExceeded)
     }
     // For TLS the rate was checked before the handshake.
-    const tooFast = type === "tls" || type === "wss" ? undefined : overload.judgeRate(now, network)
+    const tooFast = type === "tls" || type === "wss" ? undefined : overload.checkRate(now, network)
     if (tooFast !== undefined) return tooFast
     if (this.rate?.take(1, now) === false) {
       this.services.counters.connections_rate_exceeded_total++
       return overload.refuse(now, `listeners.${name}.max_connection_rate`, ReasonCode.ConnectionRateExceeded)
     }
-    return overload.judge(now, network)
+    return overload.checkLimits(now, network)
   }
 }

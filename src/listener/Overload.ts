@@ -93,7 +93,7 @@ export class Overload {
   }
 
   /** Counts a connection of this network (`networkOf`), and refuses it if the network opens connections too fast. */
-  judgeRate(now: number, network: string): Refusal | undefined {
+  checkRate(now: number, network: string): Refusal | undefined {
     if (this.addressRates.isOff || this.addressRates.admits(network, now)) return undefined
     this.options.counters.connections_rate_exceeded_total++
     return this.refuse(now, "limits.connection_rate_per_address", ReasonCode.ConnectionRateExceeded)
@@ -102,13 +102,13 @@ export class Overload {
   /**
    * Returns the refusal if no further client can be accepted, otherwise undefined. `network` comes from `networkOf`.
    */
-  judge(now: number, network: string): Refusal | undefined {
+  checkLimits(now: number, network: string): Refusal | undefined {
     const { QuotaExceeded, ServerBusy } = ReasonCode
     if (this.entered.has(memoryLimit)) return this.refused(memoryLimit, ServerBusy)
     if (this.entered.has(lagLimit)) return this.refused(lagLimit, ServerBusy)
     if (this.hasNoSlot) return this.refuse(now, "overload.max_connections", QuotaExceeded)
     if (this.hasNoFile) return this.refuse(now, openFileLimit, QuotaExceeded)
-    return this.judgeHandshake(now, network)
+    return this.checkHandshake(now, network)
   }
 
   /**
@@ -117,14 +117,14 @@ export class Overload {
    */
   beginBelow(now: number, connection: object, remoteAddress: string): boolean {
     const network = this.networkOf({ remoteAddress })
-    if (this.judgeRate(now, network) !== undefined || this.judgeHandshake(now, network) !== undefined) return false
+    if (this.checkRate(now, network) !== undefined || this.checkHandshake(now, network) !== undefined) return false
     this.handshakes.begin(connection, network)
     return true
   }
 
   /**
-   * Returns the network for `judge`. Reading the address of a socket takes time, so the result is "" if no limit needs
-   * the network.
+   * Returns the network for `checkLimits`. Reading the address of a socket takes time, so the result is "" if no limit
+   * needs the network.
    */
   networkOf(peer: { readonly remoteAddress: string }): string {
     const wanted = this.settings.overload.maxHandshakesPerAddress > 0 || !this.addressRates.isOff
@@ -176,7 +176,7 @@ export class Overload {
     return this.connections >= this.openFiles.connections
   }
 
-  private judgeHandshake(now: number, network: string): Refusal | undefined {
+  private checkHandshake(now: number, network: string): Refusal | undefined {
     const { maxHandshakes, maxHandshakesPerAddress } = this.settings.overload
     const { QuotaExceeded } = ReasonCode
     // This check comes before the limit for all networks. So a flood from one network does not count as an overload of

@@ -207,7 +207,7 @@ export class RunningRule {
     if (bytes > maxResultBytes) throw new RuleLimit(`the results are larger than max_result_bytes, ${maxResultBytes}`)
   }
 
-  /** The results of one message are judged together. */
+  /** The results of one message are checked together. */
   private isWanted(columns: Columns, results: ReadonlyArray<ValueMap>, now: number): boolean {
     const { everyMillis, onChange } = this.settings
     if (everyMillis === 0 && !onChange) return true

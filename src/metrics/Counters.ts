@@ -66,7 +66,7 @@ export class Counters {
   authentications_busy_total = 0
   /** How often an authenticator failed or took too long. */
   authentication_failures_total = 0
-  /** Requests to HTTP services that judge clients, and requests for JWT keys. */
+  /** Requests to HTTP services that check clients, and requests for JWT keys. */
   http_backend_requests_total = 0
   http_backend_failures_total = 0
   /** How often a packet waited because a source of access rules had to be queried. */

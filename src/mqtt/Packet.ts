@@ -30,8 +30,8 @@ export interface Will {
   readonly retain: boolean
   readonly delayIntervalSeconds: number
   readonly properties: PublishProperties | null
-  /** Set by the connection if the will is rewritten or delayed: the topics that the access rules judge in its place. */
-  readonly judgedTopics?: ReadonlyArray<string>
+  /** Set by the connection if the will is rewritten or delayed: the topics that the access rules check in its place. */
+  readonly aclTopics?: ReadonlyArray<string>
 }
 
 export interface Connect {

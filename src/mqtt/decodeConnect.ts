@@ -8,7 +8,7 @@ import { hasWildcard } from "./Topic.ts"
 
 /**
  * Decodes CONNECT of all versions in one pass, with all checks of section 3.1.
- * This file only decides whether the packet is valid. The connection judges its content: an empty client id, a wrong
+ * This file only decides whether the packet is valid. The connection validates its content: an empty client id, a wrong
  * password, a version that the listener does not accept.
  */
 

@@ -33,7 +33,7 @@ const startsWild = (text: string): boolean => {
 
 /**
  * Says whether `filter` matches the name. If a filter is given in place of the name, its wildcards count as plain
- * levels. The original emqttd judges a SUBSCRIBE like this.
+ * levels. The original emqttd authorizes a SUBSCRIBE like this.
  */
 export const matchesName = (filter: string, name: string): boolean => {
   if (startsHidden(name) && startsWild(filter)) return false

@@ -41,7 +41,7 @@ export interface TlsContexts {
   readonly revoked: ReadonlySet<string>
 }
 
-const judged = <A>(what: string, make: () => A): Effect.Effect<A, TlsInvalid> =>
+const validated = <A>(what: string, make: () => A): Effect.Effect<A, TlsInvalid> =>
   Effect.try({
     try: make,
     catch: (error) => new TlsInvalid({ message: `${what}: ${errorMessage(error)}` })
@@ -51,13 +51,13 @@ const judged = <A>(what: string, make: () => A): Effect.Effect<A, TlsInvalid> =>
 export const checkedPair = Effect.fnUntraced(function* (name: string, { certificate, key }: CertificatePair) {
   const chain = pemBlocks(certificate, "CERTIFICATE")
   if (chain.length === 0) return yield* new TlsInvalid({ message: `${name}: there is no PEM certificate in it` })
-  for (const one of chain) yield* judged(name, () => new X509Certificate(one))
+  for (const one of chain) yield* validated(name, () => new X509Certificate(one))
   const block = privateKeyIn(key)
   if (block === undefined) {
     return yield* new TlsInvalid({ message: `key of ${name}: there is no PEM private key in it` })
   }
-  const secret = yield* judged(`key of ${name}`, () => createPrivateKey(block))
-  const fits = yield* judged(name, () => new X509Certificate(chain[0] ?? "").checkPrivateKey(secret))
+  const secret = yield* validated(`key of ${name}`, () => createPrivateKey(block))
+  const fits = yield* validated(name, () => new X509Certificate(chain[0] ?? "").checkPrivateKey(secret))
   if (!fits) return yield* new TlsInvalid({ message: `${name} and its key do not belong together` })
 })
 
@@ -94,7 +94,7 @@ export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertifi
   if (ca !== undefined && authorities.length === 0) {
     return yield* new TlsInvalid({ message: "ca: there is no PEM certificate in it" })
   }
-  for (const authority of authorities) yield* judged("ca", () => new X509Certificate(authority))
+  for (const authority of authorities) yield* validated("ca", () => new X509Certificate(authority))
 
   if (crl !== undefined && pemBlocks(crl, "X509 CRL").length === 0) {
     return yield* new TlsInvalid({ message: "crl: there is no PEM revocation list in it" })
@@ -102,7 +102,7 @@ export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertifi
 
   const contextOf = Effect.fnUntraced(function* (name: string, pair: CertificatePair) {
     yield* checkedPair(name, pair)
-    return yield* judged(name, () =>
+    return yield* validated(name, () =>
       createSecureContext({
         cert: pair.certificate,
         key: pair.key,

@@ -80,7 +80,7 @@ const dialSocket = <S>(
     watch.onTcp?.(socket.remoteAddress ?? host, port)
   })
   const opened = () => {
-    const refused = socket instanceof TLSSocket ? judged(socket, tls.serverName ?? host, watch) : undefined
+    const refused = socket instanceof TLSSocket ? verify(socket, tls.serverName ?? host, watch) : undefined
     if (refused === undefined) return give(socket, handlers)
     socket.destroy()
     failed(refused)
@@ -89,7 +89,7 @@ const dialSocket = <S>(
   return whenOpen({ socket, openEvent, timeoutMillis }, opened, (error) => failed(dialFailure(error, isConnected)))
 }
 
-const judged = (socket: TLSSocket, name: string, { onCertificate }: DialWatch): DialFailure | undefined => {
+const verify = (socket: TLSSocket, name: string, { onCertificate }: DialWatch): DialFailure | undefined => {
   const seen = onCertificate === undefined ? undefined : seenCertificate(socket)
   if (seen !== undefined) onCertificate?.(seen, socket.getProtocol() ?? "TLS", socket.alpnProtocol || undefined)
   return untrusted(socket, name)

@@ -82,7 +82,7 @@ export class HostedPlugin {
     if (this.goneBecause !== undefined || this.failures[hook].isOff) {
       return done(this.instead(this.parts.policies.onFailure, hook))
     }
-    this.host.ask(question, (outcome) => done(this.judge(outcome, hook, origin)), origin)
+    this.host.ask(question, (outcome) => done(this.verdictFor(outcome, hook, origin)), origin)
   }
 
   /** Logs a failure. This is also called if a plugin ends between two calls. */
@@ -119,7 +119,7 @@ export class HostedPlugin {
     log.error("plugin switched off", { plugin: name, ...fields, on_failure: policies.onFailure })
   }
 
-  private judge(outcome: Outcome, hook: Hook, origin: Origin): Verdict {
+  private verdictFor(outcome: Outcome, hook: Hook, origin: Origin): Verdict {
     const { policies: { onFailure, onTimeout, timeLimitMillis }, tally } = this.parts
     const failures = this.failures[hook]
     tally[results[outcome._tag]]++

@@ -98,7 +98,7 @@ export class OpenCalls {
     const sent = [...this.calls.values()].filter(({ isSent }) => isSent)
     const found = this.calls.get(running) ?? (sent.length === 1 ? sent[0] : undefined)
     const isRunning = found?.id === running
-    // An earlier call may have left a timer or much garbage. So a client is judged only in a new thread.
+    // An earlier call may have left a timer or much garbage. So a client is blamed only in a new thread.
     const wasFirst = this.onlyBatch?.[0] === found && (isRunning || this.onlyBatch?.length === 1)
     const isGuilty = found !== undefined && (wasFirst || (isRunning && found.question.hook === "onMessage"))
     for (const call of sent) {

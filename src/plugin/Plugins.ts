@@ -12,16 +12,16 @@ import { PublishQueue } from "../publish/PublishQueue.ts"
 import { Answer, brokerSource } from "../publish/Source.ts"
 import { type Deed, startOf } from "./calls.ts"
 import { openGuardWarning } from "./checkPlugins.ts"
-import { useForClients } from "./ClientJudge.ts"
 import { HostedPlugin } from "./HostedPlugin.ts"
 import { InProcessHost } from "./InProcessHost.ts"
 import type { PluginFault } from "./loadPlugin.ts"
-import { MessageJudge } from "./MessageJudge.ts"
-import type { HostEvents, PluginHost } from "./PluginHost.ts"
+import { MessagePipeline } from "./MessagePipeline.ts"
 import { findPlugins } from "./pluginFiles.ts"
+import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import { PluginStates } from "./PluginStates.ts"
 import { newTally, type PluginStatus, type PluginTally } from "./PluginStatus.ts"
 import { ThreadHost } from "./ThreadHost.ts"
+import { useForClients } from "./useForClients.ts"
 
 interface Entry {
   readonly name: string
@@ -47,7 +47,7 @@ export class Plugins implements Extension {
   private readonly entries = new Map<string, Entry>()
   /** It has no file, so it is neither listed, loaded again nor unloaded. */
   private ofProgram: ReadonlyArray<HostedPlugin> = []
-  private readonly judge: MessageJudge
+  private readonly pipeline: MessagePipeline
   private readonly queue: PublishQueue
   private settings: Settings
   private limits: MessageLimits
@@ -72,7 +72,7 @@ export class Plugins implements Extension {
     this.limits = messageLimitsOf(settings)
     this.states = new PluginStates(journal)
     this.queue = new PublishQueue(services, { ...brokerSource, answer: Answer.ReasonCode }, publishCapacity)
-    this.judge = new MessageJudge({
+    this.pipeline = new MessagePipeline({
       topics,
       limits: () => this.limits,
       toSystemTime: (at) => scheduler.clock.toSystemTime(at),
@@ -220,8 +220,8 @@ export class Plugins implements Extension {
     const { clientHooks, log, publish } = this.services
     const ofFiles = [...this.entries.values()].toSorted(byName).flatMap(({ current }) => current ?? [])
     const active = [...this.ofProgram, ...ofFiles]
-    this.judge.use(active, this.settings.plugins.batchSize)
-    publish.hooks.messages = this.judge.isWanted ? this.judge : null
+    this.pipeline.use(active, this.settings.plugins.batchSize)
+    publish.hooks.messages = this.pipeline.isWanted ? this.pipeline : null
     useForClients(
       clientHooks,
       active,

@@ -1,6 +1,6 @@
 // Stands before `publish`, and finds the messages that do not go straight to their topic: `[rewrite]` gives them another
 // one, or `$delayed/SECONDS/` lets them wait. Every entrance passes here, in the publisher's turn.
-// Invariants: all steps of `publish` see the real topic. The access rules also judge the topic before a rewrite, so a
+// Invariants: all steps of `publish` see the real topic. The access rules also check the topic before a rewrite, so a
 // rewrite gives no client a right. Without rewrite rules, other messages cost two comparisons.
 import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
@@ -18,7 +18,7 @@ import type { TopicTable } from "../mqtt/TopicTable.ts"
 import type { SteadyClock } from "../otp/SteadyClock.ts"
 import type { DelayedMessages } from "./delayed/DelayedMessages.ts"
 import { delayedPrefix, type DelayedTopic, splitDelay } from "./delayed/splitDelay.ts"
-import type { Judgement } from "./MessageHooks.ts"
+import type { HookResult } from "./MessageHooks.ts"
 import { type MessageLimits, messageLimitsOf } from "./messageLimits.ts"
 import { later, type Publish, type PublishResult, refusedWith } from "./publish.ts"
 import { renamedMessage } from "./renamedMessage.ts"
@@ -75,11 +75,11 @@ export class Detours {
     const direct = this.direct = parts.direct
     this.parts = parts
     this.rules = rulesOf(settings)
-    // A message with a judgement was read before the reload that now concerns it.
-    const publish = (message: Message, source: Source, judgement?: Judgement): PublishResult =>
-      this.concern(message, source) && judgement === undefined
+    // A message with a hook result was read before the reload that now concerns it.
+    const publish = (message: Message, source: Source, hookResult?: HookResult): PublishResult =>
+      this.concern(message, source) && hookResult === undefined
         ? this.lead(message, source)
-        : direct(message, source, judgement)
+        : direct(message, source, hookResult)
     this.publish = Object.assign(publish, { hooks: direct.hooks })
   }
 

@@ -1,5 +1,5 @@
 // `publish` calls these hooks before it delivers a message. The plugins of this node implement them
-// (plugin/MessageJudge.ts).
+// (plugin/MessagePipeline.ts).
 // Invariant: without plugins the step is one comparison with null.
 import type { Message } from "../mqtt/Message.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
@@ -10,31 +10,31 @@ import type { Birth } from "./sparkplug/Births.ts"
  * The message to deliver, which a plugin may have changed. A number means that the message is dropped, and is the
  * reason code for its publisher.
  */
-export type Judgement = Message | number
+export type HookResult = Message | number
 
 /** Undefined: the answer comes later. */
-export type Judged = Judgement | undefined
+export type MaybeResult = HookResult | undefined
 
 export interface MessageHooks {
   /**
    * If this returns undefined, the publisher waits with `whenAnswered` and publishes the same message again. Each
    * publisher has a source of its own and waits for one message at a time.
    */
-  judge(message: Message, source: Source): Judged
+  run(message: Message, source: Source): MaybeResult
   /**
    * Calls `done` when the answer is there, never within this call. Returns a function that stops this, or undefined if
    * the source does not wait for a hook.
    */
   whenAnswered(source: object, done: () => void): (() => void) | undefined
-  /** True if a plugin in a thread wants the topic. Then `judgeAll` is much cheaper than `judge` for each message. */
+  /** True if a plugin in a thread wants the topic. Then `runAll` is much cheaper than `run` for each message. */
   takesBatches(topicName: TopicName): boolean
-  /** The greatest number of messages for `judgeAll`. */
+  /** The greatest number of messages for `runAll`. */
   readonly batchSize: number
   /**
-   * Judges messages of one publisher, which the access rules have allowed. Calls `done` once, at once or later. The
-   * publisher then gives each message to `publish` with its judgement.
+   * Runs the hooks on messages of one publisher, which the access rules have allowed. Calls `done` once, at once or
+   * later. The publisher then gives each message to `publish` with its result.
    */
-  judgeAll(messages: ReadonlyArray<Message>, done: (judgements: ReadonlyArray<Judgement>) => void): void
+  runAll(messages: ReadonlyArray<Message>, done: (results: ReadonlyArray<HookResult>) => void): void
   /** Whether a plugin wants messages under `$SYS`. The broker makes most of them only if somebody wants them. */
   readonly wantsSystem: boolean
   wants(topicName: TopicName): boolean

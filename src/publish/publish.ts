@@ -18,7 +18,7 @@ import { hasDurableSubscriber } from "../router/hasDurableSubscriber.ts"
 import { noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Router } from "../router/Router.ts"
 import type { Journal } from "../store/Journal.ts"
-import { type HookPlace, type Judgement, whenHookAnswers } from "./MessageHooks.ts"
+import { type HookPlace, type HookResult, whenHookAnswers } from "./MessageHooks.ts"
 import { Answer, type Source } from "./Source.ts"
 
 /** Says whether a message was accepted, and what its acknowledgement has to wait for. */
@@ -45,10 +45,10 @@ export interface PublishResult {
 
 export interface Publish {
   /**
-   * The result is one object, used again for the next message: read it at once. `judgement` is the answer of the
-   * plugins, if they have seen the message already. A delayed message is only judged now, and then `keep` takes it.
+   * The result is one object, used again for the next message: read it at once. `hookResult` is the answer of the
+   * plugins, if they have seen the message already. A delayed message is only checked now, and then `keep` takes it.
    */
-  (message: Message, source: Source, judgement?: Judgement, keep?: () => PublishResult): PublishResult
+  (message: Message, source: Source, hookResult?: HookResult, keep?: () => PublishResult): PublishResult
   /** The plugins and the topic tree put their hooks here. */
   readonly hooks: HookPlace
 }
@@ -130,7 +130,7 @@ export const makePublish = (parts: PublishParts): Publish => {
   const publish = (
     message: Message,
     source: Source,
-    judgement?: Judgement,
+    hookResult?: HookResult,
     keep?: () => PublishResult
   ): PublishResult => {
     // 1. Access
@@ -142,15 +142,15 @@ export const makePublish = (parts: PublishParts): Publish => {
     // 2. Hooks: plugins may change the message or drop it. Message rules may need time for a large one.
     const arrived = message
     const preparer = keep === undefined ? hooks.preparer : null
-    if (preparer !== null) judgement = preparer.resume(arrived, source) ?? judgement
-    if (hooks.messages !== null || judgement !== undefined) {
-      const judged = judgement ?? hooks.messages?.judge(message, source)
-      if (judged === undefined) return later
-      if (typeof judged === "number") {
-        if (judged >= 0x80) counters.messages_refused_total++
-        return refusedWith(judged)
+    if (preparer !== null) hookResult = preparer.resume(arrived, source) ?? hookResult
+    if (hooks.messages !== null || hookResult !== undefined) {
+      const outcome = hookResult ?? hooks.messages?.run(message, source)
+      if (outcome === undefined) return later
+      if (typeof outcome === "number") {
+        if (outcome >= 0x80) counters.messages_refused_total++
+        return refusedWith(outcome)
       }
-      message = judged
+      message = outcome
     }
     if (preparer !== null && !preparer.prepare(message, arrived, source)) return later
 

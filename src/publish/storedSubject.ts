@@ -7,7 +7,7 @@ import { unmountedTopic } from "../access/rules/Rule.ts"
 import { ownerOf } from "../ledger/Owner.ts"
 import type { Will } from "../mqtt/Packet.ts"
 
-type Published = Pick<Will, "judgedTopics" | "qos" | "retain" | "topic">
+type Published = Pick<Will, "aclTopics" | "qos" | "retain" | "topic">
 
 const nodeField = 8
 const ownerField = 9
@@ -71,8 +71,8 @@ export const storedSubject = (
 const ownDecision = (subject: Subject, mountpoint: string, message: Published): boolean | undefined => {
   if (subject.rules === undefined) return undefined
   const rules = new RuleSet(subject.rules).for(subject)
-  const { judgedTopics = [unmountedTopic(mountpoint, message.topic)], qos, retain } = message
-  const decisions = judgedTopics.map((topic) => rules.publish(topic, qos, retain)?.allowed)
+  const { aclTopics = [unmountedTopic(mountpoint, message.topic)], qos, retain } = message
+  const decisions = aclTopics.map((topic) => rules.publish(topic, qos, retain)?.allowed)
   return decisions.includes(false) ? false : decisions.includes(undefined) ? undefined : true
 }
 

@@ -35,6 +35,6 @@ export interface StreamPlace {
   position: string
 }
 
-/** The filter that access rules and plugins judge. */
-export const judgedFilter = ({ filter, stream, topicFilter }: Subscription): string =>
+/** The filter that access rules and plugins check. */
+export const aclFilter = ({ filter, stream, topicFilter }: Subscription): string =>
   stream === undefined ? topicFilter : filter

@@ -16,7 +16,7 @@ import type { RetainedReading } from "../retain/RetainedCursor.ts"
 import { Route } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscriber.ts"
 import type { SessionRow, StoredSession, SubscriptionRow } from "../store/Engine.ts"
-import { applyRulesToResumed, hasNothingToJudge, type JudgedSession, noteJudged } from "./access/applyRules.ts"
+import { applyRulesToResumed, type CheckedSession, hasNothingToCheck, noteChecked } from "./access/applyRules.ts"
 import type { ClientIdentity } from "./access/ClientIdentity.ts"
 import { AwaitingPubrel } from "./AwaitingPubrel.ts"
 import {
@@ -71,7 +71,7 @@ const sentAway = ({ peer }: ClientConnection): ConnectionEvent => ({
 export const sameClientId = (peer: string): string => `the same client id connected from ${peer}`
 
 /** A session has 36 fields, including those of Actor. With a 39th, Bun needs 112 bytes more for each client. */
-export class Session extends Actor implements JudgedSession, MovingSession, SessionHandle, SubscribingSession, Timed {
+export class Session extends Actor implements CheckedSession, MovingSession, SessionHandle, SubscribingSession, Timed {
   /** The id of the session. For nearly all clients this is the client id (config/sessionIds.ts). */
   readonly clientId: string
   readonly services: SessionServices
@@ -460,8 +460,8 @@ export class Session extends Actor implements JudgedSession, MovingSession, Sess
       this.loseConnection()
     }
     this.chargeConnection(true)
-    if (hasNothingToJudge(this)) noteJudged(this, connection)
-    else if (!this.judgeResumed(command, takenOver)) return
+    if (hasNothingToCheck(this)) noteChecked(this, connection)
+    else if (!this.reauthorize(command, takenOver)) return
     this.resuming = null
     const formerWill = takenOver ? this.lastWill : null
     invariant(this.connection === null, "at most one connection is attached to a session")
@@ -499,7 +499,7 @@ export class Session extends Actor implements JudgedSession, MovingSession, Sess
   }
 
   /** Returns false if the access rules need more time. The command comes again then. */
-  private judgeResumed(command: Attach, takenOver: boolean): boolean {
+  private reauthorize(command: Attach, takenOver: boolean): boolean {
     return applyRulesToResumed(this, command.connection, () => {
       if (this.resuming === command.connection) this.command({ ...command, takenOver })
     })

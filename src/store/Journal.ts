@@ -417,7 +417,7 @@ export class Journal implements Task {
     if (this.handed !== null && this.failing === null) {
       const { isStalled } = this
       this.outage.tick()
-      this.judgeOutage()
+      this.checkOutage()
       if (isStalled !== this.isStalled) this.wakeAll()
     }
     if (!this.gathered.isEmpty && now - this.gatheredAt >= gatherMillis) this.barrier()
@@ -497,7 +497,7 @@ export class Journal implements Task {
     const isFirst = this.outage.failure === null
     this.outage.failure = failure
     if (this.failing !== null) this.failing = failure
-    else this.judgeOutage()
+    else this.checkOutage()
     if (isFirst && this.failing === null) this.onDelay(failure)
     this.wakeAll()
   }
@@ -511,7 +511,7 @@ export class Journal implements Task {
     if (hadLapsed && !this.lacksLease) this.wakeAll()
   }
 
-  private judgeOutage(): void {
+  private checkOutage(): void {
     this.failing = this.outage.verdict
     if (this.failing === null) return
     this.onAlarm(this.failing)

@@ -1,4 +1,4 @@
-// Judges the store by the batch that it is committing: it works, it stalls, or it is down. Plain state of the Journal.
+// Classifies the store by its current batch: it works, it stalls, or it is down. Plain state of the Journal.
 // Invariant: time counts in ticks of the journal, so a pause of the whole process is no outage of the store.
 import { type StoreFailure, storeFailure } from "./Engine.ts"
 

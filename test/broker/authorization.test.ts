@@ -176,7 +176,7 @@ describe("access rules", () => {
     }
   )
 
-  it("a will is judged when it takes effect", async () => {
+  it("a will is checked when it takes effect", async () => {
     const watcher = await broker.connect(5, admin)
     await watcher.subscribe("will/#")
     await watcher.subscribe("open/end")

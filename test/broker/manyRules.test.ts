@@ -63,7 +63,7 @@ describe("with 10,000 access rules", () => {
     await client.subscribe("plant/9999/#")
   })
 
-  it("other clients are served while the filters of a large SUBSCRIBE are judged", async () => {
+  it("other clients are served while the filters of a large SUBSCRIBE are checked", async () => {
     const { connect } = await start(
       "acl_config",
       `${many((n) => `{deny, all, subscribe, ["${n}/x/y"]}.`)}\n{allow, all}.`

@@ -177,6 +177,6 @@ describe("a subscription that is wider than Mosquitto's acl_file lets the client
     const ann = await broker.connect(5, { username: "ann", clientId: "a" })
     assert.isAtLeast(await ann.subscribe("owntracks/+/+", 1), 0x80)
     assert.strictEqual(await ann.subscribe("owntracks/ann/+", 1), 1)
-    assert.isNull(broker.session("a").outgoing.judge)
+    assert.isNull(broker.session("a").outgoing.acl)
   })
 })

@@ -47,7 +47,7 @@ describe("access rules behind a mount point", () => {
     return opened.connect({ clientId: `m${++serial}`, ...options })
   }
 
-  it("a PUBLISH, a SUBSCRIBE and a will are judged as their client wrote them", async () => {
+  it("a PUBLISH, a SUBSCRIBE and a will are checked as their client wrote them", async () => {
     const watcher = await client("whole")
     await watcher.subscribe("own/+/+")
     const own = await client("own", 5, {

@@ -1,5 +1,6 @@
 // The service of connected clients while strangers attack: nothing lost, everything answered. A broker of its own process and an attacker of
-// its own; three seconds each, or EMQTTD_OVERLOAD_SECONDS (`make test-overload` takes 30). Latency is printed, not judged.
+// its own; three seconds each, or EMQTTD_OVERLOAD_SECONDS (`make test-overload` takes 30). Latency is printed, not
+// asserted.
 import { assert, describe, it } from "@effect/vitest"
 import { type Conditions, type Measured, tlsListener, underAttack } from "../../scripts/overload/underAttack.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"

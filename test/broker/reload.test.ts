@@ -1,5 +1,6 @@
 // What a reload means for who is connected: subscriptions that are denied now, clients that are not allowed any more, what a session is
-// owed from before; and nothing for anybody else. Wills are judged when they take effect, for whom they are, after a restart too.
+// owed from before; and nothing for anybody else. Wills are checked when they take effect, for whom they are, after a
+// restart too.
 import { afterAll, afterEach, assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as fs from "node:fs"
@@ -238,7 +239,7 @@ describe("a will", () => {
     assert.strictEqual(broker.broker.counters.wills_denied_total, 1)
   })
 
-  it("after a crash of the broker is judged for whom it is: user name, address and mount point", async () => {
+  it("after a crash of the broker is checked for whom it is: user name, address and mount point", async () => {
     fs.writeFileSync(file, rules)
     const broker = durable = await new DurableBroker((settings) => ({
       ...withRules(settings),

@@ -38,7 +38,7 @@ it("the limits of its listener's zone hold after a restart, and those of the nod
   expect(broker.broker.sessions.get("s")?.owed).toBe(5)
 })
 
-it("a will is judged after a crash as the will of who it is, under its mount point", async () => {
+it("a will is checked after a crash as the will of who it is, under its mount point", async () => {
   const folder = mkdtempSync(join(tmpdir(), "emqttd-rules-"))
   const file = join(folder, "acl.conf")
   writeFileSync(file, '{allow, {user, "bob"}, publish, ["w"]}.\n{deny, all, publish, ["w"]}.\n{allow, all}.\n')

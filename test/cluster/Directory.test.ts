@@ -37,7 +37,7 @@ describe("Directory", () => {
         expectsPeers: () => false,
         moveMillis: 10_000,
         onYield: (order) => yields.push(order),
-        judge: (_, mark, reply) => reply(mark === "ann")
+        authorizeUser: (_, mark, reply) => reply(mark === "ann")
       })
       bus.add(directory)
       const claim = (clientId: string, mark: string | null = null): Array<Granted> => {
@@ -359,7 +359,7 @@ describe("Directory", () => {
       moveMillis: 10_000,
       expectsPeers: () => true,
       onYield: () => {},
-      judge: () => {}
+      authorizeUser: () => {}
     })
     bus.add(directory)
     const granted: Array<Granted> = []

@@ -274,7 +274,7 @@ describe("a join", () => {
   it("ignores the advice of a node that has not proved the secret", async () => {
     const [a, b] = [await start("a@t"), await start("b@t")]
     const links = b.broker.clusteredNode?.links ?? assert.fail()
-    links.judge = (link) => {
+    links.authorize = (link) => {
       link.secret = "another secret"
       return Refusal.Foreign
     }

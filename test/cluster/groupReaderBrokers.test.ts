@@ -19,7 +19,7 @@ afterEach(async () => {
 const start = (strategy: SharedStrategy = "round_robin") => {
   directory = mkdtempSync(join(tmpdir(), "emqttd-readers-"))
   const path = join(directory, "acl")
-  // Mosquitto's access rules grant every subscription with a wildcard, and judge each message.
+  // Mosquitto's access rules grant every subscription with a wildcard, and check each message.
   writeFileSync(path, "user worker\ntopic readwrite jobs/#\n")
   cluster = new BrokerCluster((all) => ({
     ...all,

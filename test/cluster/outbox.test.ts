@@ -91,7 +91,7 @@ describe("a full outbox", () => {
     }
   })
 
-  it("judges by the limit that is reached", () => {
+  it("goes by the limit that is reached", () => {
     const large = `large ${"x".repeat(200_000)}`
     const { kept, publish } = outboxOf({ outboxMessages: 100 })
     publish(large, large, large, large)

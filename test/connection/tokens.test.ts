@@ -66,7 +66,7 @@ describe("a client with a token", () => {
     assert.strictEqual(await published("plant/d1/a", 3), 0x87)
   })
 
-  it("has its will judged by its claims", async () => {
+  it("has its will checked by its claims", async () => {
     const broker = await startWith(await settings())
     const exp = Math.floor(Date.now() / 1000) + 3_600
     const acl = { publish: ["will/%u"], subscribe: ["#"] }

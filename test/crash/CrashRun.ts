@@ -233,7 +233,7 @@ export class CrashRun {
     return this.updater.topics.flatMap((one) => {
       const { topic } = one
       const payload = found.get(topic)
-      const wrong = this.updater.judge(topic, payload)
+      const wrong = this.updater.verify(topic, payload)
       // From now on the test knows which update the broker has.
       if (wrong === undefined) one.acknowledged = one.sent = this.settled(one, payload)
       return wrong ?? []

@@ -250,7 +250,7 @@ export class RetainedUpdater {
   }
 
   /** Returns why this retained payload is wrong, or undefined if it is possible. */
-  judge(topic: string, payload: string | undefined): string | undefined {
+  verify(topic: string, payload: string | undefined): string | undefined {
     const found = this.topics.find((one) => one.topic === topic)
     if (found === undefined) return `${topic} was never retained`
     const possible = []

@@ -102,7 +102,7 @@ export const openPage = async (browser, base: string, link = `${base}/`, options
       if (await page.evaluate("typeof axe") === "undefined") {
         await page.evaluate(fs.readFileSync(path.join(projectRoot, "node_modules/axe-core/axe.min.js"), "utf8"))
       }
-      // axe-core takes several turns, and would judge elements that new data has removed in between.
+      // axe-core takes several turns, and would check elements that new data has removed in between.
       const found = await page.evaluate(`(async () => {
         const live = document.getElementById("page"), copy = live.querySelector("dialog") ? live : live.cloneNode(true)
         if (copy !== live) live.replaceWith(copy)

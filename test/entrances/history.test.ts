@@ -38,7 +38,7 @@ describe("a reader of a stream", () => {
     assert.deepStrictEqual(await replay(client, "/b/#"), ["b/open"])
   })
 
-  it("has each message judged by its own topic, if the access rules allow a wider filter", async () => {
+  it("has each message checked by its own topic, if the access rules allow a wider filter", async () => {
     await keep(withRules("mosquitto", "user ann\ntopic read open/#\n"), "secret", "open/1", "secret")
     const client = await overListener(site, "reader")
     for (const filter of ["", "/#"]) assert.deepStrictEqual(await replay(client, filter), ["open/1"])

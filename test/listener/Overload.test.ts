@@ -7,11 +7,11 @@ import { Overload } from "../../src/listener/Overload.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 
-const judge = (overload: Partial<Settings["overload"]> = {}, serverReference = "") => {
+const setup = (overload: Partial<Settings["overload"]> = {}, serverReference = "") => {
   const lines: Array<string> = []
   const counters = new Counters()
   const memory = { high: false }
-  const judge = new Overload({
+  const limiter = new Overload({
     settings: {
       ...defaultSettings,
       connection: { ...defaultSettings.connection, serverReference },
@@ -25,36 +25,36 @@ const judge = (overload: Partial<Settings["overload"]> = {}, serverReference = "
     ),
     memoryIsHigh: () => memory.high
   })
-  return { judge, counters, lines, memory }
+  return { overload: limiter, counters, lines, memory }
 }
 
 describe("Overload", () => {
   it("connections: refuses only those above the limit", () => {
-    const { judge: overload } = judge({ maxConnections: 2 })
+    const { overload } = setup({ maxConnections: 2 })
     overload.slots = 1
-    assert.isUndefined(overload.judge(0, "a"))
+    assert.isUndefined(overload.checkLimits(0, "a"))
     overload.slots = 2
-    assert.deepStrictEqual(overload.judge(0, "a"), {
+    assert.deepStrictEqual(overload.checkLimits(0, "a"), {
       reasonCode: 0x97,
       reason: "overload.max_connections reached"
     })
     overload.slots = 1
-    assert.isUndefined(overload.judge(1, "a"))
+    assert.isUndefined(overload.checkLimits(1, "a"))
   })
 
   it("unfinished handshakes: limited in all and for each network", () => {
-    const { judge: overload } = judge({ maxHandshakes: 3, maxHandshakesPerAddress: 2 })
+    const { overload } = setup({ maxHandshakes: 3, maxHandshakesPerAddress: 2 })
     for (const connection of [{}, {}]) overload.handshakes.begin(connection, "a")
-    assert.strictEqual(overload.judge(0, "a")?.reason, "overload.max_handshakes_per_address reached")
-    assert.isUndefined(overload.judge(0, "b"))
+    assert.strictEqual(overload.checkLimits(0, "a")?.reason, "overload.max_handshakes_per_address reached")
+    assert.isUndefined(overload.checkLimits(0, "b"))
     overload.handshakes.begin({}, "b")
-    assert.strictEqual(overload.judge(0, "b")?.reason, "overload.max_handshakes reached")
+    assert.strictEqual(overload.checkLimits(0, "b")?.reason, "overload.max_handshakes reached")
   })
 
   it("0 means no limit, and then addresses are not read", () => {
-    const { judge: overload } = judge({ maxConnections: 0, maxHandshakesPerAddress: 0 })
+    const { overload } = setup({ maxConnections: 0, maxHandshakesPerAddress: 0 })
     overload.slots = 10_000_000
-    assert.isUndefined(overload.judge(0, ""))
+    assert.isUndefined(overload.checkLimits(0, ""))
     const peer = {
       get remoteAddress(): string {
         throw new Error("asked")
@@ -64,7 +64,7 @@ describe("Overload", () => {
   })
 
   it("a limit is logged once, and ends ten seconds after it was last reached", () => {
-    const { counters, judge: overload, lines } = judge()
+    const { counters, overload, lines } = setup()
     for (const now of [0, 5_000, 9_000]) overload.refuse(now, "listeners.x.max_connections", 0x97)
     overload.tick(18_999, 0)
     assert.deepStrictEqual(overload.reachedLimits, [{ setting: "listeners.x.max_connections", since: 0, refused: 3 }])
@@ -78,37 +78,37 @@ describe("Overload", () => {
   })
 
   it("memory: refuses clients while it is high and a second longer, however many try", () => {
-    const { judge: overload, memory } = judge()
+    const { overload, memory } = setup()
     memory.high = true
     overload.tick(0, 0)
-    assert.deepStrictEqual(overload.judge(0, "a"), {
+    assert.deepStrictEqual(overload.checkLimits(0, "a"), {
       reasonCode: 0x89,
       reason: "node.memory_high_watermark reached"
     })
     memory.high = false
     overload.tick(999, 0)
-    assert.isDefined(overload.judge(999, "a"))
+    assert.isDefined(overload.checkLimits(999, "a"))
     overload.tick(1_000, 0)
-    assert.isUndefined(overload.judge(1_000, "a"))
+    assert.isUndefined(overload.checkLimits(1_000, "a"))
   })
 
   it("event loop: repeated delays are an overload, but a single pause or a changed clock is not", () => {
-    const { judge: overload } = judge({ maxEventLoopLagMillis: 100 })
+    const { overload } = setup({ maxEventLoopLagMillis: 100 })
     overload.tick(0, 3_600_000)
-    assert.isUndefined(overload.judge(0, "a"))
+    assert.isUndefined(overload.checkLimits(0, "a"))
     for (let tick = 1; tick < 10; tick++) overload.tick(tick, 0)
     overload.tick(10, -3_600_000)
     assert.isAtMost(overload.eventLoopLagMillis, 10)
     for (let tick = 11; tick < 14; tick++) overload.tick(tick, 200)
-    assert.strictEqual(overload.judge(14, "a")?.reason, "overload.max_event_loop_lag reached")
-    const off = judge({ maxEventLoopLagMillis: 0 }).judge
+    assert.strictEqual(overload.checkLimits(14, "a")?.reason, "overload.max_event_loop_lag reached")
+    const off = setup({ maxEventLoopLagMillis: 0 }).overload
     for (let tick = 0; tick < 100; tick++) off.tick(tick, 60_000)
-    assert.isUndefined(off.judge(100, "a"))
+    assert.isUndefined(off.checkLimits(100, "a"))
   })
 
   it("redirects clients to the server reference, but not those that are too fast themselves", () => {
     const reasonOf = (redirect: Settings["overload"]["redirect"], setting: string, reasonCode: number) =>
-      judge({ redirect }, "b:1883").judge.refuse(0, setting, reasonCode).reasonCode
+      setup({ redirect }, "b:1883").overload.refuse(0, setting, reasonCode).reasonCode
     assert.deepStrictEqual([
       reasonOf("use_another_server", "overload.max_connections", 0x97),
       reasonOf("server_moved", "overload.max_connections", 0x97),

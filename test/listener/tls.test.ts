@@ -50,7 +50,7 @@ const startWith = async (settings: Partial<ListenerSettings>): Promise<InnerBrok
 
 const portOf = ({ broker }: InnerBroker): number => broker.addresses[0]?.port ?? 0
 
-/** A handshake that the client finds good; it judges the server by the test's authority. */
+/** A handshake that the client finds good; it verifies the server with the test's authority. */
 const handshake = (broker: InnerBroker, options: ConnectionOptions = {}): Promise<TLSSocket> =>
   new Promise((resolve, reject) => {
     const ca = certificates().text("ca.crt")

@@ -51,7 +51,7 @@ describe("CONNECT", () => {
         assert.deepStrictEqual(decode(connect(version, 2, '"me"')), plain(version))
       })
 
-      it("[MQTT-3.1.3-6] accepts an empty client id, which the connection judges", () => {
+      it("[MQTT-3.1.3-6] accepts an empty client id, which the connection validates", () => {
         assert.deepStrictEqual(decode(connect(version, 2, "00 00")), { ...plain(version), clientId: "" })
       })
 

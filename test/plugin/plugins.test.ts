@@ -7,7 +7,7 @@ import { adminCall } from "../support/adminCall.ts"
 import { eventually } from "../support/eventually.ts"
 import { inProcess, withPlugins } from "./support.ts"
 
-const judge = `
+const gate = `
 type Reading = { humidity: number }
 export default {
   api: 1,
@@ -28,11 +28,11 @@ export default {
   }
 }`
 
-for (const [where, own] of [["in a thread", []], ["in process", [inProcess("judge")]]] as const) {
+for (const [where, own] of [["in a thread", []], ["in process", [inProcess("gate")]]] as const) {
   describe(`a plugin ${where}`, () => {
     it("leaves, changes, drops and refuses messages", () =>
-      withPlugins({ files: { "judge.ts": judge }, own }, async (at) => {
-        assert.deepInclude(at.status("judge"), { state: "running", version: "1.2", inProcess: own.length > 0 })
+      withPlugins({ files: { "gate.ts": gate }, own }, async (at) => {
+        assert.deepInclude(at.status("gate"), { state: "running", version: "1.2", inProcess: own.length > 0 })
         const subscriber = await at.connect(5)
         await subscriber.subscribe("#")
         const client = await at.connect(5)
@@ -58,7 +58,7 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("judg
         }
         await publish("other", "x")
         await subscriber.receive("publish", { topic: "other" })
-        assert.deepStrictEqual(at.status("judge").results, {
+        assert.deepStrictEqual(at.status("gate").results, {
           ...{ passed: 1, changed: 3, dropped: 1, refused: 1, failed: 2, late: 0 }
         })
         assert.isTrue(at.lines.some((line) => line.includes("plugin failed") && line.includes("Error: broken")))
@@ -67,14 +67,14 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("judg
     it("gets its settings, keeps its state and publishes", () =>
       withPlugins({
         files: {
-          "judge.js": `export default { api: 1, topics: ["t"], hooks: { onMessage(message, context) {
+          "gate.js": `export default { api: 1, topics: ["t"], hooks: { onMessage(message, context) {
             const count = (context.state.get("count") ?? 0) + 1
             context.state.set("count", count)
             context.publish({ topic: "t", payload: { count, unit: context.settings.unit } })
             return "drop"
           } } }`
         },
-        own: [{ name: "judge", inProcess: own.length > 0, values: { unit: "m" } }]
+        own: [{ name: "gate", inProcess: own.length > 0, values: { unit: "m" } }]
       }, async (at) => {
         const subscriber = await at.connect(5)
         await subscriber.subscribe("t")
@@ -84,7 +84,7 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("judg
           await subscriber.receive("publish", { payload: JSON.stringify({ count, unit: "m" }) })
         }
         at.write(
-          "judge.js",
+          "gate.js",
           `export default { api: 1, topics: ["t"], hooks: { onMessage(message, context) {
           return { payload: "new " + context.state.get("count") }
         } } }`
@@ -92,13 +92,13 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("judg
         await Effect.runPromise(at.broker.reload(at.broker.currentSettings))
         await client.publish("t", "", { qos: 1 })
         await subscriber.receive("publish", { payload: "new 2" })
-        assert.deepStrictEqual(readdirSync(at.directory), ["judge.js"])
+        assert.deepStrictEqual(readdirSync(at.directory), ["gate.js"])
       }))
 
     it("decides who connects and who subscribes", () =>
       withPlugins({
         files: {
-          "judge.ts": `export default { api: 1, hooks: {
+          "gate.ts": `export default { api: 1, hooks: {
             onConnect: ({ clientId }: { clientId: string }) => clientId === "bad" ? { refuse: "not you" } : undefined,
             onSubscribe: async ({ topicFilter }) => topicFilter === "secret" ? { refuse: "no" } : undefined
           } }`
@@ -117,7 +117,7 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("judg
     it("decides what a client keeps of a session that it takes from another user", () =>
       withPlugins({
         files: {
-          "judge.js": `export default { api: 1, hooks: { onSubscribe: ({ topicFilter, userName }) =>
+          "gate.js": `export default { api: 1, hooks: { onSubscribe: ({ topicFilter, userName }) =>
             topicFilter.startsWith("private") && userName !== "ann" ? { refuse: "no" } : undefined } }`
         },
         own,
@@ -134,7 +134,7 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("judg
         await first.subscribe("private/#", 1)
         await first.disconnect()
         await (await asAnn()).disconnect()
-        assert.deepInclude(at.status("judge").results, { passed: 201, refused: 0 })
+        assert.deepInclude(at.status("gate").results, { passed: 201, refused: 0 })
 
         const publisher = await at.connect(4)
         for (const topic of ["private/waits", "public/1"]) await publisher.publish(topic, "", { qos: 1 })

@@ -211,7 +211,7 @@ describe("decisions", () => {
     assert.isAbove(allowed, 500)
   })
 
-  it("a filter without wildcards is judged as its name (1,000 runs)", () => {
+  it("a filter without wildcards is checked as its name (1,000 runs)", () => {
     for (let seed = 1; seed <= 1_000; seed++) {
       const random = randomOf(seed)
       const files = [fileBy(random, "f", false)]

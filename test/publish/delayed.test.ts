@@ -142,7 +142,7 @@ describe.concurrent("a delayed message", () => {
       await dying.expectConnectRefused(0x90)
     }))
 
-  it("is judged again when it is due, by the access rules and the bans of that time", () =>
+  it("is re-authorized when it is due, by the access rules and the bans of that time", () =>
     usingBroker({ rules: "{allow, all}." }, async (at, files) => {
       const reader = await at.connect(5)
       await reader.subscribe("#")

@@ -3,7 +3,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import type { Message } from "../../src/mqtt/Message.ts"
-import type { Judged, MessageHooks } from "../../src/publish/MessageHooks.ts"
+import type { MaybeResult, MessageHooks } from "../../src/publish/MessageHooks.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
@@ -13,7 +13,7 @@ class SlowHook implements MessageHooks {
   readonly wantsSystem = true
   readonly batchSize = 1
   readonly seen: Array<string> = []
-  private readonly waiting = new Map<object, { judged: Judged; done: () => void }>()
+  private readonly waiting = new Map<object, { result: MaybeResult; done: () => void }>()
 
   wants(): boolean {
     return true
@@ -23,23 +23,23 @@ class SlowHook implements MessageHooks {
     return false
   }
 
-  judgeAll(): void {
+  runAll(): void {
     throw new Error("this hook takes no batches")
   }
 
-  judge(message: Message, source: object): Judged {
+  run(message: Message, source: object): MaybeResult {
     const known = this.waiting.get(source)
-    if (known?.judged !== undefined) {
+    if (known?.result !== undefined) {
       this.waiting.delete(source)
-      return known.judged
+      return known.result
     }
     this.seen.push(message.topic)
     if (!message.topic.startsWith("slow/")) return message
-    this.waiting.set(source, { judged: undefined, done: () => {} })
+    this.waiting.set(source, { result: undefined, done: () => {} })
     this.pending.push(() => {
       const waits = this.waiting.get(source)
       if (waits === undefined) return
-      waits.judged = message
+      waits.result = message
       waits.done()
     })
     return undefined
@@ -47,7 +47,7 @@ class SlowHook implements MessageHooks {
 
   whenAnswered(source: object, done: () => void): (() => void) | undefined {
     const waits = this.waiting.get(source)
-    if (waits === undefined || waits.judged !== undefined) return undefined
+    if (waits === undefined || waits.result !== undefined) return undefined
     waits.done = done
     return () => {}
   }

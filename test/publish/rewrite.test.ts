@@ -171,7 +171,7 @@ describe.concurrent("a broker with rewrite rules", () => {
 
 it("a stored will keeps what the rules of its client's token say about its real topic", () => {
   const { rules } = atOnce(parseAclConfig("token", `{deny, all, publish, ["secret"]}.\n{allow, all}.`))
-  const will = { topic: "$delayed/5/secret", qos: 0, retain: false, judgedTopics: ["secret"] } as const
+  const will = { topic: "$delayed/5/secret", qos: 0, retain: false, aclTopics: ["secret"] } as const
   const { subject } = storedSubject(subjectText({ ...nobodyKnown("c"), rules }, "", will), "c")
   assert.strictEqual(subject.rules?.rules[0]?.effect, "deny")
 })
@@ -191,7 +191,7 @@ describe.concurrent("subscriptions at connect", () => {
       })
   )
 
-  it("are rewritten and judged, and leave out a filter for which the client has no fitting name", () =>
+  it("are rewritten and checked, and leave out a filter for which the client has no fitting name", () =>
     usingBroker({
       change: withTopics(oldToNew + ["old/%c", "user/%u", "secret", "all"].map((one) => subscription(one)).join("")),
       rules: `{deny, all, subscribe, ["secret"]}.\n{allow, all}.`

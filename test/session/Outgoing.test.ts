@@ -1,4 +1,4 @@
-// What a session sends, and when: exchanges, the window, the queue, reconnects. Packets are judged as the client reads
+// What a session sends, and when: exchanges, the window, the queue, reconnects. Packets are checked as the client reads
 // them.
 import { assert, describe, it } from "@effect/vitest"
 import { described, receivingClient } from "./receivingClient.ts"

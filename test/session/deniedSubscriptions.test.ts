@@ -26,8 +26,8 @@ const subscriptionsTo = (count: number): Subscriptions => {
   return subscriptions
 }
 
-describe("the subscriptions of a client that is judged again", () => {
-  it("are judged some at a time, and all by the same rules", () => {
+describe("the subscriptions of a client that is re-authorized", () => {
+  it("are checked some at a time, and all by the same rules", () => {
     const rules = { authorization: authorizationOf(`{deny, all, subscribe, ["plant/0", "plant/9999"]}.`) }
     const log = new EventLog(() => {}, () => 0, 1_000)
     const subject = subjectOf()

@@ -88,7 +88,7 @@ describe("postgres", () => {
     }).pipe(Effect.scoped))
 
   test(
-    "failures are judged by SQLSTATE, whatever language the server speaks",
+    "failures are classified by SQLSTATE, whatever language the server speaks",
     (url, server) =>
       Effect.gen(function* () {
         const engine = yield* openPostgres({ url, durability: "fsync" })

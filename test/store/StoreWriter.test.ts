@@ -19,12 +19,12 @@ const messageOn = (topic: string, qos: 0 | 1 = 1) =>
 
 const sequencesIn = ({ deliveries }: Changes) => deliveries.map(({ sequence }) => sequence)
 
-/** A writer of an engine that judges each batch before it takes it. */
-const setup = (judge: (changes: Changes) => Effect.Effect<void, ReturnType<typeof storeFailure>>) =>
+/** A writer of an engine that checks each batch before it takes it. */
+const setup = (validate: (changes: Changes) => Effect.Effect<void, ReturnType<typeof storeFailure>>) =>
   Effect.gen(function* () {
     const memory = yield* openMemory
     const engine = engineWith(memory, {
-      commit: (changes, now) => Effect.andThen(Effect.suspend(() => judge(changes)), memory.commit(changes, now))
+      commit: (changes, now) => Effect.andThen(Effect.suspend(() => validate(changes)), memory.commit(changes, now))
     })
     const scheduler = new Scheduler()
     const alarms: Array<string> = []

@@ -84,7 +84,7 @@ describe("the broker behind the dashboard", () => {
     assert.deepStrictEqual([await found("tele/+"), await found("tele/a+")], [[], []])
   })
 
-  it("judges each request of a stream by the role, and limits the streams", async () => {
+  it("authorizes each request of a stream by the role, and limits the streams", async () => {
     const live = (paths: unknown) => send("POST /dashboard/live", viewer, JSON.stringify(paths))
     for (const wrong of [{}, [], [1], Array(49).fill("status")]) assert.strictEqual((await live(wrong)).status, 400)
     assert.strictEqual((await send("DELETE /dashboard/change?path=keys/viewer", viewer)).status, 403)

@@ -58,9 +58,9 @@ export interface Backend {
   /** "postgres" */
   readonly name: string
   /** True if the query compares the password. Then a client that it finds has given the right password. */
-  readonly judgesPassword: boolean
+  readonly checksPassword: boolean
   /** True if the query contains the user name, so it finds the user that the client names. */
-  readonly judgesUserName: boolean
+  readonly checksUserName: boolean
   /** Gives undefined if the database has no such user. */
   findUser(names: Names): Effect.Effect<UserRow | undefined, BackendFailure>
   isSuperuser(names: Names): Effect.Effect<boolean, BackendFailure>

@@ -104,7 +104,7 @@ export class ConnectionPool<S extends DatabaseConnection> {
         }),
         Effect.onExit((exit) => {
           this.present--
-          return Effect.sync(() => this.judge(exit))
+          return Effect.sync(() => this.recordOutcome(exit))
         })
       )
     })
@@ -170,7 +170,7 @@ export class ConnectionPool<S extends DatabaseConnection> {
    * Only an unreachable database counts as a failure. A database that answers with an error can still answer other
    * requests.
    */
-  private judge(exit: Exit.Exit<unknown, BackendFailure>): void {
+  private recordOutcome(exit: Exit.Exit<unknown, BackendFailure>): void {
     const { counters, now } = this.options.host
     const failure = Exit.isFailure(exit)
       ? exit.cause.reasons.find((reason) => reason._tag === "Fail")?.error

@@ -17,7 +17,7 @@ export type RedisCommands = { readonly [Setting in "auth_cmd" | "super_cmd" | "a
 
 export class RedisBackend implements Backend {
   readonly name: string
-  readonly judgesPassword = false
+  readonly checksPassword = false
   private readonly pool: ConnectionPool<RedisConnection>
   private readonly commands: RedisCommands
   private readonly maxRules: number
@@ -68,7 +68,7 @@ export class RedisBackend implements Backend {
     })
   }
 
-  get judgesUserName(): boolean {
+  get checksUserName(): boolean {
     return this.commands.auth_cmd?.uses.has("%u") === true
   }
 

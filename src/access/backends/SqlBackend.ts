@@ -72,11 +72,11 @@ export class SqlBackend implements Backend {
   }
 
   /** True if auth_query compares the password itself. */
-  get judgesPassword(): boolean {
+  get checksPassword(): boolean {
     return this.queries.auth_query?.uses.has("%P") === true
   }
 
-  get judgesUserName(): boolean {
+  get checksUserName(): boolean {
     return this.queries.auth_query?.uses.has("%u") === true
   }
 

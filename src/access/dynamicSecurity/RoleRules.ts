@@ -67,7 +67,7 @@ export class RoleRules {
    */
   subscribe(written: string, filter: string, checksMessages: boolean): Decision | undefined {
     if (this.roles === undefined) return this.passOn("the user is not in the file")
-    // Mosquitto judges "$share/…" with its prefix. It does not know the other prefixes.
+    // Mosquitto authorizes "$share/…" with its prefix. It does not know the other prefixes.
     const decision = this.maySubscribe(this.roles, written.startsWith("$share/") ? written : filter)
     if (!decision.allowed || this.receivesAll(filter)) return decision
     return checksMessages

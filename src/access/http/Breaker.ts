@@ -52,7 +52,7 @@ export class Breaker {
     onOpen(reason)
   }
 
-  /** The caller stopped waiting, so there is no answer to judge. */
+  /** The caller stopped waiting, so there is no answer to count. */
   abandoned(): void {
     this.probing = false
   }

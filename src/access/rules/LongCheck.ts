@@ -1,6 +1,6 @@
 // Checks many topic filters of one client in several turns, so that other clients are served in between. Used for the
 // subscriptions of a session and for the filters of one SUBSCRIBE.
-// Invariant: all filters of one check are judged by the same access rules.
+// Invariant: all filters of one check go through the same access rules.
 import type { Authorization } from "./Authorization.ts"
 
 /** Most filters take microseconds. A filter with wildcards takes up to 2 ms if there are 10,000 deny rules. */
@@ -24,7 +24,7 @@ export class LongCheck<Key extends WeakKey, Filter, Result> {
     key: Key,
     authorization: Authorization,
     list: () => ReadonlyArray<Filter>,
-    judge: (filter: Filter) => Result
+    authorize: (filter: Filter) => Result
   ): ReadonlyArray<Result> | undefined {
     const begun = this.unfinished.get(key)
     const { filters, results }: Begun<Filter, Result> = begun?.authorization === authorization
@@ -33,7 +33,7 @@ export class LongCheck<Key extends WeakKey, Filter, Result> {
     const last = Math.min(filters.length, results.length + filtersATurn)
     const end = filters.length > 1 ? performance.now() + millisATurn : Infinity
     while (results.length < last) {
-      if (results.push(judge(filters[results.length] as Filter)) < last && performance.now() >= end) break
+      if (results.push(authorize(filters[results.length] as Filter)) < last && performance.now() >= end) break
     }
     if (results.length < filters.length) return void this.unfinished.set(key, { authorization, filters, results })
     if (begun !== undefined) this.unfinished.delete(key)

@@ -5,7 +5,7 @@
 import { type Item, parsePattern } from "./parsePattern.ts"
 
 /** Names up to this length are checked, in UTF-16 units. For a longer one the answer is unknown. */
-export const maxJudgedLength = 1024
+export const maxNameLength = 1024
 
 /** A state either reads a character and continues at `next`, or continues at `next` and `other` without reading. */
 interface State {
@@ -39,7 +39,7 @@ export class NamePattern {
 
   /** Returns undefined if the name is too long. */
   matches(name: string): boolean | undefined {
-    if (name.length > maxJudgedLength) return undefined
+    if (name.length > maxNameLength) return undefined
     let current = new Set<number>()
     this.reach(this.first, current)
     for (let i = 0; i < name.length && current.size > 0; i++) {

@@ -14,7 +14,7 @@ export class Permissions {
   private readonly cacheSize: number
   /**
    * True if an allowed subscription may match messages that the client may not read, so each message is checked
-   * (ReadJudge).
+   * (ReadAuthorizer).
    */
   checksMessages = false
   private authorization: Authorization | undefined = undefined
@@ -48,7 +48,7 @@ export class Permissions {
   }
 
   /**
-   * Takes the filter as the client wrote it. `$share/<group>/…`, `$queue/…` and `$local/…` are judged by the filter
+   * Takes the filter as the client wrote it. `$share/<group>/…`, `$queue/…` and `$local/…` are checked by the filter
    * that they contain. Invalid filters are refused elsewhere.
    */
   subscribe(topicFilter: string, qos: number): Decision {

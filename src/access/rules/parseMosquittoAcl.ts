@@ -77,14 +77,14 @@ const grantOf = (rest: string): Grant | string => {
   if (/^(?:(?:read|write|readwrite|deny) *)?[^\S ]/.test(rest)) {
     return "a tab or a special space stands before the filter. Use an ordinary space."
   }
-  if (second === "") return judged(readwrite, first)
+  if (second === "") return validGrant(readwrite, first)
   const access = words.get(first)
   return access === undefined
     ? `expected read, write, readwrite or deny, got ${JSON.stringify(first.slice(0, 60))}`
-    : judged(access, second)
+    : validGrant(access, second)
 }
 
-const judged = (access: Grant["access"], filter: string): Grant | string =>
+const validGrant = (access: Grant["access"], filter: string): Grant | string =>
   validateTopicFilter(filter) ? { access, filter } : `${JSON.stringify(filter.slice(0, 60))} is not a topic filter`
 
 const denialsFirst = (rules: ReadonlyArray<Rule>): ReadonlyArray<Rule> => [

@@ -58,7 +58,7 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
   const { authentication, authorization } = settings
   const { services, sessions } = broker
   const check = (listener: Listener, connection: Connection): void => {
-    // The client is not authenticated yet. The chain in force will judge it, or will check its answer again
+    // The client is not authenticated yet. The chain in force will authenticate it, or will check its answer again
     // (ConnectAttempt.ts).
     if (!connection.connected && connection.subject.by === undefined) return
     const { clientId } = connection
@@ -96,13 +96,13 @@ export const countRevoked = Effect.fnUntraced(function* (
   authentication: AuthenticationInForce
 ): Effect.fn.Return<number> {
   if (settings.authentication.whenRevoked === "keep") return 0
-  const judges = { builtIn, services: { authentication } }
+  const inForce = { builtIn, services: { authentication } }
   let count = 0
   for (const listener of listeners.open) {
     const next = settings.listeners.find(({ enabled, name }) => enabled && name === listener.settings.name)
     if (next === undefined) continue
     const admits = admitsBy(next)
-    const isRevoked = (one: Connection) => one.connected && reasonToDisconnect(judges, settings, { admits }, one)
+    const isRevoked = (one: Connection) => one.connected && reasonToDisconnect(inForce, settings, { admits }, one)
     const connections = [...listener.connections]
     for (let at = 0; at < connections.length; at += atATime) {
       count += connections.slice(at, at + atATime).filter(isRevoked).length

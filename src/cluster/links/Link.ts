@@ -84,7 +84,7 @@ export interface LinkOwner {
   /** Like `unflushed`, for bytes that may wait some milliseconds under load. */
   paced(link: Link): void
   /** Called after the other node has proved its identity. Returns the reason to reject it, or undefined. */
-  judge(link: Link, theirs: Identity): Refusal | undefined
+  authorize(link: Link, theirs: Identity): Refusal | undefined
   /** Called before the parts get `linkUp`. */
   up(link: Link, parts: BusPart): void
   /** Called when a part threw an error for received bytes. Either the bytes are invalid, or this node has a defect. */
@@ -383,7 +383,7 @@ export class Link {
       const isLocal = this.owner.secrets.length > 0 && identity.secretFile !== ""
       return this.refuseSecret(isLocal ? `${identity.name} has no cluster.secret_file, ${this.ours.name} has one` : "")
     }
-    const refusal = this.owner.judge(this, identity)
+    const refusal = this.owner.authorize(this, identity)
     if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
     if (!this.passesGuard()) return
     this.phase = "proving"
@@ -410,7 +410,7 @@ export class Link {
     const { theirs } = this
     if (theirs === undefined) return
     this.secret = this.expected.find(({ proof }) => isProof(body, proof))?.secret
-    const refusal = this.secret === undefined ? Refusal.Secret : this.owner.judge(this, theirs)
+    const refusal = this.secret === undefined ? Refusal.Secret : this.owner.authorize(this, theirs)
     if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
     if (!this.passesGuard()) return
     this.say(FrameKind.Welcome, Buffer.alloc(0))

@@ -335,7 +335,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     }
   }
 
-  judge(link: Link, theirs: Identity): Refusal | undefined {
+  authorize(link: Link, theirs: Identity): Refusal | undefined {
     if (this.isWithdrawn) return Refusal.Leaving
     if (this.secrets.length === 0 && !isOfThisMachine(link.socket.remoteAddress)) return Refusal.Secret
     if (theirs.database === "" && this.requiresLease()) return Refusal.Ownership

@@ -140,7 +140,7 @@ export class Membership implements BusPart, Members {
     this.learnOfItself(this.table.entryOf(this.own, this.now))
   }
 
-  private judgeMajority(): void {
+  private checkMajority(): void {
     this.majorityIsKnown = true
     let seen = 0
     let all = 0
@@ -284,7 +284,7 @@ export class Membership implements BusPart, Members {
     )
     if (late > 0) { for (const member of this.suspects) member.since += late }
     this.declareDead(now)
-    if (!this.majorityIsKnown) this.judgeMajority()
+    if (!this.majorityIsKnown) this.checkMajority()
     if (now >= this.probeAt) {
       this.probeAt = now + this.options.probeIntervalMillis
       const next = this.nextInRing()

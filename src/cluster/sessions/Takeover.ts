@@ -96,8 +96,8 @@ export class Takeover implements BusPart {
   // --- questions of the parts --------------------------------------------------------------------------------------
 
   /** Checks whether the session here belongs to this user or to none. `reply` is called in a turn of the cluster. */
-  judgeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
-    this.options.sessions.claiming.judge(clientId, mark, (may) => this.post(() => reply(may)))
+  authorizeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
+    this.options.sessions.claiming.authorizeUser(clientId, mark, (may) => this.post(() => reply(may)))
   }
 
   /** True if this node has a session of the client, and still waits for its peers' facts about that client. */

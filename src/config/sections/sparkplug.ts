@@ -14,7 +14,7 @@ export const sparkplug = section({
     retainBirths: setting("retain_births", trueOrFalse, false)`
       true: the broker retains a copy of each birth under "$sparkplug/certificates/" and its topic. So clients that have
       missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a restart.
-      Access rules judge the copy by its own topic.`
+      Access rules check the copy by its own topic.`
   }
 })
 

@@ -212,7 +212,7 @@ function checkWillDestination(attempt: ConnectAttempt): CheckResult {
   if (topic === will.topic) return undefined
   attempt.connect = {
     ...connect,
-    will: { ...will, judgedTopics: replaced === undefined ? [topic] : [replaced, topic] }
+    will: { ...will, aclTopics: replaced === undefined ? [topic] : [replaced, topic] }
   }
   return undefined
 }

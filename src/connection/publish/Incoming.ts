@@ -15,7 +15,7 @@ import { PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { PublishDecoder } from "../../mqtt/PublishDecoder.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { HookPlace, Judgement } from "../../publish/MessageHooks.ts"
+import type { HookPlace, HookResult } from "../../publish/MessageHooks.ts"
 import { originOf } from "../../publish/originOf.ts"
 import { later, type PublishResult, refusedWith, unstorable } from "../../publish/publish.ts"
 import { Answer } from "../../publish/Source.ts"
@@ -148,7 +148,7 @@ export class Incoming implements PublishHandler, RateOwner {
     if (message === undefined) return this.passOver(decoded.qos, packetIdentifier)
     const tooFast = this.admit(message, reader)
     if (hooks !== null && hooks.takesBatches(message.topicName)) {
-      return this.waiting(message, packetIdentifier, tooFast).judgeTogether(hooks, reader)
+      return this.waiting(message, packetIdentifier, tooFast).runHooks(hooks, reader)
     }
     if (this.handle(message, packetIdentifier, tooFast, undefined)) return
     this.waiting(message, packetIdentifier, tooFast).wait()
@@ -164,10 +164,10 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   /** Part of `PublishHandler`: the second half of `onPublish`. */
-  handleReceived(received: Received, judgement: Judgement | undefined): boolean {
+  handleReceived(received: Received, hookResult: HookResult | undefined): boolean {
     const { arrivedAt, isPassedOver, message, packetIdentifier, tooFast } = received
     this.arrivedAt = arrivedAt
-    if (!isPassedOver) return this.handle(message, packetIdentifier, tooFast, judgement)
+    if (!isPassedOver) return this.handle(message, packetIdentifier, tooFast, hookResult)
     this.passOver(message.qos, packetIdentifier)
     return true
   }
@@ -214,13 +214,13 @@ export class Incoming implements PublishHandler, RateOwner {
     message: Message,
     packetIdentifier: number,
     tooFast: boolean,
-    judgement: Judgement | undefined
+    hookResult: HookResult | undefined
   ): boolean {
     const qos = message.qos
     // [MQTT-3.3.4-1] [MQTT5-3.3.4-1] QoS 0 gets no answer, QoS 1 gets PUBACK, QoS 2 gets PUBREC.
     if (qos === 2 && !this.beginsExchange(packetIdentifier)) return true
     // [MQTT-4.3.2-2] [MQTT5-4.3.2-4] [MQTT5-4.3.2-5] With QoS 1, each PUBLISH is a new message, even with the DUP flag.
-    const result = tooFast ? aboveRate : this.publish(message, judgement)
+    const result = tooFast ? aboveRate : this.publish(message, hookResult)
     if (result === later) return false
     if (qos === 0) {
       if ((result.batch !== 0 || (message.retain && result.reasonCode < 0x80)) && this.journal.isFull) this.awaitRoom()
@@ -313,7 +313,7 @@ export class Incoming implements PublishHandler, RateOwner {
 
   /** Returns true if the message is refused. Throws if the limit ends the connection. */
   private isTooFast(rate: PublishRate, { qos }: Message, size: number): boolean {
-    if (rate.judge(size, this.services.scheduler.now) === "read") return false
+    if (rate.charge(size, this.services.scheduler.now) === "read") return false
     const { counters } = this.services
     counters.messages_rate_refused_total++
     counters.messages_refused_total++
@@ -337,8 +337,8 @@ export class Incoming implements PublishHandler, RateOwner {
     throw new ProtocolError(ReasonCode.QuotaExceeded, rateQuota, `publishes faster than ${rateQuota} allows`)
   }
 
-  private publish(message: Message, judgement: Judgement | undefined): PublishResult {
-    const result = this.services.publish(message, this, judgement)
+  private publish(message: Message, hookResult: HookResult | undefined): PublishResult {
+    const result = this.services.publish(message, this, hookResult)
     if (result === later) return later
     if (result.denied !== undefined) this.deny(message, result.denied)
     else {

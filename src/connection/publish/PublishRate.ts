@@ -46,7 +46,7 @@ export class PublishRate implements Timed {
   }
 
   /** Counts a PUBLISH of `size` bytes. */
-  judge(size: number, now: number): Verdict {
+  charge(size: number, now: number): Verdict {
     const { bytes, messages } = this
     if (this.slows) {
       messages?.owe(1, now)

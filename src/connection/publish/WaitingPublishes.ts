@@ -6,7 +6,7 @@ import type { FrameReader } from "../../mqtt/FrameReader.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
-import { type Judgement, type MessageHooks, whenHookAnswers } from "../../publish/MessageHooks.ts"
+import { type HookResult, type MessageHooks, whenHookAnswers } from "../../publish/MessageHooks.ts"
 import { isAllowed } from "../../publish/publish.ts"
 import type { Source } from "../../publish/Source.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
@@ -31,7 +31,7 @@ export interface PublishHandler extends Source {
   /** Whether a QoS 2 message would be published, after `before` other new ones. */
   isNewExchange(packetIdentifier: number, before: number): boolean
   /** Returns false if the message has to wait. Throws ProtocolError. */
-  handleReceived(received: Received, judgement: Judgement | undefined): boolean
+  handleReceived(received: Received, hookResult: HookResult | undefined): boolean
 }
 
 /** The cost of a packet, for `Scheduler.spend`. */
@@ -43,7 +43,7 @@ export class WaitingPublishes {
   private readonly connection: FrameSource
   private readonly packets: Array<Received>
   /** The answers of the plugins, by the position of the packet. The last packet may have none. */
-  private judgements: ReadonlyArray<Judgement> = []
+  private results: ReadonlyArray<HookResult> = []
   private handled = 0
   /** Deals with the packet or the error that has ended the batch. */
   private afterwards: (() => void) | undefined
@@ -62,16 +62,16 @@ export class WaitingPublishes {
   }
 
   /** Reads the PUBLISH packets that follow the first one, and gives their messages to the plugins together. */
-  judgeTogether(hooks: MessageHooks, reader: FrameReader): void {
+  runHooks(hooks: MessageHooks, reader: FrameReader): void {
     const messages = this.collect(hooks.batchSize, reader)
     let wake: (() => void) | undefined
-    let isJudged = false
-    hooks.judgeAll(messages, (judgements) => {
-      this.judgements = judgements
-      isJudged = true
+    let isDone = false
+    hooks.runAll(messages, (results) => {
+      this.results = results
+      isDone = true
       wake?.()
     })
-    if (isJudged) return this.goOn()
+    if (isDone) return this.goOn()
     this.connection.awaitAnswers(() => this.goOn(), (done) => {
       wake = done
       return () => {
@@ -124,7 +124,7 @@ export class WaitingPublishes {
   private goOn(): void {
     const { handler, packets } = this
     for (let next = packets[this.handled]; next !== undefined; next = packets[this.handled]) {
-      if (!handler.handleReceived(next, this.judgements[this.handled])) return this.wait()
+      if (!handler.handleReceived(next, this.results[this.handled])) return this.wait()
       // An answer that was fetched for this message does not hold for the next one.
       handler.permissions?.settle()
       // If no answer is missing, `wait` only lets other clients have their turn.

@@ -1,4 +1,4 @@
-// Applies `[rewrite]` to the filters of a SUBSCRIBE or UNSUBSCRIBE, before anything else judges them. Plain functions.
+// Applies `[rewrite]` to the filters of a SUBSCRIBE or UNSUBSCRIBE, before anything else checks them. Plain functions.
 // Invariant: the prefixes of shared and local subscriptions and of streams stay in front. The rules do not see them.
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import type { Subject } from "../../access/rules/Rule.ts"

@@ -1,5 +1,5 @@
 // Opens the event streams of the HTTP API. A stream has a subscription with QoS 0 in the router, with the rights of its
-// caller and the limits of the caller's zone. Access rules and plugins judge its filters like those of a SUBSCRIBE.
+// caller and the limits of the caller's zone. Access rules and plugins check its filters like those of a SUBSCRIBE.
 // Invariant: after each change of the access rules, the stream checks them again before it sends another message.
 import { setImmediate } from "node:timers"
 import { awaited } from "../../access/rules/AskedRules.ts"
@@ -15,7 +15,7 @@ import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import { mountedFilter } from "../../session/mountpoint.ts"
 import type { Holding } from "../../session/SessionTallies.ts"
-import { judgeSubscription } from "../../session/subscriptions/grantSubscriptions.ts"
+import { validateSubscription } from "../../session/subscriptions/grantSubscriptions.ts"
 import { subscriptionCost } from "../../session/subscriptions/subscriptionCost.ts"
 import type { CallerFacts } from "../Caller.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
@@ -105,21 +105,21 @@ class StreamReader implements OpenStream {
       const decision = decisions[index]
       const denied = decision?.allowed === true ? {} : { denied: true } as const
       const topicFilter = mountedFilter(settings, mountpoint, filter)
-      const judged = judgeSubscription(
+      const granted = validateSubscription(
         settings,
         { topicFilter, qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0, ...denied },
         0
       )
-      if (typeof judged !== "number") {
-        subscriptions.push(judged)
+      if (typeof granted !== "number") {
+        subscriptions.push(granted)
         continue
       }
-      if (judged === ReasonCode.NotAuthorized) {
+      if (granted === ReasonCode.NotAuthorized) {
         counters.subscriptions_denied_total++
         const { clientId: client_id, userName: user_name } = subject
         log.warning("subscription denied", { client_id, user_name, topic_filter: filter, by: decision?.by })
       }
-      return refused(judged, `${reasonName(judged)}: ${filter.slice(0, 200)}`)
+      return refused(granted, `${reasonName(granted)}: ${filter.slice(0, 200)}`)
     }
     const [unwanted] = await this.refusedByPlugins(subscriptions)
     if (unwanted !== undefined) {
@@ -142,7 +142,7 @@ class StreamReader implements OpenStream {
         log.about(this.caller.name, "warning", "event stream is too slow: message dropped", fields)
       }
     })
-    stream.mayRead = this.judgeOf(decisions)
+    stream.mayRead = this.authorizerOf(decisions)
     router.others.set(stream, subscriptions)
     this.stream = stream
     const isSubscribed = await new Promise<boolean>((resolve) => {
@@ -234,7 +234,7 @@ class StreamReader implements OpenStream {
     // The subscription stays if a service does not answer.
     const denied = decisions.findIndex(({ allowed, unanswered }) => !allowed && unanswered !== true)
     if (denied >= 0) return stream.endNow(`not allowed any more to read ${this.filters[denied]}`)
-    stream.mayRead = this.judgeOf(decisions)
+    stream.mayRead = this.authorizerOf(decisions)
   }
 
   /** Asks the rules about all filters. If an answer has to come from a service, it waits and asks again. */
@@ -253,7 +253,7 @@ class StreamReader implements OpenStream {
   }
 
   /** Mosquitto's acl_file allows filters that are wider than what the client may read. Then each message is checked. */
-  private judgeOf(decisions: ReadonlyArray<Decision>): ((topic: string) => boolean) | null {
+  private authorizerOf(decisions: ReadonlyArray<Decision>): ((topic: string) => boolean) | null {
     if (!decisions.some(({ filtered }) => filtered)) return null
     return (topic) => {
       const own = unmountedTopic(this.caller.mountpoint, topic)

@@ -3,13 +3,14 @@
 import type { BackendFailure, ServerError } from "../../access/backends/Backend.ts"
 import { SinkFailed, sinkFailed, type Verdict } from "../Sink.ts"
 
-export type Judge = (error: ServerError) => readonly [Verdict, meaning: string]
+export type Classify = (error: ServerError) => readonly [Verdict, meaning: string]
 
 /** A failure that the server has not reported concerns the connection. */
-export const databaseFailure = (name: string, judge: Judge) => ({ message, reported }: BackendFailure): SinkFailed => {
-  if (reported === undefined) return new SinkFailed({ trouble: "passing", message })
-  const [verdict, meaning] = judge(reported)
-  // A script of Redis can begin its error with any word.
-  const code = reported.number ?? (/^[A-Z0-9]{3,12}$/.test(reported.code) ? reported.code : "without a code")
-  return sinkFailed(verdict, { message: `${name}: ${meaning} (error ${code})`, answer: reported.text })
-}
+export const databaseFailure =
+  (name: string, classify: Classify) => ({ message, reported }: BackendFailure): SinkFailed => {
+    if (reported === undefined) return new SinkFailed({ trouble: "passing", message })
+    const [verdict, meaning] = classify(reported)
+    // A script of Redis can begin its error with any word.
+    const code = reported.number ?? (/^[A-Z0-9]{3,12}$/.test(reported.code) ? reported.code : "without a code")
+    return sinkFailed(verdict, { message: `${name}: ${meaning} (error ${code})`, answer: reported.text })
+  }

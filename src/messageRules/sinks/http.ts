@@ -5,10 +5,10 @@ import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { jsonOf } from "../sql/Value.ts"
 import { isJsonTemplate, parseTemplate, type Template } from "../template.ts"
+import { webClassifier } from "./classifyResponse.ts"
 import { eachAlone } from "./eachResult.ts"
 import { plainOrJson } from "./formats/filledRaw.ts"
 import { asOneField, bodyWriter, filledHeader, filledUrl, isForm } from "./formats/webPlaces.ts"
-import { webJudge } from "./judgeAnswer.ts"
 import { needsUrl } from "./reach.ts"
 import { headersOf, type HttpSend, openHttp, probeHttp } from "./sendHttp.ts"
 import { writeFitting } from "./writeFitting.ts"
@@ -40,7 +40,7 @@ export const openSink: OpenSink = (settings) =>
     const isOwn = ({ paths }: Template) => paths.some((path) => path.join(".") !== "id")
     const send = yield* openHttp(
       settings,
-      webJudge({ inUrl: url.paths.length > 0, inHeaders: headers.some(([, value]) => isOwn(value)) })
+      webClassifier({ inUrl: url.paths.length > 0, inHeaders: headers.some(([, value]) => isOwn(value)) })
     )
     const contentType = headers.find(([name]) => name.toLowerCase() === "content-type")?.[1].texts.join("")
     const empty: HttpSend = {

@@ -4,11 +4,11 @@ import { Effect, Result } from "effect"
 import { databaseOf } from "../../config/database/databaseOf.ts"
 import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
+import { classifyInflux } from "./classifyResponse.ts"
 import { lineOf, pointFor } from "./influx/linePoint.ts"
 import { parseLine } from "./influx/parseLine.ts"
 import { PointClashes, type PointOfResult } from "./influx/PointClashes.ts"
 import { precisionOf } from "./influx/pointTime.ts"
-import { judgeInflux } from "./judgeAnswer.ts"
 import { needsUrl, reach } from "./reach.ts"
 import { headersOf, type HttpSend, openHttp, probeHttp } from "./sendHttp.ts"
 import { writeFitting } from "./writeFitting.ts"
@@ -34,7 +34,7 @@ export const openSink: OpenSink = (settings) =>
   Effect.gen(function* () {
     yield* needsUrl(settings)
     const name = `sinks.${settings.name}`
-    const send = yield* openHttp(settings, judgeInflux)
+    const send = yield* openHttp(settings, classifyInflux)
     const headers = headersOf(settings)
     const hasCredentials = headers.some(([key]) => key.toLowerCase() === "authorization")
     const validUrl = Effect.mapError(

@@ -8,7 +8,7 @@ import type { SqlRow } from "../../access/backends/SqlBackend.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { databaseFailure } from "./databaseFailure.ts"
 import { type Place, plainName, type Target } from "./sql/findPlaces.ts"
-import { judgeMysql } from "./sql/mysqlErrors.ts"
+import { classifyMysql } from "./sql/mysqlErrors.ts"
 import { addMinutes } from "./sql/mysqlTimes.ts"
 import { anyPlace, convertedTime, isTimestamp, mysqlWriter, type Parameter } from "./sql/mysqlTypes.ts"
 import { openSqlSink, type Slot } from "./sql/sqlSink.ts"
@@ -176,7 +176,7 @@ export const openSink: OpenSink = (settings) => {
   const failed = Effect.mapError((error: BackendFailure | Unfit) =>
     error instanceof Unfit
       ? new SinkFailed({ trouble: "data", message: `${name}: ${error.message}` })
-      : databaseFailure(name, judgeMysql)(error)
+      : databaseFailure(name, classifyMysql)(error)
   )
   return openSqlSink<Session, Parameter>(settings, {
     open: (destination) => failed(Effect.flatMap(openMysqlSession(name, destination), startSession)),

@@ -9,7 +9,7 @@ import type { OpenSink } from "../Sink.ts"
 import type { Value } from "../sql/Value.ts"
 import { databaseFailure } from "./databaseFailure.ts"
 import { type Place, plainName } from "./sql/findPlaces.ts"
-import { judgePostgres } from "./sql/postgresErrors.ts"
+import { classifyPostgres } from "./sql/postgresErrors.ts"
 import { hexBytes, plainText, postgresWriter } from "./sql/postgresTypes.ts"
 import { openSqlSink, type Slot } from "./sql/sqlSink.ts"
 import { sqlFor, type SqlStatement } from "./sql/sqlStatement.ts"
@@ -37,11 +37,11 @@ const sign = (n: number): string => `$${n}`
 const orNothing = (asked: Effect.Effect<ReadonlyArray<SqlRow>, BackendFailure>) =>
   Effect.catchIf(
     asked,
-    ({ reported }) => reported !== undefined && judgePostgres(reported)[0] !== "passing",
+    ({ reported }) => reported !== undefined && classifyPostgres(reported)[0] !== "passing",
     () => Effect.succeed([])
   )
 
-/** A table, schema, column or function is missing. Its type is unknown, so no value can be judged. */
+/** A table, schema, column or function is missing. Its type is unknown, so no value can be validated. */
 const isMissing = ({ reported }: BackendFailure): boolean => /^(?:42P01|3F000|42703|42883)$/.test(reported?.code ?? "")
 
 /** The transaction keeps a pooler from changing the session. */
@@ -89,7 +89,7 @@ const slotOf = ({ base, is_array, modifier, name, shown }: SqlRow): Slot<string>
 
 export const openSink: OpenSink = (settings) => {
   const name = `sinks.${settings.name}`
-  const failed = Effect.mapError(databaseFailure(name, judgePostgres))
+  const failed = Effect.mapError(databaseFailure(name, classifyPostgres))
   return openSqlSink<SqlConnection, string>(settings, {
     open: (destination) => failed(openPostgres(name, destination, largestAnswer)),
     sign,

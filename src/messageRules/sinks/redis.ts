@@ -7,7 +7,7 @@ import { templateFields } from "../Envelope.ts"
 import type { OpenSink } from "../Sink.ts"
 import { parseJson } from "../sql/Value.ts"
 import { filledText, invalidTemplate, type Parsed, parseTemplate, type Template } from "../template.ts"
-import { databaseFailure, type Judge } from "./databaseFailure.ts"
+import { type Classify, databaseFailure } from "./databaseFailure.ts"
 import { eachAlone, together } from "./eachResult.ts"
 import { filledRaw } from "./formats/filledRaw.ts"
 import { KeptConnections } from "./KeptConnections.ts"
@@ -15,7 +15,7 @@ import { needsUrl, reach } from "./reach.ts"
 import { writeFitting } from "./writeFitting.ts"
 
 /** The first line that matches the error counts. ERR and NOPERM have no finer codes, and Redis has only one language. */
-const classes: ReadonlyArray<readonly [errors: RegExp, ...ReturnType<Judge>]> = [
+const classes: ReadonlyArray<readonly [errors: RegExp, ...ReturnType<Classify>]> = [
   [
     /^(?:LOADING|BUSY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN|NOREPLICAS|UNBLOCKED|ERR max number of)\b/,
     "passing",
@@ -34,7 +34,7 @@ const classes: ReadonlyArray<readonly [errors: RegExp, ...ReturnType<Judge>]> = 
 ]
 
 /** All other errors concern one key or value: WRONGTYPE, ERR, BUSYKEY, NOGROUP, CROSSSLOT, and those of scripts. */
-const judge = (hasFixedKey: boolean): Judge => ({ code, text }) => {
+const classifier = (hasFixedKey: boolean): Classify => ({ code, text }) => {
   const [, verdict = "data", meaning = "the server refuses a key or value"] =
     classes.find(([errors]) => errors.test(text)) ?? []
   return [code === "NOPERM" && hasFixedKey ? "setting" : verdict, meaning]
@@ -70,11 +70,11 @@ export const openSink: OpenSink = (settings) =>
       settings,
       Effect.flatMap(
         reach(settings),
-        (destination) => Effect.mapError(openRedis(name, destination), databaseFailure(name, judge(true)))
+        (destination) => Effect.mapError(openRedis(name, destination), databaseFailure(name, classifier(true)))
       )
     )
     const ping = connections.use(({ command }) =>
-      Effect.mapError(command(["PING"]), databaseFailure(name, judge(true)))
+      Effect.mapError(command(["PING"]), databaseFailure(name, classifier(true)))
     )
     return {
       probe: Effect.as(ping, "the server accepts the user"),
@@ -82,7 +82,7 @@ export const openSink: OpenSink = (settings) =>
         Result.map(wordsOf(template), (words) => {
           const failureOf = databaseFailure(
             name,
-            judge(words[1]?.paths.length === 0 && !hasLaterKeys.test(template.trim()))
+            classifier(words[1]?.paths.length === 0 && !hasLaterKeys.test(template.trim()))
           )
           // Redis also runs the commands behind one that fails. So after a failure, each command waits for its answer.
           let isCareful = false

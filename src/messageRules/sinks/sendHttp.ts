@@ -1,4 +1,4 @@
-// Sends one request of a sink over HTTP and lets the sink judge the answer. Redirects are not followed, and the text of
+// Sends one request of a sink over HTTP and classifies the answer. Redirects are not followed, and the text of
 // an answer is only used for one short line. Invariant: no failure contains a secret of the sink or the path of a request.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Redacted, type Scope } from "effect"
@@ -9,7 +9,7 @@ import { hidden, shownAddress } from "../../config/shownAddress.ts"
 import { canSkipVerification, fetchTrusting } from "../../platform/fetchAuthority.ts"
 import { limitedFetch } from "../../platform/limitedFetch.ts"
 import { SinkFailed, sinkFailed, type SinkTrouble } from "../Sink.ts"
-import type { JudgeAnswer } from "./judgeAnswer.ts"
+import type { ClassifyResponse } from "./classifyResponse.ts"
 
 export interface HttpSend {
   readonly url: string
@@ -48,7 +48,7 @@ const faultOf = ({ headers, url }: HttpSend): string | undefined => {
 
 export const openHttp = (
   settings: SinkSettings,
-  judge: JudgeAnswer
+  classify: ClassifyResponse
 ): Effect.Effect<(request: HttpSend) => Effect.Effect<void, SinkFailed>, SinkFailed, Scope.Scope> =>
   Effect.gen(function* () {
     const name = `sinks.${settings.name}`
@@ -101,7 +101,7 @@ export const openHttp = (
           catch: (error) =>
             failed("passing", reasonOf(error).replace(/(https?:\/\/)(?:[^\s/?]*@)?([^\s/?]*)\S*/gi, "$1$2"))
         })
-        const verdict = judge(answer)
+        const verdict = classify(answer)
         if (verdict === undefined) return
         const shown = withoutSecrets(answer.text, settings.url, [
           ...headersOf(settings),

@@ -99,7 +99,7 @@ export class FrameDecoder {
 
   /** Returns the number of bytes used: a complete header, or all available bytes, which are then kept. */
   private readHeader(bytes: Buffer, at: number, available: number): number {
-    const needed = this.judge(bytes, at, available)
+    const needed = this.validateHeader(bytes, at, available)
     if (this.end !== undefined) return 0
     if (available >= needed) {
       this.beginFrame(bytes, at, needed)
@@ -113,7 +113,7 @@ export class FrameDecoder {
   private joinHeader(bytes: Buffer, at: number): number {
     const header = this.header ?? nothing
     header[this.held++] = bytes[at] as number
-    const needed = this.judge(header, 0, this.held)
+    const needed = this.validateHeader(header, 0, this.held)
     if (this.end === undefined && this.held >= needed) {
       this.header = undefined
       this.beginFrame(header, 0, needed)
@@ -125,7 +125,7 @@ export class FrameDecoder {
    * Returns the length of the header at `at`, as far as its first two bytes tell. Ends the stream if the header is
    * invalid.
    */
-  private judge(bytes: Buffer, at: number, available: number): number {
+  private validateHeader(bytes: Buffer, at: number, available: number): number {
     if (available < 2) return 2
     const first = bytes[at] as number
     const second = bytes[at + 1] as number

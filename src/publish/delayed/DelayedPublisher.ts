@@ -1,4 +1,4 @@
-// Publishes delayed messages when they are due. Bans, access rules and plugins judge each of them again, as they are
+// Publishes delayed messages when they are due. Bans, access rules and plugins check each of them again, as they are
 // then. If an answer takes time, only the messages of that publisher wait.
 // Invariants: the messages of a publisher go in the order of their times. A record is deleted in the batch that stores
 // the deliveries of its message, so a crash neither loses the message nor stores it twice.

@@ -13,11 +13,11 @@ import { removeSubscriptions } from "../subscriptions/subscriptionRequests.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 import { type ClientIdentity, isSameClient } from "./ClientIdentity.ts"
 import { awaitedPermissions, deniedSubscriptions } from "./deniedSubscriptions.ts"
-import { ReadJudge } from "./ReadJudge.ts"
+import { ReadAuthorizer } from "./ReadAuthorizer.ts"
 import { refusedByPlugins } from "./refusedByPlugins.ts"
 
 /** The session, as the access rules see it. */
-export interface JudgedSession extends Subscriber {
+export interface CheckedSession extends Subscriber {
   readonly services: SessionServices
   readonly client: ClientConnection | null
   readonly durable: DurableState | null
@@ -36,17 +36,17 @@ export interface JudgedSession extends Subscriber {
 }
 
 /** True if the session has nothing that the access rules could deny to a client. */
-export const hasNothingToJudge = ({ inbox, owed, subscriptions }: JudgedSession): boolean =>
+export const hasNothingToCheck = ({ inbox, owed, subscriptions }: CheckedSession): boolean =>
   subscriptions === null && owed === 0 && inbox.messageCount === 0
 
-export const noteJudged = (session: JudgedSession, { mountpoint, subject }: ClientIdentity): void => {
+export const noteChecked = (session: CheckedSession, { mountpoint, subject }: ClientIdentity): void => {
   session.checkedUnder = session.services.rules.authorization.serial
   session.checkedFor = { subject, mountpoint }
 }
 
 /** A client resumes the session. Returns false if answers are missing. Then `goOn` says when to call this again. */
 export const applyRulesToResumed = (
-  session: JudgedSession,
+  session: CheckedSession,
   connection: ClientConnection,
   goOn: () => void
 ): boolean => {
@@ -61,7 +61,7 @@ export const applyRulesToResumed = (
 
 /** Removes the subscriptions that are denied to the client. Waiting messages are checked when they are sent. */
 export const applyRules = (
-  session: JudgedSession,
+  session: CheckedSession,
   connection: ClientConnection,
   denied: ReadonlyArray<string>,
   permissions: Permissions
@@ -69,20 +69,20 @@ export const applyRules = (
   const { checkedFor, checkedUnder, inbox, services } = session
   const { serial } = services.rules.authorization
   const isAsBefore = checkedUnder === serial && checkedFor !== null && isSameClient(checkedFor, connection)
-  noteJudged(session, connection)
+  noteChecked(session, connection)
   const owesNothing = session.owed === 0 && inbox.messageCount === 0
   if (denied.length === 0 && !permissions.checksMessages && (isAsBefore || owesNothing)) return
-  const judge = session.outgoing.judge = new ReadJudge(connection, permissions, () => session.subscriptions)
+  const acl = session.outgoing.acl = new ReadAuthorizer(connection, permissions, () => session.subscriptions)
   if (denied.length === 0) return
-  judge.settled = false
+  acl.settled = false
   removeSubscriptions(session, denied, () => {
-    judge.settled = true
+    acl.settled = true
   })
 }
 
 /** The rules have changed while the client is connected. `permissions` are given if a check continues. */
 export const applyChangedRules = (
-  session: JudgedSession,
+  session: CheckedSession,
   whenRevoked: "unsubscribe" | "disconnect",
   permissions?: Permissions
 ): void => {

@@ -5,7 +5,7 @@ import { awaited } from "../../access/rules/AskedRules.ts"
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Decision } from "../../access/rules/Rule.ts"
-import { judgedFilter, type Subscription } from "../../router/Subscription.ts"
+import { aclFilter, type Subscription } from "../../router/Subscription.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
@@ -26,7 +26,7 @@ export const awaitedPermissions = (connection: ClientConnection): Permissions =>
 }
 
 /** The reason for the check, for the log. */
-type JudgedWhen = "the session was resumed" | "the rules have changed"
+type Occasion = "the session was resumed" | "the rules have changed"
 
 /** Undefined: the subscription stays. */
 type Denied = readonly [topicFilter: string, decision: Decision] | undefined
@@ -43,14 +43,14 @@ export const deniedSubscriptions = (
   connection: ClientConnection,
   subscriptions: Subscriptions | null,
   permissions: Permissions,
-  why: JudgedWhen,
+  why: Occasion,
   goOn: () => void
 ): ReadonlyArray<string> | undefined => {
   if (subscriptions === null) return []
   const { services, subject } = connection
   const { authorization } = services.rules
-  const judge = (subscription: Subscription) => judged(connection, subscription, permissions, why)
-  const denied = checks.goOn(connection, authorization, () => [...subscriptions.values()], judge)
+  const authorize = (subscription: Subscription) => reauthorize(connection, subscription, permissions, why)
+  const denied = checks.goOn(connection, authorization, () => [...subscriptions.values()], authorize)
     ?.filter((one) => one !== undefined)
   if (denied === undefined) {
     goOn()
@@ -77,13 +77,13 @@ export const deniedSubscriptions = (
   })
 }
 
-const judged = (
+const reauthorize = (
   { mountpoint }: ClientConnection,
   subscription: Subscription,
   permissions: Permissions,
-  why: JudgedWhen
+  why: Occasion
 ): Denied => {
-  const filter = unmountedFilter(mountpoint, judgedFilter(subscription))
+  const filter = unmountedFilter(mountpoint, aclFilter(subscription))
   const decision = filter === undefined ? outside : permissions.subscribe(filter, subscription.qos)
   const stays = decision.allowed || (why === "the rules have changed" && decision.unanswered === true)
   return stays ? undefined : [subscription.topicFilter, decision]

@@ -1,7 +1,7 @@
 // Asks `onSubscribe` of the plugins about the subscriptions of a session that another client resumes. Otherwise a client
 // could read what a plugin refuses it, by taking the client id of somebody who may read it.
 // Invariant: the plugins get a few filters at a time, so a large session does not hold up other clients.
-import { judgedFilter, type Subscription } from "../../router/Subscription.ts"
+import { aclFilter, type Subscription } from "../../router/Subscription.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 import { type ClientIdentity, isSameClient } from "./ClientIdentity.ts"
@@ -37,7 +37,7 @@ export const refusedByPlugins = (
     if (asked.push(next.value) === filtersAtOnce) break
   }
   if (asked.length === 0) return check.refused
-  const requests = asked.map((one) => ({ qos: one.qos, topicFilter: judgedFilter(one) }))
+  const requests = asked.map((one) => ({ qos: one.qos, topicFilter: aclFilter(one) }))
   subscribing(connection.subject, requests, (refused) => {
     check.refused.push(...asked.filter((_, index) => refused.has(index)).map(({ topicFilter }) => topicFilter))
     goOn()

@@ -55,7 +55,7 @@ export const qosFor = ({ qos }: Route, message: Message): QoS => qos < message.q
 export const mayRead = (route: Route, message: Message): boolean => {
   const { subscriber } = route
   if (!isSession(subscriber)) return subscriber.mayRead?.(message.topic) !== false
-  return subscriber.lazyOutgoing?.judge?.allows(message, qosFor(route, message)) !== false
+  return subscriber.lazyOutgoing?.acl?.allows(message, qosFor(route, message)) !== false
 }
 
 /** The broker adds fewer bytes than this to a packet. */

@@ -11,7 +11,7 @@ import type { Session } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { Holding } from "../SessionTallies.ts"
 import { userDigest } from "../userDigest.ts"
-import { type GrantedToken, judgeGrant, needsOwnClaim, tokenOfConnection } from "./outdatedConnect.ts"
+import { type GrantedToken, needsOwnClaim, tokenOfConnection, validateGrant } from "./outdatedConnect.ts"
 import { type Claimed, type Grant, type RemoteSessions, takenOverElsewhere } from "./RemoteSessions.ts"
 import type { Transfers } from "./Transfers.ts"
 
@@ -91,7 +91,7 @@ export class WaitingConnects {
   }
 
   /** Another node wants the session for this user (userDigest.ts). A registry that is too busy says no. */
-  judge(clientId: string, mark: string, reply: (may: boolean) => void): void {
+  authorizeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
     if (!this.registry.inTurn(() => reply(this.isUsers(clientId, mark)))) reply(false)
   }
 
@@ -204,7 +204,7 @@ export class WaitingConnects {
     const { connection } = waiting
     const { installed = () => {}, state } = grant
     if (state !== null) registry.transfers.install(state, connection.services.zone, installed)
-    const verdict = judgeGrant(registry.services.cluster.reconciler, first, waiting, grant)
+    const verdict = validateGrant(registry.services.cluster.reconciler, first, waiting, grant)
     if (verdict === "outdated") connection.post(superseded)
     else if (!registry.admission.refusesSession(waiting)) this.open(waiting, reserved.owner, verdict)
   }

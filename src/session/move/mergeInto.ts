@@ -4,7 +4,7 @@
 // Invariant: a connected client gets only subscriptions that the access rules allow at once. A client that connects
 // later is checked then.
 import { Permissions } from "../../access/rules/Permissions.ts"
-import { judgedFilter } from "../../router/Subscription.ts"
+import { aclFilter } from "../../router/Subscription.ts"
 import { applyRules } from "../access/applyRules.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import type { Session } from "../Session.ts"
@@ -76,7 +76,7 @@ const allowed = (session: Session, subscriptions: SessionState["subscriptions"])
   applyRules(session, client, [], permissions)
   return subscriptions.slice(0, mostChecked).filter((row) =>
     storedSubscription(row).some((one) => {
-      const filter = unmountedFilter(client.mountpoint, judgedFilter(one))
+      const filter = unmountedFilter(client.mountpoint, aclFilter(one))
       return filter !== undefined && permissions.subscribe(filter, one.qos).allowed
     })
   )

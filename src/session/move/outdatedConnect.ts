@@ -45,7 +45,7 @@ export const needsOwnClaim = (
 }
 
 /** Decides about a CONNECT whose claim is granted. `first` has caused that claim. */
-export const judgeGrant = (
+export const validateGrant = (
   facts: Facts | null,
   first: WaitingConnect,
   waiting: WaitingConnect,

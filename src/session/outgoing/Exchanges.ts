@@ -9,7 +9,7 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Route } from "../../router/Route.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
-import type { ReadJudge } from "../access/ReadJudge.ts"
+import type { ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { HeldExchanges } from "./HeldExchanges.ts"
@@ -220,11 +220,11 @@ export class Exchanges {
    * Sends packets that have waited for the store, and repeats those of an earlier connection. Returns true if none is
    * left to repeat.
    */
-  sendWaiting(judge: ReadJudge | null): boolean {
+  sendWaiting(acl: ReadAuthorizer | null): boolean {
     const { connection, held } = this
     if (connection === null) return false
     if (held !== null) this.sendHeld(connection, held)
-    return this.resend.length === 0 || this.sendResend(connection, judge)
+    return this.resend.length === 0 || this.sendResend(connection, acl)
   }
 
   private sendHeld(connection: ClientConnection, held: HeldExchanges): void {
@@ -253,7 +253,7 @@ export class Exchanges {
   }
 
   /** A PUBREL does not wait behind PUBLISH packets for which the window has no room [MQTT5-3.3.4-10]. */
-  private sendResend(connection: ClientConnection, judge: ReadJudge | null): boolean {
+  private sendResend(connection: ClientConnection, acl: ReadAuthorizer | null): boolean {
     const waiting: Array<InflightEntry> = []
     for (const entry of this.resend) {
       if (entry.state === ExchangeState.Free || entry.sent) continue
@@ -270,27 +270,27 @@ export class Exchanges {
       // [MQTT5-4.3.3-7] A message that was sent once does not expire.
       entry.sent = true
       this.outstanding++
-      this.sendAgain(connection, entry, judge)
+      this.sendAgain(connection, entry, acl)
     }
     this.resend = waiting.length === 0 ? noEntries : waiting
     return waiting.length === 0
   }
 
   /** Resends packets that were sent before `sentBefore`. Only 3.1 and 3.1.1 clients get this on a live connection. */
-  retry(sentBefore: number, judge: ReadJudge | null): void {
+  retry(sentBefore: number, acl: ReadAuthorizer | null): void {
     const { connection } = this
     if (connection === null || this.inflight.size === 0 || connection.outlet.congested) return
     for (const entry of this.inflight.inOrder()) {
       if (!entry.sent || entry.sentAt > sentBefore || !entry.written || entry.batch > this.journal.committed) continue
-      this.sendAgain(connection, entry, judge)
+      this.sendAgain(connection, entry, acl)
     }
   }
 
-  private sendAgain(connection: ClientConnection, entry: InflightEntry, judge: ReadJudge | null): void {
+  private sendAgain(connection: ClientConnection, entry: InflightEntry, acl: ReadAuthorizer | null): void {
     if (!entry.written && this.isWithdrawn(entry.record)) return this.finish(entry)
     // [MQTT5-4.8.2-5] Without its route, a QoS 2 message that was sent goes to no other member of a shared group.
     const route = entry.written && entry.qos === 2 ? null : entry.route
-    if (entry.message !== null && judge?.refuses(entry.message, entry.qos, route) === true) return this.finish(entry)
+    if (entry.message !== null && acl?.refuses(entry.message, entry.qos, route) === true) return this.finish(entry)
     // [MQTT5-3.2.2-11] The peer of a bridge may take a lower QoS than on the earlier connection.
     const maximumQoS = connection.translation?.maximumQoS ?? 2
     if (entry.qos > maximumQoS && entry.message !== null && entry.route !== null) {

@@ -14,7 +14,7 @@ import { DurableDelivery } from "../../store/DurableDelivery.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
 import type { Waiter } from "../../store/Journal.ts"
 import type { ReadingSession } from "../../stream/ReaderCounts.ts"
-import type { ReadJudge } from "../access/ReadJudge.ts"
+import type { ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import type { DurableState } from "../DurableState.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -61,7 +61,7 @@ export class Outgoing implements MemoryHolder, Sender {
   backlog: Backlog | null = null
   private connection: ClientConnection | null = null
   /** Checks each message. It is set while there may be messages that the client may not read. */
-  judge: ReadJudge | null = null
+  acl: ReadAuthorizer | null = null
   private readonly services: SessionServices
   private readonly session: Recipient
   /** Null: the session does not outlive the process. */
@@ -162,7 +162,7 @@ export class Outgoing implements MemoryHolder, Sender {
   deliver(message: Message, route: Route, record: DurableDelivery | null, isNew = true): void {
     const { connection } = this
     const qos = message.qos < route.qos ? message.qos : route.qos
-    if (this.judge?.refuses(message, qos, route) === true) return this.forget(record)
+    if (this.acl?.refuses(message, qos, route) === true) return this.forget(record)
     if (connection === null) {
       if (qos === 0 && !this.services.settings.queue.storeQoS0) return this.drops.offline(message)
     } else if (this.awaitsLease) {
@@ -301,7 +301,7 @@ export class Outgoing implements MemoryHolder, Sender {
     const { connection, durable, services, session } = this
     if (connection === null || subscription.stream === undefined) return
     this.streams ??= new StreamReaders(services, session, connection, durable)
-    this.streams.start(subscription, subscription.stream, () => this.judge)
+    this.streams.start(subscription, subscription.stream, () => this.acl)
   }
 
   /** The subscription has ended or was replaced, so the client gets no more of its retained or kept messages. */
@@ -355,7 +355,7 @@ export class Outgoing implements MemoryHolder, Sender {
       return false
     }
     if (!connection.outlet.congested) this.drops.relieved()
-    if (!exchanges.sendWaiting(this.judge)) return false
+    if (!exchanges.sendWaiting(this.acl)) return false
     while (queue.size > 0) {
       const next = queue.peek()
       if (next === undefined) break
@@ -367,7 +367,7 @@ export class Outgoing implements MemoryHolder, Sender {
       this.send(message, route, route.retainAsPublished && message.retain, record)
     }
     this.backlog?.readOn(queue.size, this.wantsPage, queue.bytes)
-    if (this.backlog === null && this.judge?.settled === true) this.judge = null
+    if (this.backlog === null && this.acl?.settled === true) this.acl = null
     if (this.exchangesUnread || (this.retained === null && this.streams === null)) return false
     return connection.owesSuback === true || this.sendReplays(connection)
   }
@@ -407,14 +407,14 @@ export class Outgoing implements MemoryHolder, Sender {
       return
     }
     const qos = message.qos < route.qos ? message.qos : route.qos
-    if (this.judge?.refuses(message, qos, route) === true) return this.forget(record)
+    if (this.acl?.refuses(message, qos, route) === true) return this.forget(record)
     if (qos > 0) this.exchanges.begin(message, route, retain, record)
     else if (this.connection !== null) this.writer.writeQos0(this.connection, message, route, retain)
   }
 
   /** Resends packets that were sent before `sentBefore` and are not acknowledged (3.1 and 3.1.1 only). */
   retry(sentBefore: number): void {
-    if (!this.awaitsLease) this.exchanges.retry(sentBefore, this.judge)
+    if (!this.awaitsLease) this.exchanges.retry(sentBefore, this.acl)
   }
 
   /** Another node may have this session by now, and deliver the same messages. */

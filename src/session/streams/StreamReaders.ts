@@ -12,7 +12,7 @@ import { lossText } from "../../stream/reading/lossText.ts"
 import { Position } from "../../stream/reading/Position.ts"
 import type { Loss, StreamCursor } from "../../stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
-import type { ReadJudge } from "../access/ReadJudge.ts"
+import type { ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import type { DurableState } from "../DurableState.ts"
 import { unmountedFilter } from "../mountpoint.ts"
@@ -59,7 +59,7 @@ export class StreamReaders {
     this.durable = durable
   }
 
-  start(subscription: Subscription, place: StreamPlace, access?: () => ReadJudge | null): void {
+  start(subscription: Subscription, place: StreamPlace, access?: () => ReadAuthorizer | null): void {
     const { services: { streams }, session } = this
     const { filter, topicFilter } = subscription
     this.stop(topicFilter)
@@ -76,7 +76,7 @@ export class StreamReaders {
     this.byFilter.set(topicFilter, { subscription, place, route, cursor, noted: position.changes, hasEnded: false })
   }
 
-  private delivers(kept: StreamMessage, route: Route, access: ReadJudge | null | undefined): boolean {
+  private delivers(kept: StreamMessage, route: Route, access: ReadAuthorizer | null | undefined): boolean {
     const { connection: { maximumPacketSize, version }, services: { scheduler } } = this
     const message = kept.toMessage(version === 5)
     const { end, start } = message.frame(version)

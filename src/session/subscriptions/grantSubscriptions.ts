@@ -14,7 +14,7 @@ import { automaticAs, type Subscriptions } from "./Subscriptions.ts"
 /**
  * Returns the granted subscription, or the reason code of the refusal [MQTT-3.8.4-5] [MQTT5-3.8.4-6] [MQTT5-3.8.4-7].
  */
-export const judgeSubscription = (
+export const validateSubscription = (
   settings: Settings,
   request: SubscriptionRequest,
   subscriptionIdentifier: number
@@ -76,7 +76,7 @@ const limitReached = (
 }
 
 /** The decisions on the filters of one SUBSCRIBE. */
-export interface Judged {
+export interface Grants {
   /** One for each filter, in their order. */
   readonly reasonCodes: ReadonlyArray<number>
   readonly granted: ReadonlyArray<Subscription>
@@ -92,7 +92,7 @@ export const grantSubscriptions = (
   clientId: string,
   subscriptions: Subscriptions,
   packet: Subscribe
-): Judged => {
+): Grants => {
   const { owner } = subscriptions.holder
   const reasonCodes: Array<number> = []
   const granted: Array<Subscription> = []
@@ -101,7 +101,7 @@ export const grantSubscriptions = (
   // [MQTT-3.8.4-4] [MQTT5-3.8.4-5] The filters are handled one after the other, [MQTT-3.9.3-1] [MQTT5-3.9.3-1] and
   // their codes have the same order.
   for (const request of packet.subscriptions) {
-    const plain = judgeSubscription(services.settings, request, packet.subscriptionIdentifier)
+    const plain = validateSubscription(services.settings, request, packet.subscriptionIdentifier)
     if (typeof plain === "number") {
       reasonCodes.push(refuse(services, clientId, request, plain))
       continue
@@ -118,21 +118,21 @@ export const grantSubscriptions = (
     const wanted = request.stream === undefined
       ? plain
       : { ...plain, topicFilter, stream: placeFor(services.streams, request.stream, previous?.stream) }
-    const judged = packet.isAutomatic && existed && !previous.isAutomatic ? previous : automaticAs(packet, wanted)
-    subscriptions.set(judged) // [MQTT-3.8.4-3] [MQTT5-3.8.4-3] the same filter again replaces it
-    granted.push(judged)
+    const stored = packet.isAutomatic && existed && !previous.isAutomatic ? previous : automaticAs(packet, wanted)
+    subscriptions.set(stored) // [MQTT-3.8.4-3] [MQTT5-3.8.4-3] the same filter again replaces it
+    granted.push(stored)
     before.push(previous)
     // [MQTT-3.3.1-6] [MQTT5-3.8.4-4] [MQTT5-3.3.1-9] [MQTT5-3.3.1-10] [MQTT5-3.3.1-11] Retain Handling. A shared
     // subscription gets no retained messages.
     const wantsRetained = wanted.retainHandling === 0 || (wanted.retainHandling === 1 && !existed)
-    if (judged.stream !== undefined || (judged.group === undefined && wantsRetained)) replays.push(judged)
-    reasonCodes.push(judged.qos)
+    if (stored.stream !== undefined || (stored.group === undefined && wantsRetained)) replays.push(stored)
+    reasonCodes.push(stored.qos)
   }
   return { reasonCodes, granted, replays, before }
 }
 
 /** Restores the former subscriptions, because the router could not take the new ones. Returns refusals for all filters. */
-export const takeBack = (subscriptions: Subscriptions, { before, granted, reasonCodes }: Judged): Array<number> => {
+export const takeBack = (subscriptions: Subscriptions, { before, granted, reasonCodes }: Grants): Array<number> => {
   // The changes are undone in reverse order, because the same filter may appear in one packet twice.
   for (let i = granted.length - 1; i >= 0; i--) {
     const previous = before[i]

@@ -6,7 +6,7 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"
 import { type ClientIdentity, isSameClient } from "../access/ClientIdentity.ts"
 import { awaitedPermissions } from "../access/deniedSubscriptions.ts"
-import { ReadJudge } from "../access/ReadJudge.ts"
+import { ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import {
   AdministratorRequest,
   type ClientConnection,
@@ -51,15 +51,15 @@ export const subscribe = (session: SubscribingSession, connection: Requester, pa
   if (isByClient && connection !== client && checkedFor !== null && !isSameClient(checkedFor, connection)) return
   const subscriptions = session.subscriptions ??= new Subscriptions(session)
   if (isByClient && packet.filtered) {
-    session.outgoing.judge = new ReadJudge(connection, awaitedPermissions(connection), () => subscriptions, true)
+    session.outgoing.acl = new ReadAuthorizer(connection, awaitedPermissions(connection), () => subscriptions, true)
   }
   const wanted = isByClient ? packet : withStreamRequests(services, undefined, packet)
-  const judged = grantSubscriptions(services, clientId, subscriptions, wanted)
-  const { granted, reasonCodes, replays } = judged
+  const grants = grantSubscriptions(services, clientId, subscriptions, wanted)
+  const { granted, reasonCodes, replays } = grants
   const { packetIdentifier } = packet
   const done = { _tag: "Subscribed", connection, packetIdentifier, reasonCodes, granted, replays } as const
   if (granted.length === 0) return subscribed(session, done)
-  const refused = () => ({ ...done, reasonCodes: takeBack(subscriptions, judged), granted: [], replays: [] })
+  const refused = () => ({ ...done, reasonCodes: takeBack(subscriptions, grants), granted: [], replays: [] })
   if (services.router.subscribe(session, granted, (had) => session.command(had === undefined ? refused() : done))) {
     return
   }

@@ -89,7 +89,7 @@ export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>) => {
             assert.strictEqual((yield* all.findUser({ ...names, userName }))?.userName, "bob")
           }
           const byDevice = yield* make({ authQuery: "select password from folding where device = '%c'" })
-          assert.isFalse(byDevice.judgesUserName)
+          assert.isFalse(byDevice.checksUserName)
           const found = yield* byDevice.findUser({ ...names, clientId: "PLUG-1" })
           assert.deepStrictEqual([found?.clientId, found?.userName], ["plug-1", undefined])
         })
@@ -123,7 +123,7 @@ export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>) => {
         const withPassword = yield* make({
           authQuery: "select 'x' as password from mqtt_user where username = '%u' and password = '%P'"
         })
-        assert.deepStrictEqual([backend.judgesPassword, withPassword.judgesPassword], [false, true])
+        assert.deepStrictEqual([backend.checksPassword, withPassword.checksPassword], [false, true])
         for (const userName of attacks) {
           assert.isUndefined(yield* backend.findUser({ ...names, userName, clientId: userName }), userName)
           assert.isFalse(yield* backend.isSuperuser({ ...names, userName }), userName)

@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { AddressRange } from "../../../src/access/rules/AddressRange.ts"
-import { maxJudgedLength, NamePattern } from "../../../src/access/rules/NamePattern.ts"
+import { maxNameLength, NamePattern } from "../../../src/access/rules/NamePattern.ts"
 import { permissionsOf, rulesOf } from "./asking.ts"
 
 describe("AddressRange", () => {
@@ -111,8 +111,8 @@ describe("NamePattern", () => {
 
   it("an expression that takes others for ever takes steps in proportion to the name", () => {
     const pattern = patternOf("(a|a)*(a|a)*(a*)*b")
-    assert.isFalse(pattern.matches("a".repeat(maxJudgedLength)))
-    assert.isTrue(pattern.matches("a".repeat(maxJudgedLength - 1) + "b"))
+    assert.isFalse(pattern.matches("a".repeat(maxNameLength)))
+    assert.isTrue(pattern.matches("a".repeat(maxNameLength - 1) + "b"))
   })
 
   it.each([
@@ -134,7 +134,7 @@ describe("NamePattern", () => {
     ["(".repeat(20) + ")".repeat(20), "groups nested deeper than 16"]
   ])("%s is refused", (source, fault) => assert.strictEqual(NamePattern.parse(source), fault))
 
-  it("a name that is too long to be judged is denied, and allowed nothing", () => {
+  it("a name that is too long to be matched is denied, and allowed nothing", () => {
     const rules = (effect: string) =>
       rulesOf("toml", `[[rules]]\neffect = "${effect}"\nclient_regex = "b.*"\nuser_regex = "b.*"`)
     const long = { clientId: "a".repeat(2_000), userName: "a".repeat(2_000) }

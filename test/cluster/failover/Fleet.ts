@@ -5,9 +5,9 @@ import { setTimeout as delay } from "node:timers/promises"
 import { Subscriber } from "../../crash/clients.ts"
 import type { Door } from "../../crash/MiniClient.ts"
 import { eventually } from "../../support/eventually.ts"
-import type { Receiver } from "./judge.ts"
 import { type Client, Line } from "./Line.ts"
 import { Sender, type Sent } from "./Sender.ts"
+import type { Receiver } from "./verify.ts"
 
 export interface FleetParts {
   /** The port of the proxy, and that of the bridge's peer. */

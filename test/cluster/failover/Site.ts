@@ -9,9 +9,9 @@ import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
 import { HaProxy } from "../../support/HaProxy.ts"
 import { Fleet } from "./Fleet.ts"
-import { judge, type Verdict } from "./judge.ts"
 import { Outside } from "./Outside.ts"
 import { Service, type Setup } from "./Service.ts"
+import { type Verdict, verify } from "./verify.ts"
 
 export interface Outcome extends Verdict {
   readonly withoutSession: ReadonlyArray<string>
@@ -190,7 +190,7 @@ export class Site {
   private verdict(): Verdict {
     const sink = { wants: () => true, qos: 1 } as const
     const files = this.outside.written(this.nodes.map(({ data }) => data))
-    return judge(this.fleet.sent, this.fleet.early, [
+    return verify(this.fleet.sent, this.fleet.early, [
       ...this.fleet.receivers(this.failures),
       { ...sink, name: "web service", payloads: this.outside.posted, keepsOrder: true },
       { ...sink, name: "files", payloads: files, keepsOrder: false }

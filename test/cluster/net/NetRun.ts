@@ -112,7 +112,7 @@ export class NetRun extends ChaosRun {
       }, reject)
     })
     reader.drop()
-    return this.updater.topics.flatMap(({ topic }) => this.updater.judge(topic, found.get(topic)) ?? [])
+    return this.updater.topics.flatMap(({ topic }) => this.updater.verify(topic, found.get(topic)) ?? [])
   }
 
   override pick(): ClusterNode {

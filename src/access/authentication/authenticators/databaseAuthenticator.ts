@@ -95,7 +95,7 @@ export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, chec
           if (!right) return wrongPassword
         }
         if (user.clientId !== undefined && user.clientId !== credentials.clientId) return otherClientId
-        const claimed = backend.judgesUserName ? userName : undefined
+        const claimed = backend.checksUserName ? userName : undefined
         const checked = user.userName === undefined ? claimed : user.userName ?? undefined
         // The query uses the checked user name. Otherwise a client that was found by its client id could claim the name
         // of a superuser.
@@ -121,7 +121,7 @@ export const makeDatabaseAuthenticator = (type: DatabaseType, ...[settings, part
       return yield* new AuthenticationInvalid({ faults: [`${table}.password_hash: expected ${passwordForms}`] })
     }
     // Otherwise a client would be let in with any password.
-    if (hash._tag === "InQuery" && !backend.judgesPassword) {
+    if (hash._tag === "InQuery" && !backend.checksPassword) {
       return yield* new AuthenticationInvalid({ faults: [`${table}.password_hash: "in_query" needs %P in auth_query`] })
     }
     return databaseAuthenticator(backend, hash, parts.passwords)

@@ -34,7 +34,7 @@ export const dynamicSecurityAuthenticator = (
     cacheable: true,
     check: (credentials) => {
       const client = credentials.userName === undefined ? undefined : clients.get(credentials.userName)
-      const judged = (answer: Answer): Answer => {
+      const restrict = (answer: Answer): Answer => {
         if (client === undefined || answer._tag === "Deny") return answer
         if (answer._tag === "Ignore") {
           return { _tag: "Deny", reasonCode: ReasonCode.BadUserNameOrPassword, reason: "the user has no password" }
@@ -43,7 +43,7 @@ export const dynamicSecurityAuthenticator = (
         return reason === undefined ? answer : { _tag: "Deny", reasonCode: ReasonCode.NotAuthorized, reason }
       }
       const answer = byPassword.check(credentials)
-      return Effect.isEffect(answer) ? Effect.map(answer, judged) : judged(answer)
+      return Effect.isEffect(answer) ? Effect.map(answer, restrict) : restrict(answer)
     },
     stillAllows: ({ clientId, userName }) => {
       const client = userName === undefined ? undefined : clients.get(userName)

@@ -45,7 +45,7 @@ export const passwordFileAuthenticator = (
       if (userName === undefined) return ignore
       const entry = users.get(userName)
       if (password === undefined) return entry === undefined ? ignore : wrongPassword
-      return passwords.judge(entry?.hash ?? decoy, password, address, (right) => {
+      return passwords.authenticate(entry?.hash ?? decoy, password, address, (right) => {
         if (entry === undefined) return ignore
         return right ? { _tag: "Allow", superuser: entry.superuser, userName } : wrongPassword
       })

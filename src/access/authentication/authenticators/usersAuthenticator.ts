@@ -24,7 +24,7 @@ export const usersAuthenticator = (
       if (name === undefined) return ignore
       const user = users.find(name)
       if (password === undefined) return user === undefined ? ignore : wrongPassword
-      return passwords.judge(user?.passwordHash ?? decoy, password, address, (right): Answer => {
+      return passwords.authenticate(user?.passwordHash ?? decoy, password, address, (right): Answer => {
         if (user === undefined) return ignore
         // The user was changed or removed during the check.
         if (users.find(name) !== user) return wrongPassword

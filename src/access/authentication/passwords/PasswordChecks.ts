@@ -63,7 +63,7 @@ export class PasswordChecks {
   }
 
   /** Like `check`, for an authenticator. With a cheap hash its client needs no fiber and no time-out. */
-  judge(
+  authenticate(
     hash: PasswordHash,
     password: Uint8Array,
     address: string,

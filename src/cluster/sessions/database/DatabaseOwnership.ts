@@ -215,7 +215,7 @@ export class DatabaseOwnership implements Ownership {
     const answer = (may: boolean) =>
       may ? takeover.departures.order({ ...order, to }) : bus.send(to, FrameKind.OwnerRefused, writeOwnerOrder(order))
     if (order.mark === null) answer(true)
-    else takeover.judgeUser(order.clientId, order.mark, answer)
+    else takeover.authorizeUser(order.clientId, order.mark, answer)
   }
 
   /** A move between the two nodes may have broken off, or a clean start may have ended a session here. */

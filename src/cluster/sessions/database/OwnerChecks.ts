@@ -68,7 +68,7 @@ export class OwnerChecks {
   }
 
   /** Tells the registry if the row shows that the session here is outdated or has ended. */
-  judge(clientId: string, row: OwnerRow | undefined): "current" | "outdated" | "ended" {
+  validate(clientId: string, row: OwnerRow | undefined): "current" | "outdated" | "ended" {
     const { bus, sessions } = this.options
     const isOwned = row?.node === bus.self.name
     if (isOwned) this.held.set(clientId, row.token)
@@ -128,7 +128,7 @@ export class OwnerChecks {
     this.open.delete(clientId)
     if (_tag === "Enter") this.unentered.delete(clientId)
     if (this.isBusy(clientId)) return this.add(clientId)
-    const verdict = this.judge(clientId, row)
+    const verdict = this.validate(clientId, row)
     const needsRow = verdict === "current" && row === undefined
     if (needsRow) this.unentered.add(clientId)
     if (needsRow || (sessions.get(clientId) === undefined && this.held.has(clientId))) return this.add(clientId)

@@ -24,7 +24,7 @@ export interface ClaimParts extends ClusterContext {
   readonly takeover: Pick<Takeover, "arrivals" | "departures">
   readonly reconciler: ClusterReconciler
   readonly batches: OwnerBatches
-  readonly checks: Pick<OwnerChecks, "held" | "judge">
+  readonly checks: Pick<OwnerChecks, "held" | "validate">
   /** The claim has nothing more to do. */
   readonly onDone: (claim: OwnerClaim) => void
 }
@@ -157,7 +157,7 @@ export class OwnerClaim {
     }
     this.owner = row.node
     if (cause._tag === "Connect" && !cause.request.resume) return this.startClean(row)
-    checks.judge(clientId, row)
+    checks.validate(clientId, row)
     if (row.node !== bus.self.name) this.fetch()
     // The new token makes the former claimant fail, so the session comes back.
     else if (takeover.departures.has(clientId)) this.wait()
@@ -227,7 +227,7 @@ export class OwnerClaim {
     this.phase = "taking"
     batches.add({ _tag: "Take", clientId, token, from: move.peer, begins }, (row) => {
       const isOwned = row?.node === bus.self.name
-      if (!begins || this.connect?.request.resume === true) checks.judge(clientId, row)
+      if (!begins || this.connect?.request.resume === true) checks.validate(clientId, row)
       if (isOwned) onOwned?.()
       else takeover.arrivals.cancel(move)
       if (isOwned && row.token === token) onTaken()

@@ -42,7 +42,7 @@ export interface DirectoryOptions extends ClusterContext {
   /** This node answers a search. The responsible member may give another answer to the same claim. */
   readonly onFound?: () => void
   /** Checks whether the session here belongs to this user or to none. `reply` is called in a turn of the cluster. */
-  readonly judge: (clientId: string, mark: string, reply: (may: boolean) => void) => void
+  readonly authorizeUser: (clientId: string, mark: string, reply: (may: boolean) => void) => void
   /** This node has to hand a session over. */
   readonly onYield: (order: Yield) => void
   readonly counts?: FrameQueueCounts
@@ -264,7 +264,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
   private onQuestion(question: Question): void {
     const { claimant, clientId, mark, passedOn } = question
     if (passedOn || this.holds(clientId)) {
-      return this.options.judge(clientId, mark, (may) => this.answerQuestion(question, may))
+      return this.options.authorizeUser(clientId, mark, (may) => this.answerQuestion(question, may))
     }
     // Like a claim, the question waits until a node has announced the session.
     this.waitingClaims.whenKnown(clientId, claimant, () => {
@@ -275,11 +275,11 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
   }
 
   private answerQuestion({ claimant, request }: Question, may: boolean): void {
-    if (claimant === this.self) this.userJudged(request, may)
+    if (claimant === this.self) this.onUserChecked(request, may)
     else this.frames.send(claimant, FrameKind.QuestionAnswer, writeQuestionAnswer(request, may))
   }
 
-  private userJudged(request: number, may: boolean): void {
+  private onUserChecked(request: number, may: boolean): void {
     if (may) return this.sendClaim(request)
     this.claims.take(request)?.done({ token: 0, from: "", refused: true })
   }
@@ -350,7 +350,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
         return this.onQuestion(readQuestion(body))
       case FrameKind.QuestionAnswer: {
         const { may, request } = readQuestionAnswer(body)
-        return this.userJudged(request, may)
+        return this.onUserChecked(request, may)
       }
       case FrameKind.Yield:
         return this.yielding({ ...readYield(body), by: peer.name })

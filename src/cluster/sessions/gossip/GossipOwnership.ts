@@ -29,7 +29,7 @@ const answerMillis = 500
 
 const confirmationKinds = [FrameKind.AskWanted, FrameKind.SessionWanted, FrameKind.SessionUnwanted]
 
-export interface GossipOwnershipOptions extends Omit<DirectoryOptions, "judge" | "onYield"> {
+export interface GossipOwnershipOptions extends Omit<DirectoryOptions, "authorizeUser" | "onYield"> {
   readonly reconciler?: ClusterReconciler
 }
 
@@ -64,7 +64,7 @@ export class GossipOwnership implements Ownership {
       onFound: this.trouble.bind(this),
       hasSession: this.hasResumableSession.bind(this),
       isInTransit: takeover.isInTransit.bind(takeover),
-      judge: takeover.judgeUser.bind(takeover)
+      authorizeUser: takeover.authorizeUser.bind(takeover)
     })
     this.kinds = [...directory.kinds, ...confirmationKinds]
     this.resumptions = reconciler && new Resumptions({

@@ -52,6 +52,6 @@ const byState: ReadonlyArray<readonly [states: RegExp, Class]> = [
   [/^(?:0A|0K|24|28|2F|35|3D|42)/, wrong]
 ]
 
-export const judgeMysql = ({ code, number = 0 }: ServerError): Class =>
+export const classifyMysql = ({ code, number = 0 }: ServerError): Class =>
   byNumber.find(([numbers]) => numbers.includes(number))?.[1] ?? byState.find(([states]) => states.test(code))?.[1] ??
     ["doubtful", "the statement or a value is wrong"]

@@ -23,7 +23,7 @@ const classes: ReadonlyArray<readonly [codes: RegExp, Verdict, meaning: string]>
   [/^(?:03|0[BFLPZ]|24|2[BDF]|3[489B]|42|54|55)/, "setting", "the statement is wrong"]
 ]
 
-export const judgePostgres = ({ code, routine, source }: ServerError): readonly [Verdict, meaning: string] => {
+export const classifyPostgres = ({ code, routine, source }: ServerError): readonly [Verdict, meaning: string] => {
   // A trigger can raise a code of its own.
   const [, verdict = "data", meaning = "a trigger or function has raised an error"] =
     classes.find(([codes]) => codes.test(code)) ?? []

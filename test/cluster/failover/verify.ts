@@ -30,7 +30,7 @@ const hasOneWay = ({ delaySeconds, isResent, topic }: Sent): boolean =>
   !isResent && delaySeconds === 0 && topic.startsWith("local/")
 
 /** `early` has the messages that were published before the subscriptions were known everywhere. They may be missing. */
-export const judge = (
+export const verify = (
   sent: ReadonlyArray<Sent>,
   early: ReadonlySet<Sent>,
   receivers: ReadonlyArray<Receiver>

@@ -5,11 +5,11 @@ import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 
 /** Throws ProtocolError [MQTT-3.1.0-1] [MQTT5-3.1.0-1]. */
-export const judgeFirstByte = (chunk: Buffer): void => {
+export const validateFirstByte = (chunk: Buffer): void => {
   const first = chunk[0]
   if (first === connectHeader || first === undefined) return
   const spoken = otherProtocol(chunk)
-  // The decoder judges the flags of a CONNECT, as it does for every packet [MQTT-2.2.2-2]. The first byte of a TLS
+  // The decoder validates the flags of a CONNECT, as it does for every packet [MQTT-2.2.2-2]. The first byte of a TLS
   // record also has the packet type CONNECT, but its flags are invalid for a CONNECT.
   if (first >> 4 === PacketType.Connect && spoken === undefined) return
   const what = spoken === undefined

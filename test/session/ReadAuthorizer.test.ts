@@ -4,8 +4,8 @@ import { Permissions } from "../../src/access/rules/Permissions.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
+import { ReadAuthorizer } from "../../src/session/access/ReadAuthorizer.ts"
 import type { ClientConnection } from "../../src/session/ClientConnection.ts"
-import { ReadJudge } from "../../src/session/access/ReadJudge.ts"
 import { storedSubscription, Subscriptions } from "../../src/session/subscriptions/Subscriptions.ts"
 import { rulesOf, subjectOf } from "../access/rules/asking.ts"
 
@@ -47,7 +47,7 @@ describe("messages of a client whose subscriptions are wider than Mosquitto's ac
     for (let n = 0; n < 20_000; n++) {
       for (const one of storedSubscription({ ...options, topicFilter: `+/${n}` })) subscriptions.set(one)
     }
-    const judge = new ReadJudge(connection, new Permissions(rules, subject, 0), () => subscriptions, true)
+    const acl = new ReadAuthorizer(connection, new Permissions(rules, subject, 0), () => subscriptions, true)
     const topics = new TopicTable({ slots: 16, maximumBytes: 256 })
     const refuses = (topic: string) => {
       const payload = new Uint8Array()
@@ -60,7 +60,7 @@ describe("messages of a client whose subscriptions are wider than Mosquitto's ac
         properties: null,
         now: 0
       })
-      return judge.refuses(message, 0, null)
+      return acl.refuses(message, 0, null)
     }
     assert.isFalse(refuses("a/1"))
     for (let n = 2; n < 12; n++) assert.isTrue(refuses(`a/${n}`))

@@ -1,15 +1,15 @@
 // Decides for each message whether the client of a session may read it. Outgoing asks it in two cases. First, another
-// client has resumed the session or the access rules have changed: then the judge checks until no older message is
-// left. Second, a subscription is wider than a file of Mosquitto lets the client read: then the judge checks as long as
-// the connection lasts. Other sessions have no judge. Invariant: a message is delivered if the client may subscribe to
-// exactly its topic, or if the access rules allow the whole filter of a matching subscription.
+// client has resumed the session or the access rules have changed: then this class checks until no older message is
+// left. Second, a subscription is wider than a file of Mosquitto lets the client read: then this class checks as long
+// as the connection lasts. Other sessions have no authorizer. Invariant: a message is delivered if the client may
+// subscribe to exactly its topic, or if the access rules allow the whole filter of a matching subscription.
 import type { Authorization } from "../../access/rules/Authorization.ts"
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import { isOfClient } from "../../config/sessionIds.ts"
-import { matchesName } from "../../mqtt/topicRelations.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import { matchesName } from "../../mqtt/topicRelations.ts"
 import type { Route } from "../../router/Route.ts"
-import { judgedFilter } from "../../router/Subscription.ts"
+import { aclFilter } from "../../router/Subscription.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import { countDrop } from "../outgoing/ZoneDrops.ts"
@@ -26,7 +26,7 @@ const remembered = 1_024
  */
 const lookedThrough = 1_000
 
-export class ReadJudge {
+export class ReadAuthorizer {
   private readonly connection: ClientConnection
   private readonly permissions: Permissions
   /** The subscriptions of the session, without those that were denied and removed. */
@@ -38,7 +38,7 @@ export class ReadJudge {
 
   /**
    * `permissions` are those of the connection's client. `checksAll` says that a subscription is wider than the client
-   * may read. Then the judge checks as long as the connection lasts.
+   * may read. Then this class checks as long as the connection lasts.
    */
   constructor(
     connection: ClientConnection,
@@ -105,7 +105,7 @@ export class ReadJudge {
     return answer
   }
 
-  /** Plugins judge only filters. So a message from before this connection needs a subscription that has stayed. */
+  /** Plugins check only filters. So a message from before this connection needs a subscription that has stayed. */
   private passesPlugins({ receivedAt, topic }: Message): boolean {
     const { connectedAt, services, sessionId } = this.connection
     if (services.clientHooks.subscribing === null || !isOfClient(sessionId)) return true
@@ -126,7 +126,7 @@ export class ReadJudge {
     for (const one of this.subscriptions()?.values() ?? []) {
       if (this.checksAll && ++looked > lookedThrough) return false
       if (!matchesName(one.filter, topic)) continue
-      if (!this.checksAll || this.isAllowed(judgedFilter(one), topic, qos)) return true
+      if (!this.checksAll || this.isAllowed(aclFilter(one), topic, qos)) return true
     }
     return false
   }

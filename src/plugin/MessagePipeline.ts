@@ -7,13 +7,13 @@ import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { isSystemTopic, matches } from "../mqtt/Topic.ts"
 import type { TopicName, TopicTable } from "../mqtt/TopicTable.ts"
-import type { Judged, Judgement, MessageHooks } from "../publish/MessageHooks.ts"
+import type { HookResult, MaybeResult, MessageHooks } from "../publish/MessageHooks.ts"
 import { type MessageLimits, sizeExcess, topicExcess } from "../publish/messageLimits.ts"
 import type { Change } from "./calls.ts"
 import { inputOf } from "./HookMessage.ts"
 import type { HostedPlugin, Verdict } from "./HostedPlugin.ts"
 
-export interface MessageJudgeParts {
+export interface MessagePipelineParts {
   readonly topics: TopicTable
   readonly toSystemTime: (at: number) => number
   readonly limits: () => MessageLimits
@@ -37,7 +37,7 @@ class Hooked {
 /** A single message whose publisher waits for the plugins. */
 interface Waiting {
   readonly asked: Message
-  judged: Judged
+  result: MaybeResult
   /** Set when the publisher waits. */
   wake: (() => void) | undefined
 }
@@ -52,15 +52,15 @@ const isOfPlugin = ({ origin }: Message): boolean => typeof origin === "string" 
 const isAmong = ({ isSystem, text }: TopicName, filters: ReadonlyArray<string>): boolean =>
   filters.length === 0 ? !isSystem : filters.some((filter) => matches(filter, text))
 
-export class MessageJudge implements MessageHooks {
+export class MessagePipeline implements MessageHooks {
   batchSize = 1
-  private readonly parts: MessageJudgeParts
+  private readonly parts: MessagePipelineParts
   private all: ReadonlyArray<HostedPlugin> = []
   /** Shared by all topics that no plugin wants. */
   private none = new Hooked([], [])
   private readonly waiting = new WeakMap<object, Waiting>()
 
-  constructor(parts: MessageJudgeParts) {
+  constructor(parts: MessagePipelineParts) {
     this.parts = parts
   }
 
@@ -87,38 +87,38 @@ export class MessageJudge implements MessageHooks {
     return this.hookedBy(topicName).hasThread
   }
 
-  judge(message: Message, source: object): Judged {
+  run(message: Message, source: object): MaybeResult {
     const waiting = this.waiting.get(source)
     if (waiting !== undefined) {
       this.waiting.delete(source)
       // The access rules may have refused the waiting message in the meantime. Then this is the publisher's next
       // message.
-      if (waiting.judged !== undefined && waiting.asked === message) return waiting.judged
+      if (waiting.result !== undefined && waiting.asked === message) return waiting.result
     }
-    return !this.wants(message.topicName) || isOfPlugin(message) ? message : this.judgeOne(message, source)
+    return !this.wants(message.topicName) || isOfPlugin(message) ? message : this.runOne(message, source)
   }
 
-  judgeAll(messages: ReadonlyArray<Message>, done: (judgements: ReadonlyArray<Judgement>) => void): void {
+  runAll(messages: ReadonlyArray<Message>, done: (results: ReadonlyArray<HookResult>) => void): void {
     this.goOn([...messages], "", done)
   }
 
   whenAnswered(source: object, done: () => void): (() => void) | undefined {
     const waiting = this.waiting.get(source)
-    if (waiting === undefined || waiting.judged !== undefined) return undefined
+    if (waiting === undefined || waiting.result !== undefined) return undefined
     waiting.wake = done
     return () => {
       waiting.wake = undefined
     }
   }
 
-  private judgeOne(message: Message, source: object): Judged {
-    const waiting: Waiting = { asked: message, judged: undefined, wake: undefined }
-    this.goOn([message], "", (judgements) => {
-      waiting.judged = judgements[0]
+  private runOne(message: Message, source: object): MaybeResult {
+    const waiting: Waiting = { asked: message, result: undefined, wake: undefined }
+    this.goOn([message], "", (results) => {
+      waiting.result = results[0]
       waiting.wake?.()
     })
-    if (waiting.judged === undefined) this.waiting.set(source, waiting)
-    return waiting.judged
+    if (waiting.result === undefined) this.waiting.set(source, waiting)
+    return waiting.result
   }
 
   private hookedBy(topicName: TopicName): Hooked {
@@ -132,18 +132,18 @@ export class MessageJudge implements MessageHooks {
    * Gives the messages to the plugin that follows the name `after`, and puts its answers in their places. The plugin is
    * found by name, because a new version may have replaced it while an earlier plugin worked.
    */
-  private goOn(judgements: Array<Judgement>, after: string, done: (judgements: Array<Judgement>) => void): void {
+  private goOn(results: Array<HookResult>, after: string, done: (results: Array<HookResult>) => void): void {
     const plugin = this.all.find(({ parts }) => parts.name > after)
-    if (plugin === undefined) return done(judgements)
+    if (plugin === undefined) return done(results)
     let open = 1
     const answered = (): void => {
-      if (--open === 0) this.goOn(judgements, plugin.parts.name, done)
+      if (--open === 0) this.goOn(results, plugin.parts.name, done)
     }
-    judgements.forEach((message, index) => {
+    results.forEach((message, index) => {
       if (typeof message === "number" || !this.hookedBy(message.topicName).plugins.includes(plugin)) return
       open++
       plugin.ask({ hook: "onMessage", input: inputOf(message, this.parts.toSystemTime) }, message.origin, (verdict) => {
-        judgements[index] = this.apply(plugin, message, verdict)
+        results[index] = this.apply(plugin, message, verdict)
         answered()
       })
     })
@@ -151,7 +151,7 @@ export class MessageJudge implements MessageHooks {
   }
 
   /** Returns the message to pass on, or the reason code for its publisher. */
-  private apply(plugin: HostedPlugin, message: Message, verdict: Verdict): Judgement {
+  private apply(plugin: HostedPlugin, message: Message, verdict: Verdict): HookResult {
     switch (verdict._tag) {
       case "Pass":
         return message

@@ -11,7 +11,7 @@ export interface HttpAnswer {
 }
 
 /** Undefined: the service has taken the results. */
-export type JudgeAnswer = (answer: HttpAnswer) => Verdict | undefined
+export type ClassifyResponse = (answer: HttpAnswer) => Verdict | undefined
 
 /** The credentials, the address, the method or a header is wrong, so no result would be taken. */
 const wrongRequest: ReadonlySet<number> = new Set([
@@ -19,7 +19,7 @@ const wrongRequest: ReadonlySet<number> = new Set([
 ])
 const tryLater: ReadonlySet<number> = new Set([408, 423, 425, 429])
 
-const judgeStatus: JudgeAnswer = ({ status, text }) => {
+const classifyStatus: ClassifyResponse = ({ status, text }) => {
   if (status < 300) return undefined
   // Servers have no status of its own for http:// at a port of TLS.
   if (status === 400 && /HTTP request .*to (?:an )?HTTPS|plain HTTP to an SSL/.test(text)) return "setting"
@@ -38,7 +38,7 @@ const clickHouse: ReadonlyArray<readonly [Verdict, codes: ReadonlyArray<number>]
   ["setting", [16, 47, 60, 62, 73, 81, 115, 164, 192, 193, 194, 195, 497, 516]]
 ]
 
-const judgeClickHouse = ({ headers, text }: HttpAnswer): Verdict | undefined => {
+const classifyClickHouse = ({ headers, text }: HttpAnswer): Verdict | undefined => {
   const code = headers.get("x-clickhouse-exception-code") ?? /^Code: (\d+)[.,] .*DB::/.exec(text)?.[1]
   return clickHouse.find(([, codes]) => codes.includes(Number(code)))?.[0]
 }
@@ -47,18 +47,18 @@ const judgeClickHouse = ({ headers, text }: HttpAnswer): Verdict | undefined => 
 const believedInARow = 3
 
 /** `values` says where the request has placeholders. A service may refuse one device there, and know all others. */
-export const webJudge = (values: { readonly inUrl: boolean; readonly inHeaders: boolean }): JudgeAnswer => {
+export const webClassifier = (values: { readonly inUrl: boolean; readonly inHeaders: boolean }): ClassifyResponse => {
   let believed = 0
   let lastTaken = ""
   return (answer) => {
     const { status, url } = answer
-    const verdict = judgeStatus(answer)
+    const verdict = classifyStatus(answer)
     if (verdict === undefined) {
       believed = believedInARow
       lastTaken = url
       return undefined
     }
-    const ofClickHouse = judgeClickHouse(answer)
+    const ofClickHouse = classifyClickHouse(answer)
     if (ofClickHouse !== undefined) return ofClickHouse
     if ((status === 404 || status === 410) && values.inUrl) {
       if (url === lastTaken) believed = 0
@@ -72,11 +72,11 @@ export const webJudge = (values: { readonly inUrl: boolean; readonly inHeaders: 
  * InfluxDB has no codes of its own, and answers with 400 also if `url` lacks the database. Version 2 answers a wrong
  * path with its web page.
  */
-export const judgeInflux: JudgeAnswer = (answer) => {
+export const classifyInflux: ClassifyResponse = (answer) => {
   const { headers, status, text } = answer
   if (status === 200 && headers.get("content-type")?.startsWith("text/html") === true) return "setting"
   const isAboutPoints = /partial write|unable to parse|field type conflict|max key length/.test(text)
   if (isAboutPoints && (status === 400 || status === 422 || status === 500)) return "data"
   const isAboutUrl = /database|bucket|\borg|precision|consistency|parameter/i.test(text)
-  return status === 400 && isAboutUrl ? "doubtful" : judgeStatus(answer)
+  return status === 400 && isAboutUrl ? "doubtful" : classifyStatus(answer)
 }

@@ -1,12 +1,12 @@
-// What comes to the wrong port is named for the operator, and a CONNECT is left to be judged as a packet.
+// What comes to the wrong port is named for the operator, and a CONNECT is left to be validated as a packet.
 import { assert, describe, it } from "vitest"
-import { judgeFirstByte } from "../../src/connection/connect/judgeFirstByte.ts"
+import { validateFirstByte } from "../../src/connection/connect/validateFirstByte.ts"
 import { ProtocolError } from "../../src/mqtt/ProtocolError.ts"
 import { bytes } from "../support/bytes.ts"
 
 const said = (chunk: Buffer): string => {
   try {
-    judgeFirstByte(chunk)
+    validateFirstByte(chunk)
     return "nothing"
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error
@@ -34,7 +34,7 @@ describe("the first bytes of a connection", () => {
     }
   })
 
-  it("of a CONNECT, whose flags are judged with the packet", () => {
+  it("of a CONNECT, whose flags are validated with the packet", () => {
     for (const hex of ["10 0c", "10", "16 0c 00 04", "11 00"]) assert.strictEqual(said(bytes(hex)), "nothing")
   })
 })
