@@ -295,7 +295,7 @@ export interface Engine {
   readRecords(kind: string, after: string, limit: number): Effect.Effect<ReadonlyArray<RecordRow>, StoreFailure>
   /** The kinds that have records, ascending. */
   readonly recordKinds: Effect.Effect<ReadonlyArray<string>, StoreFailure>
-  /** One small step of maintenance: folds the log, or frees space. Returns true if there is more to do. */
+  /** One small step of maintenance: checkpoints the log, or frees space. Returns true if there is more to do. */
   readonly tidy: Effect.Effect<boolean, StoreFailure>
   readonly stats: Effect.Effect<StoreStats, StoreFailure>
 }

@@ -107,7 +107,8 @@ const events = {
   "a damaged row": {
     column: "damaged row",
     happen: async (node, kinds) => {
-      // With PostgreSQL, the log is folded into the rows at the next start. A stream rewrites its head at that start.
+      // With PostgreSQL, the log is checkpointed into the rows at the next start. A stream rewrites its head at that
+      // start.
       for (let left = node.database === undefined ? 0 : 2; left > 0; left--) await node.restart()
       await node.stop()
       for (const kind of kinds) node.damage(valuesOf(kind)[1])

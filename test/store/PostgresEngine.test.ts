@@ -151,7 +151,7 @@ describe("postgres", () => {
           ) assert.isTrue(isOfTheChange(yield* Effect.flip(engine.commit(batch, 1))))
           // Other texts are only bytes in a body.
           yield* engine.commit({ ...retained("größe"), sessions: [session(1, { clientId: "温度" })] }, 1)
-          // A deletion makes a fold worth its while.
+          // A deletion makes a checkpoint worth its while.
           yield* engine.commit(changes({ sessionsEnded: [2] }), 1)
           while (yield* engine.tidy) continue
         }))

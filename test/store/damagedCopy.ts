@@ -35,7 +35,7 @@ const record = (kind: string, number: number, size = 20) => ({
 })
 const retained = (number: number) => ({ topic: long(`topic/${number}`), message: message(0) })
 
-const folded: ReadonlyArray<Changes> = [
+const checkpointed: ReadonlyArray<Changes> = [
   changes({
     sessions: numbers(8).map((number) => session(number, { clientId: `${number}`.repeat(600) })),
     subscriptions: numbers(10).map((number) => subscription(1 + number % 8, long(`filter/${number}`))),
@@ -70,7 +70,7 @@ export const writeStores = ({ file }: SqliteFolder) => {
     store.close()
     return { killed, lastCommitAt: walSizes.at(-2) ?? 0, stopped: { database: fs.readFileSync(file) } }
   }
-  const { stopped } = run(folded)
+  const { stopped } = run(checkpointed)
   return { ...run(logged), stopped }
 }
 
@@ -115,7 +115,7 @@ export const readAll = ({ file }: SqliteFolder, sync = false) => {
     ]
     return {
       rows: new Map(rows.map((row) => [`${row.table} ${row.key.join(" ")}`, row])),
-      // The fold at the end may find more.
+      // The checkpoint at the end may find more.
       losses: [...losses],
       storedLosses: Effect.runSync(reader.readRecords(lossKind, "", 1_000)).map(({ key }) => key),
       errors

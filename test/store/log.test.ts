@@ -74,7 +74,7 @@ inBoth("a message for many sessions is stored once, and ends with its last deliv
   }
 })
 
-inBoth("a large message for many sessions does not cost a step of the fold for each of them", function* (place) {
+inBoth("a large message for many sessions does not cost a step of the checkpoint for each of them", function* (place) {
   const engine = yield* place.open({ tailBytes: 200_000, stepBytes: 50_000 })
   yield* engine.commit({ ...queued([1], () => numbers(200), 60_000), sessions: sessions(200).sessions }, 1)
   yield* engine.commit(sessions(1), 1)
@@ -85,7 +85,7 @@ inBoth("a large message for many sessions does not cost a step of the fold for e
 })
 
 inPostgres(
-  "the fold of a message for very many sessions has short steps, as it runs on the event loop",
+  "the checkpoint of a message for very many sessions has short steps, as it runs on the event loop",
   function* (place) {
     const engine = yield* place.open()
     yield* engine.commit(queued([1], () => numbers(20_000)), 1)
@@ -197,7 +197,7 @@ describe("damage", () => {
       const { code, stderr } = yield* check(place)
       assert.deepStrictEqual([code, stderr.match(/(?<=damaged row: ).*/g)], [74, [`delivery 1 2-${last}`]])
 
-      // The fold at the next start has to rewrite the chunk.
+      // The checkpoint at the next start has to rewrite the chunk.
       yield* fill(place, changes({ deliveriesDone: [{ session: 1, sequence: 4 }] }))
       assert.deepStrictEqual(place.damaged, [`delivery 1 2-${last}`])
       const engine = yield* place.open()

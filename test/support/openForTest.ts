@@ -8,7 +8,7 @@ import { Random } from "../mqtt/generators.ts"
 /** The options of both engines. Any of them must give the same content. */
 const engineOptions = (random: Random) => ({
   durability: "fsync" as const,
-  // Tiny limits make short histories fold often, in many steps and into many chunks.
+  // Tiny limits make short histories checkpoint often, in many steps and into many chunks.
   limits: {
     tailBytes: random.one([2_000, 20_000, 200_000, 32_000_000]),
     stepBytes: random.one([1_000, 10_000, 1_000_000]),

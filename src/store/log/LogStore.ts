@@ -1,14 +1,14 @@
 // The store that appends, for SQLite and PostgreSQL alike. A commit adds one row to the log. The Tail has the changes of
-// the log in memory. When the log is long enough, a Fold moves them into the tables in bulk and deletes the rows.
+// the log in memory. When the log is long enough, a Checkpoint moves them into the tables in bulk and deletes the rows.
 // SQLite's thread calls the methods one after the other. PostgreSQL's engine may read during a commit, but not during a
-// step of a fold.
+// checkpoint step.
 // Invariant: the log never has much more than twice `tailBytes`. So memory and the replay at a start are bounded.
 import { invariant } from "../../otp/invariant.ts"
 import type { PageWanted, StoredHighest, StoreStats } from "../Engine.ts"
 import { lossKind } from "../Loss.ts"
-import { Fold } from "./Fold.ts"
-import { defaultLimits, type LogLimits } from "./limits.ts"
+import { Checkpoint } from "./Checkpoint.ts"
 import { recordsIn, seal } from "./checksums.ts"
+import { defaultLimits, type LogLimits } from "./limits.ts"
 import type { LossRecorder } from "./LossRecorder.ts"
 import { lostInLog } from "./lostInLog.ts"
 import { Queues } from "./Queues.ts"
@@ -49,8 +49,8 @@ export class LogStore<Wait> {
   private lastBatchBytes = 0
   /** The last batch, until the tail has it. Its commit does not wait for that. */
   private appended: Uint8Array | undefined
-  /** The running fold, and the part of `logBytes` that it will delete. */
-  private running: { readonly fold: Fold<Wait>; readonly logBytes: number } | undefined
+  /** The running checkpoint, and the part of `logBytes` that it will delete. */
+  private running: { readonly checkpoint: Checkpoint<Wait>; readonly logBytes: number } | undefined
 
   constructor(tables: Tables<Wait>, highest: StoredHighest, losses: LossRecorder, limits = defaultLimits) {
     this.losses = losses
@@ -94,7 +94,7 @@ export class LogStore<Wait> {
     else yield* tables.appendWith(this.lastRow + 1, seal(logged), direct)
     this.lastRow++
     this.appended = logged
-    // Only a fold deletes the records that these ones replace, so they bring it nearer too.
+    // Only a checkpoint deletes the records that these ones replace, so they bring it nearer too.
     this.logBytes += batch.length - Math.min(batch.length, logged.length)
   }
 
@@ -110,31 +110,31 @@ export class LogStore<Wait> {
     return !this.catchUp().frees && this.logBytes === 0 && this.running === undefined
   }
 
-  /** True if each commit should be followed by a step of a fold. */
-  get isFoldDue(): boolean {
+  /** True if each commit should be followed by a checkpoint step. */
+  get isCheckpointDue(): boolean {
     return this.running !== undefined || this.logBytes >= this.limits.tailBytes
   }
 
-  /** True if the steps between the commits have failed or not kept up. Fold before the next `append` then. */
+  /** True if the steps between the commits have failed or not kept up. Checkpoint before the next `append` then. */
   get isFull(): boolean {
     return this.logBytes >= 2 * this.limits.tailBytes
   }
 
-  /** True if a fold at a quiet moment gives space or memory back. A few changes are cheaper to keep in the log. */
-  get isWorthFolding(): boolean {
-    return this.catchUp().frees || this.isFoldDue || this.logBytes >= this.limits.tailBytes / 16
+  /** True if a checkpoint at a quiet moment frees space or memory. A few changes are cheaper to keep in the log. */
+  get wantsCheckpoint(): boolean {
+    return this.catchUp().frees || this.isCheckpointDue || this.logBytes >= this.limits.tailBytes / 16
   }
 
-  /** The work of a fold for each commit. It is more than the commit adds, so the fold ends before the log is full. */
+  /** The work of a checkpoint for each commit. It exceeds what the commit adds, to finish before the log is full. */
   get workDue(): number {
     return this.limits.stepBytes + 4 * this.lastBatchBytes
   }
 
-  /** Does one step, and begins a fold if none is running. Returns true when the fold is finished. */
-  *foldStep(mostWork = Infinity): Step<Wait, boolean> {
+  /** Does one step, and begins a checkpoint if none is running. Returns true when the checkpoint is finished. */
+  *checkpointStep(mostWork = Infinity): Step<Wait, boolean> {
     const tail = this.catchUp()
-    const { fold, logBytes } = this.running ??= {
-      fold: new Fold(
+    const { checkpoint, logBytes } = this.running ??= {
+      checkpoint: new Checkpoint(
         { queues: this.tables.queues, write: (writes) => this.write(writes) },
         this.queues,
         tail,
@@ -143,22 +143,22 @@ export class LogStore<Wait> {
       ),
       logBytes: this.logBytes
     }
-    if (!(yield* fold.step(Math.min(this.workDue, mostWork)))) return false
+    if (!(yield* checkpoint.step(Math.min(this.workDue, mostWork)))) return false
     this.running = undefined
     this.logBytes -= logBytes
-    invariant(this.logBytes >= 0, "a fold deletes only rows that the log has")
+    invariant(this.logBytes >= 0, "a checkpoint deletes only rows that the log has")
     return true
   }
 
   /** Empties the log. */
-  *foldAll(): Step<Wait> {
-    while (!this.isEmpty) yield* this.foldStep()
+  *checkpointAll(): Step<Wait> {
+    while (!this.isEmpty) yield* this.checkpointStep()
   }
 
   /** Writes a batch into the tables without the log. The caller makes one transaction of all steps. */
   *writeDirectly(batch: Uint8Array): Step<Wait> {
     this.apply(seal(batch), undefined)
-    yield* this.foldAll()
+    yield* this.checkpointAll()
   }
 
   /** Each write also removes the damaged rows that were found so far, and stores their losses. */
@@ -167,7 +167,7 @@ export class LogStore<Wait> {
     yield* this.losses.write(this.tables, writes)
   }
 
-  /** Unless `losses.isSaved` afterwards, an engine calls `write`. If that fails, the next fold stores them. */
+  /** Unless `losses.isSaved` afterwards, an engine calls `write`. If that fails, the next checkpoint stores them. */
   *read(request: Read): Step<Wait, ReadAnswer> {
     const response = yield* this.respond(request)
     yield* this.reportLosses()

@@ -1,4 +1,4 @@
-// Turns the damage that reads and folds find into losses, reports them and stores them. Part of the LogStore.
+// Turns the damage that reads and checkpoints find into losses, reports them and stores them. Part of the LogStore.
 // Invariant: each write to the tables also stores the losses so far. So no evidence is removed without its loss.
 import { noChanges } from "../Engine.ts"
 import { type Loss, lossKind, newLoss, readLoss, writeLoss } from "../Loss.ts"

@@ -1,6 +1,6 @@
 // Reads the queues of sessions: the chunks of the tables with the changes of the tail. Part of the LogStore.
-// Invariant: a damaged delivery is never returned. It is reported once and counts as finished, so the next fold removes
-// it.
+// Invariant: a damaged delivery is never returned. It is reported once and counts as finished, so the next checkpoint
+// removes it.
 import { invariant } from "../../otp/invariant.ts"
 import { deliveryPageBytes, type PageWanted } from "../Engine.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"

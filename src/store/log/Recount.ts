@@ -1,10 +1,10 @@
 // Counts the users of all shared messages again. A damaged delivery does not tell which message it used, so that message
-// would stay for ever. Part of a Fold, which runs it in steps after it has written its last chunk.
+// would stay for ever. Part of a Checkpoint, which runs it in steps after it has written its last chunk.
 // Invariant: a step that fails can be done again.
 import { countUser, type Queues } from "./Queues.ts"
 import {
+  type CheckpointTables,
   type ChunkHead,
-  type FoldedTables,
   lastSequence,
   noWrites,
   type QueueSums,
@@ -22,18 +22,18 @@ interface Uncounted {
 }
 
 export class Recount<Wait> {
-  private readonly tables: FoldedTables<Wait>
+  private readonly tables: CheckpointTables<Wait>
   private readonly queues: Queues<Wait>
   private readonly users = new Map<number, number>()
   private uncounted: Array<Uncounted> | undefined
   private correctedUpTo = 0
 
-  constructor(tables: FoldedTables<Wait>, queues: Queues<Wait>) {
+  constructor(tables: CheckpointTables<Wait>, queues: Queues<Wait>) {
     this.tables = tables
     this.queues = queues
   }
 
-  /** Ends with one write, as each step of a fold does. Returns true when all messages have the right number. */
+  /** Ends with one write, as each checkpoint step does. Returns true when all messages have the right number. */
   *step(): Step<Wait, boolean> {
     const { queues } = this.tables
     this.uncounted ??= (yield* queues.readSums(0, lastSequence))

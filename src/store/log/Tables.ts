@@ -56,7 +56,7 @@ export interface MessageUsers {
 
 /** The changes of one transaction. Chunks are removed before others are added. */
 export interface Writes {
-  /** These rows are removed first. Chunks, shared messages and commits among them are left to the fold. */
+  /** These rows are removed first. Chunks, shared messages and commits among them are left to the checkpoint. */
   readonly damaged?: ReadonlyArray<Damaged>
   /** Each list has records of one operation, for the tables other than the queue. Each row occurs once. */
   readonly rows: ReadonlyArray<readonly [operation: number, records: ReadonlyArray<LogRecord>]>
@@ -66,7 +66,7 @@ export interface Writes {
   readonly changedMessages: ReadonlyArray<MessageUsers>
   readonly removedMessages: ReadonlyArray<number>
   /** The tables now have all changes of the log up to this row. These rows are deleted. */
-  readonly folded?: { readonly through: number; readonly highest: StoredHighest } | undefined
+  readonly checkpointed?: { readonly through: number; readonly highest: StoredHighest } | undefined
 }
 
 export const noWrites: Writes = {
@@ -126,7 +126,7 @@ export interface Tables<Wait> {
   readSize(): Step<Wait, number>
 }
 
-export type FoldedTables<Wait> = Pick<Tables<Wait>, "queues" | "write">
+export type CheckpointTables<Wait> = Pick<Tables<Wait>, "queues" | "write">
 
 export type Lost = Pick<Loss, "key" | "table">
 

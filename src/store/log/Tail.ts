@@ -1,7 +1,7 @@
 // The changes in the log that the tables may not have yet, by their keys. It has only the last change of each row.
-// Reads lay it over the tables, and a Fold empties it into them. Plain state of the LogStore.
+// Reads lay it over the tables, and a Checkpoint empties it into them. Plain state of the LogStore.
 // Invariant: the tables with the tail give the same result if the tables have some of its changes already. So a start
-// can replay the whole log, wherever a fold was interrupted.
+// can replay the whole log, wherever a checkpoint was interrupted.
 import { invariant } from "../../otp/invariant.ts"
 import type { StoredHighest } from "../Engine.ts"
 import { messageNumberOf } from "./deliveryRecords.ts"
@@ -31,7 +31,7 @@ export class Tail {
   readonly retained = new SortedMap<LogRecord>()
   /** By kind and key. */
   readonly records = new Map<string, SortedMap<LogRecord>>()
-  /** True if a change has deleted something that may be in the tables. Then a fold gives space back. */
+  /** True if a change has deleted something that may be in the tables. Then a checkpoint gives space back. */
   frees = false
 
   constructor(highest: StoredHighest) {

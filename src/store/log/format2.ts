@@ -11,11 +11,11 @@ import {
   writeDelivery,
   writeMessage
 } from "../records/rows.ts"
-import { deliveryIn, isShared, messageIn, writeDeliveryRecord, writeMessageRecord } from "./deliveryRecords.ts"
-import { Fold } from "./Fold.ts"
+import { Checkpoint } from "./Checkpoint.ts"
 import { seal } from "./checksums.ts"
-import type { LogRecord } from "./LogRecord.ts"
+import { deliveryIn, isShared, messageIn, writeDeliveryRecord, writeMessageRecord } from "./deliveryRecords.ts"
 import { defaultLimits } from "./limits.ts"
+import type { LogRecord } from "./LogRecord.ts"
 import { Queues } from "./Queues.ts"
 import { lastSequence, type OnDamage, type QueueTables, type Step, type Tables } from "./Tables.ts"
 import { Tail } from "./Tail.ts"
@@ -98,8 +98,8 @@ export function* migrateQueues<Wait>({ from, onDamage, onProgress, to }: Migrati
   let [done, written, reportedAt] = [0, 0, performance.now()]
   onProgress({ done, total })
   function* write(): Step<Wait> {
-    const fold = new Fold(to, old, tail, defaultLimits, 0)
-    while (!(yield* fold.step(defaultLimits.stepBytes)));
+    const checkpoint = new Checkpoint(to, old, tail, defaultLimits, 0)
+    while (!(yield* checkpoint.step(defaultLimits.stepBytes)));
     written = done
     if (performance.now() - reportedAt < progressMillis) return
     reportedAt = performance.now()

@@ -1,9 +1,9 @@
 // The sizes by which the LogStore works. Tests make them tiny, so that short histories reach every case.
 
 export interface LogLimits {
-  /** A fold begins when the log takes this much memory. */
+  /** A checkpoint begins when the log takes this much memory. */
   readonly tailBytes: number
-  /** The least work of one step of a fold. */
+  /** The least work of one checkpoint step. */
   readonly stepBytes: number
   /** A chunk is closed when it has this many bytes. */
   readonly chunkBytes: number

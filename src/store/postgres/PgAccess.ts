@@ -1,6 +1,6 @@
 // Runs the statements of one engine, on a connection for writing and one for reading. Used by PostgresEngine.ts.
-// Invariants: nothing is committed without the lease (Lease.ts). A transaction and a read never overlap, because a fold
-// moves changes from memory into the tables, and a read must see each of them in one of the two.
+// Invariants: nothing is committed without the lease (Lease.ts). A transaction and a read never overlap, because a
+// checkpoint moves changes from memory into the tables, and a read must see each of them in one of the two.
 import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { type Duration, Effect, Semaphore } from "effect"

@@ -58,8 +58,8 @@ export class PgTables implements Tables<PgStep<unknown>> {
       for (const damaged of writes.damaged ?? []) yield* removeDamaged(query, schema, damaged)
       for (const [operation, records] of writes.rows) yield* writeRows(query, schema, operation, records)
       yield* queues.write(writes)
-      if (writes.folded !== undefined) {
-        const { highest: { committedAt, message, session }, through } = writes.folded
+      if (writes.checkpointed !== undefined) {
+        const { highest: { committedAt, message, session }, through } = writes.checkpointed
         yield* query(
           `UPDATE "${schema}".highest SET session = ${bigint(1)}, message = ${bigint(2)}, committed_at = ${bigint(3)}`,
           ...[session, message, committedAt].map((value) => number(value))

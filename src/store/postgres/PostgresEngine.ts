@@ -54,7 +54,7 @@ export interface PostgresOptions {
   readonly limits?: LogLimits
 }
 
-/** A step of a fold holds the event loop, so a large batch is followed by several short steps. */
+/** A checkpoint step holds the event loop, so a large batch is followed by several short steps. */
 const mostStepWork = 2 * 1024 * 1024
 
 interface Parts {
@@ -69,7 +69,7 @@ interface Parts {
   readonly takesAllTexts: boolean
 }
 
-/** Reads go on if this fails. The next fold stores the losses, or reports its failure. */
+/** Reads go on if this fails. The next checkpoint stores the losses, or reports its failure. */
 const saveLosses = ({ access, hasLog, name, store }: Parts): Effect.Effect<void> => {
   const steps = [access.requireLease, runSteps(name, () => store.write()), hasLog ? Effect.void : access.commit]
   return Effect.ignore(access.transaction(Effect.all(steps)))
@@ -107,10 +107,10 @@ class PostgresEngine extends PageReader implements Engine {
       if (!hasLog) return yield* this.commitWithoutLog(packBatch(changes, now))
       yield* this.requireStorableTexts(changes)
       // The log keeps the changes if these steps fail, and `tidy` reports the failure.
-      if (store.isFoldDue) {
+      if (store.isCheckpointDue) {
         yield* Effect.catchIf(this.dueSteps(), ({ kind }) => kind !== "unreachable", () => Effect.void)
       }
-      while (store.isFull) yield* this.foldStep
+      while (store.isFull) yield* this.checkpointStep
       yield* runSteps(name, () => store.append(packBatch(changes, now)))
       store.catchUp()
     }).pipe(this.turn.withPermits(1))
@@ -134,14 +134,18 @@ class PostgresEngine extends PageReader implements Engine {
   /** PostgreSQL frees the space of deleted rows itself. */
   get tidy(): Effect.Effect<boolean, StoreFailure> {
     const { hasLog, store } = this.parts
-    return Effect.suspend(() => hasLog && store.isWorthFolding ? Effect.as(this.foldStep, true) : Effect.succeed(false))
+    return Effect.suspend(() =>
+      hasLog && store.wantsCheckpoint ? Effect.as(this.checkpointStep, true) : Effect.succeed(false)
+    )
       .pipe(this.turn.withPermits(1))
   }
 
   /** The step reads within its transaction. So it sees the result of an earlier step whose answer was lost. */
-  get foldStep(): Effect.Effect<boolean, StoreFailure> {
+  get checkpointStep(): Effect.Effect<boolean, StoreFailure> {
     const { access, name, store } = this.parts
-    return access.transaction(Effect.andThen(access.requireLease, runSteps(name, () => store.foldStep(mostStepWork))))
+    return access.transaction(
+      Effect.andThen(access.requireLease, runSteps(name, () => store.checkpointStep(mostStepWork)))
+    )
       .pipe(
         // The batch that waits for this step is not the cause, so it must not be set aside.
         Effect.mapError((failure) => isOfTheChange(failure) ? storeFailure("failing", failure.message) : failure)
@@ -151,7 +155,7 @@ class PostgresEngine extends PageReader implements Engine {
   private dueSteps(): Effect.Effect<void, StoreFailure> {
     const { store } = this.parts
     return Effect.gen({ self: this }, function* () {
-      for (let left = store.workDue; left > 0 && store.isFoldDue; left -= mostStepWork) yield* this.foldStep
+      for (let left = store.workDue; left > 0 && store.isCheckpointDue; left -= mostStepWork) yield* this.checkpointStep
     })
   }
 
@@ -217,8 +221,8 @@ export const openPostgres = (options: PostgresOptions): OpenEngine =>
     const store = yield* runSteps(name, () => LogStore.open(tables, losses, limits))
     const takesAllTexts = encoding === "UTF8" || encoding === "SQL_ASCII"
     const engine = new PostgresEngine({ name, access, tables, store, feed, hasLog, takesAllTexts })
-    // The sessions are read next, which is quicker without a tail. If a fold fails, maintenance reports it.
-    if (!store.isEmpty) yield* Effect.ignore(Effect.repeat(engine.foldStep, { until: (isFinished) => isFinished }))
+    // The sessions are read next, which is quicker without a tail. If a checkpoint fails, maintenance reports it.
+    if (!store.isEmpty) yield* Effect.ignore(Effect.repeat(engine.checkpointStep, { until: (isDone) => isDone }))
     return engine
   })
 

@@ -1,5 +1,5 @@
 // The server fails a whole statement if it finds one value corrupted. This shows such a chunk or message as damaged
-// bytes instead, which the LogStore reports and removes. Otherwise each fold would fail, and the log would fill up.
+// bytes instead, which the LogStore reports and removes. Otherwise checkpoints would fail, and the log would fill up.
 import { Effect } from "effect"
 import { kindOf } from "./failures.ts"
 import { type PgQueueTables, unreadable } from "./queueTables.ts"

@@ -92,7 +92,7 @@ export class GuardedDatabase {
     try {
       if (!opened.store.losses.isSaved) runNow(opened.store.write())
     } catch (error) {
-      // Reads go on while the disk is full. The next fold stores the losses, or reports its failure.
+      // Reads go on while the disk is full. The next checkpoint stores the losses, or reports its failure.
       if (troubleOf("", error).kind === "damaged") throw error
     }
     return result

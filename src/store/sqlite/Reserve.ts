@@ -10,9 +10,9 @@ import type { Statements } from "./Statements.ts"
 import { growWal, walBytes } from "./walSpace.ts"
 
 const roomyBytes = 1024 * 1024 * 1024
-/** The commits between two checkpoints, and a fold. */
+/** The commits between two WAL checkpoints, and a checkpoint of the LogStore. */
 const paddedWalBytes = 6 * 1024 * 1024
-/** A smaller store has hardly anything that a fold could free. */
+/** A smaller store has hardly anything that a checkpoint could free. */
 const paddedFromBytes = 128 * 1024
 const rowBytes = 64 * 1024
 /** These pages may exist only in the write-ahead log. So a store without a free page can still record a deletion. */
@@ -72,7 +72,7 @@ export class Reserve {
 
   /**
    * Makes a write fail if the disk cannot hold its new pages. Otherwise it would succeed in the write-ahead log, and
-   * each later checkpoint would fail.
+   * each later WAL checkpoint would fail.
    */
   limitGrowth(statements: Statements): void {
     if (this.partBytes === 0) return
@@ -103,7 +103,7 @@ export class Reserve {
     return true
   }
 
-  /** A roomy disk can fill at once. The write-ahead log of a quiet store would then be too short for a fold. */
+  /** A roomy disk can fill at once. The write-ahead log of a quiet store would then be too short for a checkpoint. */
   padWal(usedBytes: number): void {
     if (this.partBytes > 0 || usedBytes < paddedFromBytes) return
     const missing = paddedWalBytes - walBytes(this.file)

@@ -59,7 +59,7 @@ export class SqliteTables implements Tables<never> {
   }
 
   write(writes: Writes) {
-    const { addedChunks, addedMessages, changedMessages, folded, removedChunks, removedMessages, rows } = writes
+    const { addedChunks, addedMessages, changedMessages, checkpointed, removedChunks, removedMessages, rows } = writes
     const { statements } = this
     this.pagesWritten += pagesOfACommit + removedChunks.length + changedMessages.length / 8 + removedMessages.length / 8
     statements.transaction(() => {
@@ -80,9 +80,9 @@ export class SqliteTables implements Tables<never> {
         statements.run("UPDATE shared_message SET users = ? WHERE message = ?", users, message)
       }
       for (const message of removedMessages) statements.run("DELETE FROM shared_message WHERE message = ?", message)
-      if (folded === undefined) return
-      writeHighest(statements, folded.highest)
-      statements.run("DELETE FROM log WHERE batch <= ?", folded.through)
+      if (checkpointed === undefined) return
+      writeHighest(statements, checkpointed.highest)
+      statements.run("DELETE FROM log WHERE batch <= ?", checkpointed.through)
     })
     return ready(undefined)
   }

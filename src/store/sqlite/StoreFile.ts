@@ -1,5 +1,5 @@
 // The database of one node, in the writer's thread. It opens and locks the file, runs the LogStore on it, and decides
-// when folds, checkpoints and the return of free pages take place.
+// when checkpoints of the LogStore, SQLite's own WAL checkpoints and the return of free pages take place.
 // Invariant: while it is open, no other process can open the same file for writing. The lock file beside it ensures
 // that.
 import * as fs from "node:fs"
@@ -22,18 +22,18 @@ import { markUsed, requireNotEmptied } from "./usedMark.ts"
 import { exclusiveMode, keepWal, lacksSharedMemory, reuseWal } from "./walSpace.ts"
 
 /**
- * A checkpoint is due when SQLite's write-ahead log has this many pages, which is 4 MiB. It is then overwritten, and that
- * syncs faster than a file that grows.
+ * A WAL checkpoint is due when SQLite's write-ahead log has this many pages, which is 4 MiB. It is then overwritten,
+ * and that syncs faster than a file that grows.
  */
-const checkpointPages = 1024
-/** The first checkpoint comes earlier, because a new write-ahead log has no room that it could use again. */
-const firstCheckpointPages = 64
+const walCheckpointPages = 1024
+/** The first WAL checkpoint comes earlier, because a new write-ahead log has no room that it could use again. */
+const firstWalCheckpointPages = 64
 /** Number of free pages that one maintenance step returns to the file system. */
 const vacuumPages = 256
 /** Steps in each second, if workers share a tight disk. */
 const shrinkSteps = 8
 const leastWriteBytes = 64 * 1024
-/** The work of a step of a fold that has not fitted on the disk. */
+/** The work of a checkpoint step that has not fitted on the disk. */
 const smallStepBytes = 8 * 1024
 
 export class StoreFile {
@@ -45,7 +45,7 @@ export class StoreFile {
   /** True if the disk had no room for shared memory. Backups cannot open the database meanwhile. */
   private isExclusive = false
   private readonly reserve: Reserve
-  /** The LogStore reads them. A fold copies the tail, so the tail has to fit into the reserve. */
+  /** The LogStore reads them. A checkpoint copies the tail, so the tail has to fit into the reserve. */
   private readonly limits: LogLimits & { tailBytes: number }
   /** The size after the last commit or step of maintenance, without the reserve. */
   usedBytes = 0
@@ -53,7 +53,7 @@ export class StoreFile {
   space: Space
   /** While a batch fails, each attempt would release the reserve. Writing it again and again would wear the disk. */
   private isBatchPending = false
-  private checkpointAt = firstCheckpointPages
+  private walCheckpointAt = firstWalCheckpointPages
   /** Only the first failure of maintenance is logged, until it succeeds again. */
   private isMaintenanceFailing = false
 
@@ -78,7 +78,7 @@ export class StoreFile {
     this.maintain((opened) => {
       this.measure(opened)
       // The sessions are read next, which is quicker without a tail.
-      this.foldAll(opened)
+      this.checkpointAll(opened)
     })
     // The copy for a backup has no disk to watch, and needs no mark.
     if (options.storesOnDisk !== undefined) this.logFailure(() => markUsed(options.file))
@@ -93,13 +93,13 @@ export class StoreFile {
   commit(batch: Uint8Array): number {
     this.isBatchPending = true
     this.guard.use((opened) => {
-      while (opened.store.isFull) this.foldStep(opened)
+      while (opened.store.isFull) this.checkpointStep(opened)
       this.withRoom(opened, () => runNow(opened.store.append(batch)))
     })
     this.isBatchPending = false
     // Far from the limit an estimate is enough, and the acknowledgements need not wait for the exact size.
     this.usedBytes += batch.length
-    if (this.isNearLimit) this.maintain((opened) => this.foldAll(opened))
+    if (this.isNearLimit) this.maintain((opened) => this.checkpointAll(opened))
     return this.usedBytes
   }
 
@@ -109,11 +109,11 @@ export class StoreFile {
       const { statements, store } = opened
       store.catchUp()
       this.usedBytes = statements.usedBytes - this.reserve.heldBytes
-      if (this.isCheckpointDue(opened)) {
-        this.checkpointAt = checkpointPages
-        this.checkpointNow(opened)
+      if (this.isWalCheckpointDue(opened)) {
+        this.walCheckpointAt = walCheckpointPages
+        this.checkpointWalNow(opened)
         this.measure(opened)
-      } else if (store.isFoldDue) this.foldStep(opened)
+      } else if (store.isCheckpointDue) this.checkpointStep(opened)
     })
   }
 
@@ -121,16 +121,16 @@ export class StoreFile {
   watchDisk(): void {
     const watch = (opened: Opened) => {
       this.measure(opened)
-      if (this.isNearLimit) this.foldAll(opened)
+      if (this.isNearLimit) this.checkpointAll(opened)
       while (!this.isBatchPending && this.reserve.grow(opened)) {
-        this.checkpointNow(opened)
+        this.checkpointWalNow(opened)
         this.measure(opened)
       }
       // Other workers cannot use the free pages of this store.
       for (let steps = 0; this.reserve.isContended && steps < shrinkSteps; steps++) {
         if (this.surplusPages(opened.statements) <= 0) break
         this.shrink(opened)
-        this.checkpointNow(opened)
+        this.checkpointWalNow(opened)
       }
     }
     this.logFailure(() => this.guard.use(watch))
@@ -141,32 +141,32 @@ export class StoreFile {
     return this.guard.use(({ store }) => runNow(store.read(request)))
   }
 
-  /** Does a step of a fold, or returns free pages to the file system. Returns true if there is more to do. */
+  /** Does a checkpoint step, or returns free pages to the file system. Returns true if there is more to do. */
   tidy(): boolean {
     return this.guard.use((opened) => {
       const { statements, store } = opened
-      const isFolding = store.isWorthFolding
-      if (isFolding) this.foldStep(opened)
+      const hasWork = store.wantsCheckpoint
+      if (hasWork) this.checkpointStep(opened)
       else this.shrink(opened)
-      this.checkpointNow(opened)
+      this.checkpointWalNow(opened)
       this.measure(opened)
-      // A quiet broker does not need the pages of a fold in its cache.
-      if (isFolding) statements.exec("PRAGMA shrink_memory")
-      return isFolding || this.surplusPages(statements) > 0
+      // A quiet broker does not need the pages of a checkpoint in its cache.
+      if (hasWork) statements.exec("PRAGMA shrink_memory")
+      return hasWork || this.surplusPages(statements) > 0
     })
   }
 
-  checkpoint(): void {
-    this.maintain((opened) => this.checkpointNow(opened))
+  checkpointWal(): void {
+    this.maintain((opened) => this.checkpointWalNow(opened))
   }
 
   /**
-   * Lets the file grow to the size of the database. If another program fills the disk before that, no checkpoint is
+   * Lets the file grow to the size of the database. If another program fills the disk before that, no WAL checkpoint is
    * possible, and so the write-ahead log has no room for connects and acknowledgements.
    */
   claimSpace(): void {
     this.maintain((opened) => {
-      if (this.missingPages(opened.statements) > 0) this.checkpointNow(opened)
+      if (this.missingPages(opened.statements) > 0) this.checkpointWalNow(opened)
       this.reserve.padWal(this.usedBytes)
     })
   }
@@ -174,7 +174,7 @@ export class StoreFile {
   /** Leaves an empty log, so the next start has nothing to replay. */
   close(): void {
     this.maintain((opened) => {
-      this.foldAll(opened)
+      this.checkpointAll(opened)
       const free = opened.statements.pragma("freelist_count")
       if (free <= 4 * vacuumPages && !this.reserve.isDiskFull) this.withRoom(opened, () => this.vacuum(opened, free))
     })
@@ -215,7 +215,7 @@ export class StoreFile {
     this.guard.close()
   }
 
-  /** Then each commit is folded at once. So the budget acts on a size without finished messages. */
+  /** Then each commit is checkpointed at once. So the budget acts on a size without finished messages. */
   private get isNearLimit(): boolean {
     return this.usedBytes >= highWatermarkOf(this.space.limitBytes)
   }
@@ -223,7 +223,7 @@ export class StoreFile {
   private measure({ statements }: Opened): void {
     const { options: { limits, maxBytes }, reserve } = this
     reserve.measure(statements)
-    // Commits must not wait for a fold that has no room.
+    // Commits must not wait for a checkpoint that has no room.
     this.limits.tailBytes = reserve.isLow ? limits.tailBytes : Math.min(limits.tailBytes, reserve.stepBytes)
     this.usedBytes = statements.usedBytes - reserve.heldBytes
     this.space = {
@@ -233,18 +233,18 @@ export class StoreFile {
     }
   }
 
-  private isCheckpointDue({ statements, tables }: Opened): boolean {
-    return tables.pagesWritten >= Math.min(this.checkpointAt, this.reserve.stepBytes / statements.pageBytes)
+  private isWalCheckpointDue({ statements, tables }: Opened): boolean {
+    return tables.pagesWritten >= Math.min(this.walCheckpointAt, this.reserve.stepBytes / statements.pageBytes)
   }
 
-  private foldStep(opened: Opened): void {
-    const step = (work: number) => runNow(opened.store.foldStep(work))
-    if (this.reserve.partBytes > 0 && this.isCheckpointDue(opened)) this.checkpointNow(opened)
+  private checkpointStep(opened: Opened): void {
+    const step = (work: number) => runNow(opened.store.checkpointStep(work))
+    if (this.reserve.partBytes > 0 && this.isWalCheckpointDue(opened)) this.checkpointWalNow(opened)
     this.withRoom(opened, () => step(this.reserve.stepBytes), () => step(smallStepBytes))
   }
 
-  private foldAll(opened: Opened): void {
-    while (!opened.store.isEmpty) this.foldStep(opened)
+  private checkpointAll(opened: Opened): void {
+    while (!opened.store.isEmpty) this.checkpointStep(opened)
     this.measure(opened)
   }
 
@@ -264,7 +264,7 @@ export class StoreFile {
     return Math.floor(statements.pragma("freelist_count") - kept)
   }
 
-  /** The number of pages by which the next checkpoint makes the file grow. */
+  /** The number of pages by which the next WAL checkpoint makes the file grow. */
   private missingPages(statements: Statements): number {
     return statements.pragma("page_count") - Math.floor(fs.statSync(this.options.file).size / statements.pageBytes)
   }
@@ -273,26 +273,26 @@ export class StoreFile {
     if (pages <= 0) return
     // SQLite frees one page for each row that is read, and Deno's `exec` reads only one row.
     this.guard.database.prepare(`PRAGMA incremental_vacuum(${pages})`).all()
-    // The file shrinks only with a checkpoint.
+    // The file shrinks only with a WAL checkpoint.
     tables.pagesWritten += pages
   }
 
   /** Moves SQLite's write-ahead log into the database. */
-  private checkpointNow(opened: Opened): void {
+  private checkpointWalNow(opened: Opened): void {
     const { statements, store, tables } = opened
     if (tables.pagesWritten === 0) return
     const checkpoint = () => this.guard.database.prepare("PRAGMA wal_checkpoint(PASSIVE)").get()
     this.ifDiskIsFull(checkpoint, () => {
       // The file cannot grow. It need not, if the reserve or the acknowledgements in the log free enough pages.
       this.reserve.release(opened)
-      if (statements.pragma("freelist_count") < this.missingPages(statements)) runNow(store.foldAll())
+      if (statements.pragma("freelist_count") < this.missingPages(statements)) runNow(store.checkpointAll())
       this.vacuum(opened, this.missingPages(statements))
       return checkpoint()
     })
     tables.pagesWritten = 0
   }
 
-  /** On a full disk no file can grow. After a checkpoint, SQLite overwrites the write-ahead log from its start. */
+  /** On a full disk no file can grow. After a WAL checkpoint, SQLite overwrites the write-ahead log from its start. */
   private withRoom(opened: Opened, work: () => void, smallerWork = work): void {
     const attempt = () => {
       this.reserve.limitGrowth(opened.statements)
@@ -304,7 +304,7 @@ export class StoreFile {
     }
     this.ifDiskIsFull(attempt, () => {
       this.measure(opened)
-      this.checkpointNow(opened)
+      this.checkpointWalNow(opened)
       this.ifDiskIsFull(attempt, fromReserve)
     })
   }

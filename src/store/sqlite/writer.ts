@@ -64,11 +64,11 @@ const answerTo = (ask: Ask): Answer => {
   }
 }
 
-/** Without a sync at each commit, the checkpoint is the moment at which changes reach the disk. */
-const checkpointSoon = (): void => {
+/** Without a sync at each commit, the WAL checkpoint is the moment at which changes reach the disk. */
+const checkpointWalSoon = (): void => {
   idle ??= setTimeout(() => {
     idle = undefined
-    store?.checkpoint()
+    store?.checkpointWal()
   }, 1_000)
 }
 
@@ -90,5 +90,5 @@ parentPort?.on("message", ({ ask, id }: ToWriter) => {
   if (ask._tag !== "Commit") return
   store?.afterCommit()
   claimSpaceWhenQuiet()
-  if (opened?.sync === false) checkpointSoon()
+  if (opened?.sync === false) checkpointWalSoon()
 })

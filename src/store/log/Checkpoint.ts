@@ -1,5 +1,5 @@
-// One fold moves the changes of the tail into the tables, and then deletes the rows of the log that had them. It runs
-// in steps between the commits. Each step is one transaction. Part of the LogStore.
+// A checkpoint moves the changes of the tail into the tables, and then deletes the rows of the log that had them. It
+// runs in steps between the commits. Each step is one transaction. Part of the LogStore.
 // Invariants: the tail forgets a change only after the tables have it. A step that is done twice changes nothing the
 // second time, because it counts the users of messages by what it really adds and removes.
 import { invariant } from "../../otp/invariant.ts"
@@ -11,7 +11,7 @@ import type { LogRecord } from "./LogRecord.ts"
 import type { Delivery, PendingQueue } from "./PendingQueue.ts"
 import { addTo, countUser, headsAtOnce, type Queues } from "./Queues.ts"
 import { Recount } from "./Recount.ts"
-import type { Chunk, ChunkHead, FoldedTables, QueueRange, Step, Writes } from "./Tables.ts"
+import type { CheckpointTables, Chunk, ChunkHead, QueueRange, Step, Writes } from "./Tables.ts"
 import { PendingSession, type Tail } from "./Tail.ts"
 
 /** The work for one row of a table counts like this many bytes. */
@@ -22,8 +22,8 @@ interface PendingRows<Key> {
   delete(key: Key): void
 }
 
-/** The keys of one table that had changes when the fold began. */
-class RowsToFold<Key> {
+/** The keys of one table that had changes when the checkpoint began. */
+class DirtyRows<Key> {
   private readonly pending: PendingRows<Key>
   private readonly keys: ReadonlyArray<Key>
   private done = 0
@@ -61,8 +61,8 @@ class RowsToFold<Key> {
   }
 }
 
-/** A queue that had changes when the fold began. Those below `from` are done, and those above `until` are newer. */
-interface QueueToFold {
+/** A queue that had changes when the checkpoint began. Those below `from` are done, those above `until` newer. */
+interface DirtyQueue {
   readonly session: number
   readonly pending: PendingQueue
   readonly until: number
@@ -71,37 +71,37 @@ interface QueueToFold {
 
 /** The part of a queue that one step rewrites. */
 interface Pass extends QueueRange {
-  readonly queue: QueueToFold
+  readonly queue: DirtyQueue
   readonly heads: ReadonlyArray<ChunkHead>
 }
 
-export class Fold<Wait> {
-  private readonly tables: FoldedTables<Wait>
+export class Checkpoint<Wait> {
+  private readonly tables: CheckpointTables<Wait>
   private readonly queues: Queues<Wait>
   private readonly tail: Tail
   private readonly limits: LogLimits
   private readonly through: number
-  private readonly rows: ReadonlyArray<RowsToFold<number> | RowsToFold<string>>
+  private readonly rows: ReadonlyArray<DirtyRows<number> | DirtyRows<string>>
   /** Descending by session, because a step takes them from the end. */
-  private readonly waiting: Array<QueueToFold>
-  /** The shared messages that this fold has written. Their size is no work for further deliveries. */
+  private readonly waiting: Array<DirtyQueue>
+  /** The shared messages that this checkpoint has written. Their size is no work for further deliveries. */
   private readonly writtenMessages = new Set<number>()
-  /** Set if this fold has removed damaged deliveries of shared messages. */
+  /** Set if this checkpoint has removed damaged deliveries of shared messages. */
   private recount: Recount<Wait> | undefined
 
   /**
    * `through` is the last row of the log that the tail has. `queues` gives the shared messages that neither the tail
    * nor `tables` have, which happens only in a migration.
    */
-  constructor(tables: FoldedTables<Wait>, queues: Queues<Wait>, tail: Tail, limits: LogLimits, through: number) {
+  constructor(tables: CheckpointTables<Wait>, queues: Queues<Wait>, tail: Tail, limits: LogLimits, through: number) {
     this.tables = tables
     this.queues = queues
     this.tail = tail
     this.limits = limits
     this.through = through
     this.rows = [
-      new RowsToFold(tail.sessions, [...tail.sessions.keys()].sort((one, other) => one - other)),
-      ...[tail.retained, ...tail.records.values()].map((pending) => new RowsToFold(pending, pending.keys()))
+      new DirtyRows(tail.sessions, [...tail.sessions.keys()].sort((one, other) => one - other)),
+      ...[tail.retained, ...tail.records.values()].map((pending) => new DirtyRows(pending, pending.keys()))
     ]
     this.waiting = Array.from(
       tail.queues,
@@ -111,7 +111,7 @@ export class Fold<Wait> {
     tail.frees = false
   }
 
-  /** Writes about `work` bytes. Returns true when the fold is finished. */
+  /** Writes about `work` bytes. Returns true when the checkpoint is finished. */
   *step(work: number): Step<Wait, boolean> {
     if (this.recount !== undefined && this.waiting.length === 0) {
       if (yield* this.recount.step()) this.recount = undefined
@@ -126,7 +126,7 @@ export class Fold<Wait> {
     yield* this.tables.write({
       rows: [...Map.groupBy(records, ({ operation }) => operation)].sort(([one], [other]) => one - other),
       ...queues,
-      folded: isLast ? { through: this.through, highest: this.tail.highest } : undefined
+      checkpointed: isLast ? { through: this.through, highest: this.tail.highest } : undefined
     })
     for (const table of rows) table.written()
     for (const { message } of [...queues.addedMessages, ...queues.changedMessages]) this.writtenMessages.add(message)
