@@ -76,7 +76,7 @@ test-node: $(READY) #- run the conformance tests against the built npm package o
 	@EMQTTD_TEST_PACKAGE=1 $(TEST_ENVIRONMENT) $(TEST_NODE) node_modules/vitest/vitest.mjs $(VITEST_OPTIONS) \
 	  $(or $(ARGS),test/conformance test/listener/tls.test.ts test/platform/fetchAuthority.test.ts)
 
-test-crash: $(READY) #- run 30 rounds of kills and power cuts, under load and during upkeep; CRASH_SEED=7 runs one again
+test-crash: $(READY) #- run 30 rounds of kills and power cuts, under load and during compaction; CRASH_SEED=7 runs one again
 	@CRASH_ROUNDS=$${CRASH_ROUNDS:-30} $(MAKE) --no-print-directory test ARGS="test/crash test/store/model.test.ts test/bridge/outages.test.ts"
 
 test-cluster: $(READY) #- kill, restart and split real clusters under load; CLUSTER_SEED=7 CLUSTER_ROUNDS=3

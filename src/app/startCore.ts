@@ -34,7 +34,7 @@ import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import type { Foundation } from "./makeFoundation.ts"
 import { messageCollector, nodeLimitsOf, queueMemory, retainWithin } from "./memoryGuard.ts"
 import { runClock } from "./runClock.ts"
-import { startStreams, streamUpkeep } from "./startStreams.ts"
+import { maintainStreams, startStreams } from "./startStreams.ts"
 import type { DurableStore } from "./store/openStore.ts"
 import { spaceWarnings } from "./store/spaceWarnings.ts"
 import { startStoreWorkers } from "./store/startStoreWorkers.ts"
@@ -99,7 +99,7 @@ export const startCore = Effect.fn("startCore")(function* (
     clock: runClock(services, overload, slowActors, store.clock),
     router,
     retainer,
-    streams: streamUpkeep(streams),
+    streams: maintainStreams(streams),
     registry: sessions
   }
   for (const [id, start] of Object.entries(workers)) {

@@ -27,5 +27,5 @@ export const startStreams = Effect.fnUntraced(function* (
 })
 
 /** Deletes old messages, and lets readers look for nodes that have come back. */
-export const streamUpkeep = (streams: Streams): Effect.Effect<never> =>
+export const maintainStreams = (streams: Streams): Effect.Effect<never> =>
   Effect.forever(Effect.andThen(Effect.sleep("1 second"), Effect.sync(() => streams.onSecond())))

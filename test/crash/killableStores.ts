@@ -1,5 +1,5 @@
-// Stores whose process can be killed at a chosen step, so that upkeep.test.ts needs no timing. With SQLite a step is a
-// write or a sync, and with PostgreSQL it is a piece of data for the server.
+// Stores whose process can be killed at a chosen step, so that compaction.test.ts needs no timing. With SQLite a step
+// is a write or a sync, and with PostgreSQL it is a piece of data for the server.
 import * as fs from "node:fs"
 import * as net from "node:net"
 import * as path from "node:path"
@@ -12,11 +12,11 @@ export interface KillableStore {
   /** The file or the address. */
   readonly place: string
   readonly writeFormat2: (moreRows: MoreRows) => void
-  /** Runs upkeep.ts with this input until it ends, or until it is killed at the given step. */
+  /** Runs compaction.ts with this input until it ends, or until it is killed at the given step. */
   readonly run: (input: string, killAt?: number) => Promise<Ended & { readonly steps: number }>
 }
 
-const program = "test/crash/upkeep.ts"
+const program = "test/crash/compaction.ts"
 
 /** Half of the kills are power cuts. */
 export const killableSqlite = (folder: string, random: (below: number) => number): KillableStore => {

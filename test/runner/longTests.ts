@@ -27,7 +27,7 @@ const groups = {
     "library/crash",
     "messageRules/sinks/{sinks,roundTrips,*Sink,manual}",
     "platform/{connectPostgres,dialBrokers}",
-    "store/{Postgres*,log,migration,upkeep}",
+    "store/{Postgres*,log,migration,compaction}",
     "web/metrics/observability"
   ],
   "clusters, workers and networks of bridges": [

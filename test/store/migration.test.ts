@@ -1,5 +1,5 @@
 // A store of an earlier version. Commands read it as it is, and the first broker that opens it migrates it.
-// crash/format2.test.ts serves clients from such stores, and crash/upkeep.test.ts kills the migration.
+// crash/format2.test.ts serves clients from such stores, and crash/compaction.test.ts kills the migration.
 import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
 import { spawnSync } from "node:child_process"

@@ -19,7 +19,7 @@ describe("sqlite", () => {
       yield* engine.commit(batch(40), 1)
       const log = `${folder.file}-wal`
       assert.isAbove(fs.statSync(log).size, 40 * 1024 * 1024)
-      // Upkeep moves the log into the database; the next batch begins it anew.
+      // Compaction moves the log into the database; the next batch begins it anew.
       yield* engine.tidy
       yield* engine.commit(batch(1), 2)
       assert.isAtMost(fs.statSync(log).size, 33 * 1024 * 1024)

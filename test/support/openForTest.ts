@@ -1,4 +1,5 @@
-// Opens an engine for the tests that compare it with the memory engine: store/model.test.ts and crash/upkeep.test.ts.
+// Opens an engine for the tests that compare it with the memory engine: store/model.test.ts and
+// crash/compaction.test.ts.
 import { Effect } from "effect"
 import type { OpenEngine } from "../../src/store/Engine.ts"
 import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"

@@ -13,9 +13,9 @@ import { writing } from "../../store/StoreWriter.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "./openStore.ts"
 
-const upkeepMillis = 10_000
-/** The pause between two steps of upkeep, because other work needs the store too. */
-const upkeepPauseMillis = 50
+const compactionMillis = 10_000
+/** The pause between two steps of compaction, because other work needs the store too. */
+const compactionPauseMillis = 50
 
 /** These are the first children of the tree, so they end last. */
 export const startStoreWorkers = (
@@ -63,7 +63,7 @@ export const startStoreWorkers = (
     }),
     "store reader": reading(reads, engine, { retryMillis: retryIntervalMillis, onFailure, onSetAside }),
     "store clock": Effect.raceFirst(ticking, markingAlive(settings.node.dataDir, journal)),
-    "store upkeep": upkeep(
+    "store upkeep": compact(
       engine,
       ({ kind, message }) =>
         log.warning("store: maintenance has failed", { store: engine.description, kind, reason: message })
@@ -74,10 +74,10 @@ export const startStoreWorkers = (
   }
 }
 
-const upkeep = (engine: Engine, onFailure: (failure: StoreFailure) => void): Effect.Effect<never> => {
+const compact = (engine: Engine, onFailure: (failure: StoreFailure) => void): Effect.Effect<never> => {
   const step = Effect.matchEffect(engine.tidy, {
-    onSuccess: (more) => Effect.succeed(more ? upkeepPauseMillis : upkeepMillis),
-    onFailure: (failure) => Effect.as(Effect.sync(() => onFailure(failure)), upkeepMillis)
+    onSuccess: (more) => Effect.succeed(more ? compactionPauseMillis : compactionMillis),
+    onFailure: (failure) => Effect.as(Effect.sync(() => onFailure(failure)), compactionMillis)
   })
   return Effect.forever(Effect.flatMap(step, (millis) => Effect.sleep(millis)))
 }

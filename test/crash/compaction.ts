@@ -1,6 +1,6 @@
-// The process that upkeep.test.ts kills. It opens a store, which may migrate it, and commits some batches. It cleans up
-// between and after them, and prints the time of each batch that it has committed. Standard input has the batches, and
-// the seed for the limits of the engine.
+// The process that compaction.test.ts kills. It opens a store, which may migrate it, and commits some batches. It
+// cleans up between and after them, and prints the time of each batch that it has committed. Standard input has the
+// batches, and the seed for the limits of the engine.
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import { Random } from "../mqtt/generators.ts"
