@@ -86,7 +86,7 @@ export class DelayedHandOver implements BusPart {
     const { delayed, now } = this.options
     const [id = "", ...ids] = Buffer.from(record).toString().split(" ")
     const messages = ids.flatMap((one) => delayed.get(one) ?? [])
-    for (const message of messages) this.setAside(message)
+    for (const message of messages) this.markLeaving(message)
     this.parcel = { id, heir, messages, batch: 0, promisedAt: now(), sentAt: 0 }
   }
 
@@ -144,7 +144,7 @@ export class DelayedHandOver implements BusPart {
     if (heir === undefined) this.refusers.clear()
     if (heir === undefined || delayed.first === undefined) return undefined
     const messages = delayed.next(parcelSize)
-    for (const message of messages) this.setAside(message)
+    for (const message of messages) this.markLeaving(message)
     const id = randomUUID()
     const batch = this.promise({ id, heir, messages })
     whenCommitted(journal, batch, () => post(() => this.tick()))
@@ -159,7 +159,7 @@ export class DelayedHandOver implements BusPart {
     )
   }
 
-  private setAside(message: DelayedMessage): void {
+  private markLeaving(message: DelayedMessage): void {
     this.options.delayed.take(message)
     message.isLeaving = true
   }

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from "node:util"
 import { ruleZone } from "../config/ruleNames.ts"
 import type { MessageRuleSettings, Settings, SinkSettings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
+import { openSession } from "../consumer/SessionOpener.ts"
 import { type Extension, type ExtensionFailed, type ExtensionHost, failIfAny } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
@@ -14,9 +15,9 @@ import { PublishQueue } from "../publish/PublishQueue.ts"
 import { Answer, brokerSource, type Source } from "../publish/Source.ts"
 import { countDrop } from "../session/outgoing/ZoneDrops.ts"
 import type { Sessions } from "../session/Sessions.ts"
-import { openSession } from "../consumer/SessionOpener.ts"
 import { birthFilters } from "./birthFilters.ts"
 import { type MessageRuleInvalid, openWriter, readRule, readTemplates } from "./checkRules.ts"
+import { deadLetterKind, DeadLetters, type RefusedResult, ruleOfKey } from "./DeadLetters.ts"
 import { encodingBytes } from "./encodingBytes.ts"
 import { sealed } from "./Envelope.ts"
 import { type EventName, eventOf, isEventSource } from "./eventSources.ts"
@@ -31,7 +32,6 @@ import type { RuleSessions } from "./RuleSessions.ts"
 import type { RuleStatus } from "./RuleStatus.ts"
 import { type RuleHealth, RuleStatuses } from "./RuleStatuses.ts"
 import { newMessageId, RunningRule } from "./RunningRule.ts"
-import { type RefusedResult, ruleOfKey, SetAside, setAsideKind } from "./SetAside.ts"
 import type { Writer } from "./Sink.ts"
 import { JsonMemo } from "./sql/JsonMemo.ts"
 import { topicFiltersOf } from "./topicSources.ts"
@@ -89,7 +89,7 @@ const reportDamaged = ({ log, zoneDrops }: ConnectionServices, rule: string, byt
 }
 
 export class MessageRules implements Extension {
-  readonly setAside: SetAside
+  readonly deadLetters: DeadLetters
   private readonly parts: MessageRulesParts
   private readonly active = new Map<string, Active>()
   private readonly queue: PublishQueue
@@ -102,26 +102,26 @@ export class MessageRules implements Extension {
     { followers, restore, services, sessions, supervise }: ExtensionHost,
     ruleSessions: RuleSessions
   ) {
-    const setAside = new SetAside(services.journal)
-    yield* restore(setAsideKind, ({ key, value }) => {
-      if (!setAside.restore(key, value)) reportDamaged(services, ruleOfKey(key), value.length)
+    const deadLetters = new DeadLetters(services.journal)
+    yield* restore(deadLetterKind, ({ key, value }) => {
+      if (!deadLetters.restore(key, value)) reportDamaged(services, ruleOfKey(key), value.length)
     })
     const fork = Effect.runForkWith(yield* Effect.context<never>())
     // The callers go on in a turn of their own, so a sink that answers at once cannot fill the stack.
     const run: RunWrite = (write, done) =>
       fork(Effect.match(Effect.andThen(Effect.yieldNow, write), { onFailure: done, onSuccess: done }))
     const supervisor = yield* supervise("message rules")
-    const made = new MessageRules({ services, sessions, followers, ruleSessions, supervisor, run }, setAside)
+    const made = new MessageRules({ services, sessions, followers, ruleSessions, supervisor, run }, deadLetters)
     yield* Effect.addFinalizer(() => Effect.forEach([...made.active.values()], (active) => made.end(active)))
     return made
   })
 
-  private constructor(parts: MessageRulesParts, setAside: SetAside) {
+  private constructor(parts: MessageRulesParts, deadLetters: DeadLetters) {
     this.parts = parts
     const { ruleSessions, services } = parts
     this.limits = messageLimitsOf(services.settings)
-    this.setAside = setAside
-    this.statuses = new RuleStatuses(ruleSessions, this.setAside, services.zoneDrops)
+    this.deadLetters = deadLetters
+    this.statuses = new RuleStatuses(ruleSessions, this.deadLetters, services.zoneDrops)
     this.runner = new RuleRunner(services, (session) => this.ruleOf(session))
     services.publish.hooks.preparer = this.runner
     const publish = (message: Message, source: Source) => {
@@ -264,8 +264,8 @@ export class MessageRules implements Extension {
             for (const { done } of taken) done()
           },
           refused: (taken, reason, logged) => {
-            rule.tally.discarded += this.setAside.add(one, { result: taken.result, reason, at: Date.now() })
-            log.warning("message rule: the sink refuses a result, which is set aside", {
+            rule.tally.discarded += this.deadLetters.add(one, { result: taken.result, reason, at: Date.now() })
+            log.warning("message rule: the sink refuses a result, which is dead-lettered", {
               rule: one.name,
               reason: logged
             })
@@ -380,8 +380,8 @@ export class MessageRules implements Extension {
   // --- refused results ---------------------------------------------------------------------------------------------
 
   /** Undefined: the settings have no such rule. */
-  setAsideOf(name: string): ReadonlyArray<RefusedResult> | undefined {
-    return this.active.has(name) ? this.setAside.of(name) : undefined
+  deadLettersOf(name: string): ReadonlyArray<RefusedResult> | undefined {
+    return this.active.has(name) ? this.deadLetters.of(name) : undefined
   }
 
   /** Gives the results to the sink again. Returns their number. */
@@ -390,10 +390,10 @@ export class MessageRules implements Extension {
     if (active === undefined) return undefined
     const session = this.sessionOf(active)
     if (session === undefined) return 0
-    const refused = this.setAside.of(name)
+    const refused = this.deadLetters.of(name)
     for (const { result } of refused) {
       session.keep([sealed(result, this.parts.services.scheduler.now, active.rule.settings.maxAgeMillis)])
-      this.setAside.remove(name, result.id)
+      this.deadLetters.remove(name, result.id)
     }
     return refused.length
   }
@@ -401,8 +401,8 @@ export class MessageRules implements Extension {
   discard(name: string): number | undefined {
     const active = this.active.get(name)
     if (active === undefined) return undefined
-    const refused = this.setAside.of(name)
-    for (const { result } of refused) this.setAside.remove(name, result.id)
+    const refused = this.deadLetters.of(name)
+    for (const { result } of refused) this.deadLetters.remove(name, result.id)
     active.rule.tally.discarded += refused.length
     return refused.length
   }

@@ -11,8 +11,8 @@ import { RuleSession } from "./RuleSession.ts"
 /** A result that has left its session for the sink. */
 export interface Taken {
   /**
-   * Call this when the result is written or set aside. Its session then forgets it. Does nothing once the reader has
-   * ended.
+   * Call this when the result is written or dead-lettered. Its session then forgets it. Does nothing once the reader
+   * has ended.
    */
   readonly done: () => void
   /** Its size in the session. */

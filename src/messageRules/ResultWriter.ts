@@ -254,7 +254,7 @@ export class ResultWriter {
         this.heldSince.set(taken, since)
         doubted.push(taken)
         if (written.length === 0 && this.writes === writes) this.suspect(refusal)
-      } else this.setAside(taken, refusal)
+      } else this.deadLetter(taken, refusal)
     }
     if (written.length > 0) this.wrote(written)
     return doubted
@@ -270,12 +270,12 @@ export class ResultWriter {
     for (const partition of this.partitions) partition.releaseHeld()
   }
 
-  private setAside(taken: Taken, refusal: Refusal): void {
+  private deadLetter(taken: Taken, refusal: Refusal): void {
     const logged = typeof refusal === "string" ? refusal : refusal.message
     this.owner.refused(taken, fullReason(refusal), logged)
     const advice = this.writer.adviceIfAllRefused
     if (++this.refusedInARow !== manyRefusals || advice === undefined) return
-    const message = `${manyRefusals} results in a row were set aside, so ${advice}. ${logged}`
+    const message = `${manyRefusals} results in a row were dead-lettered, so ${advice}. ${logged}`
     this.suspect(new SinkFailed({ trouble: "data", message }))
   }
 

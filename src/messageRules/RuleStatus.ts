@@ -20,7 +20,7 @@ export interface RuleStatus {
   readonly matched: number
   readonly written: number
   readonly retried: number
-  readonly setAside: number
+  readonly deadLetters: number
   readonly withoutResult: number
   readonly leftOut: number
   /** Messages that the rule could not read as JSON. */

@@ -3,11 +3,11 @@ import { Effect } from "effect"
 import { ruleZone } from "../config/ruleNames.ts"
 import { WaitingMessages } from "../consumer/WaitingMessages.ts"
 import type { ZoneDrops } from "../session/outgoing/ZoneDrops.ts"
+import type { DeadLetters } from "./DeadLetters.ts"
 import type { RuleSession } from "./RuleSession.ts"
 import type { RuleSessions } from "./RuleSessions.ts"
 import type { RuleState, RuleStatus } from "./RuleStatus.ts"
 import type { RunningRule } from "./RunningRule.ts"
-import type { SetAside } from "./SetAside.ts"
 
 export interface RuleHealth {
   readonly rule: RunningRule
@@ -30,13 +30,13 @@ const stateOf = ({ fault, rule, trouble }: RuleHealth): RuleState => {
 
 export class RuleStatuses {
   private readonly sessions: RuleSessions
-  private readonly setAside: SetAside
+  private readonly deadLetters: DeadLetters
   private readonly drops: ZoneDrops
   private readonly waiting = new WeakMap<RuleSession, WaitingMessages>()
 
-  constructor(sessions: RuleSessions, setAside: SetAside, drops: ZoneDrops) {
+  constructor(sessions: RuleSessions, deadLetters: DeadLetters, drops: ZoneDrops) {
     this.sessions = sessions
-    this.setAside = setAside
+    this.deadLetters = deadLetters
     this.drops = drops
   }
 
@@ -73,7 +73,7 @@ export class RuleStatuses {
       ...counts,
       unreadable: notices.unreadable,
       lastUnreadable: notices.lastUnreadable,
-      setAside: this.setAside.count(name),
+      deadLetters: this.deadLetters.count(name),
       dropped: {
         ...this.drops.of(ruleZone(name)),
         ...(discarded === 0 ? {} : { discarded }),

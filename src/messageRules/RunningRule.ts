@@ -1,5 +1,5 @@
 // One message rule of the settings on this node: it decides for each message whether there is a result, and counts the
-// outcomes. Invariant: matched = written + set aside + dropped + stored, once nothing is on its way.
+// outcomes. Invariant: matched = written + dead letters + dropped + stored, once nothing is on its way.
 import { createHash, randomBytes } from "node:crypto"
 import type { MessageRuleSettings, SinkSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"

@@ -20,7 +20,7 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
   readonly answer?: string | undefined
   /**
    * Only with "data": the same answer would also come if the settings were wrong, as a 404 does. The result waits, and
-   * is set aside only if the target refuses it again after it has taken another one.
+   * is dead-lettered only if the target refuses it again after it has taken another one.
    */
   readonly isDoubtful?: boolean
   /** The target has asked for this pause. */

@@ -1,5 +1,5 @@
 // Applies the key `bytes` of a message rule to the results on their way to a sink. The stored results keep their bytes,
-// so a changed key also applies to results that wait or were set aside.
+// so a changed key also applies to results that wait or were dead-lettered.
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import { withBase64 } from "./bytesIn.ts"
 import type { Envelope } from "./Envelope.ts"

@@ -32,7 +32,7 @@ export const ruleWarnings = (
   return [
     ...mistakes.map(({ column, line, message }) => `sql:${line}:${column}: ${message}`),
     ...templates.flatMap(([key, template]) => templateMistakes(template, statement).map((one) => `${key}: ${one}`)),
-    ...hasWildcard ? ["publish_topic: a topic must not have + or #, so every result is set aside"] : [],
+    ...hasWildcard ? ["publish_topic: a topic must not have + or #, so every result is dead-lettered"] : [],
     ...sink !== undefined && settings.publishTopic !== "" ? ["publish_topic: a rule with a sink does not use it"] : []
   ]
 }

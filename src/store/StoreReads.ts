@@ -77,7 +77,7 @@ export interface ReadingOptions {
   readonly retryMillis: number
   readonly onFailure: (failure: StoreFailure, wanted: DeliveriesWanted) => void
   /** Called when a delivery cannot be read. Its session continues without it. */
-  readonly onSetAside: (session: number, sequence: number, failure: StoreFailure) => void
+  readonly onSkipped: (session: number, sequence: number, failure: StoreFailure) => void
 }
 
 const readsAtATime = 4
@@ -89,12 +89,12 @@ const failuresOfARow = 3
 
 /** Never ends. */
 export const reading = (reads: StoreReads, engine: Engine, options: ReadingOptions): Effect.Effect<never> => {
-  const { onFailure, onSetAside, retryMillis } = options
+  const { onFailure, onSkipped, retryMillis } = options
   const page = ({ failures, wanted: { after, limit, session } }: Asked) => {
     const read = (from: number, count: number) => caught(() => engine.readDeliveries(session, from, count))
     if (failures < failuresOfARow) return read(after, limit)
     const next = (from: number) => caught(() => engine.nextDelivery(session, from))
-    return readAround({ read, next }, after, limit, (sequence, failure) => onSetAside(session, sequence, failure))
+    return readAround({ read, next }, after, limit, (sequence, failure) => onSkipped(session, sequence, failure))
   }
   const again = (asked: Asked, failure: StoreFailure) => {
     onFailure(failure, asked.wanted)

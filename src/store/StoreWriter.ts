@@ -16,7 +16,7 @@ export interface WritingOptions {
   /** Called after a batch was committed and before its waiters are woken. */
   readonly onCommitted?: () => void
   /** Called when the engine repeatedly rejected this change alone but accepts others. The change is not stored. */
-  readonly onSetAside: (part: Part, failure: StoreFailure) => void
+  readonly onSkipped: (part: Part, failure: StoreFailure) => void
 }
 
 /**
@@ -66,7 +66,7 @@ export const writing = (
       if (!isOfTheChange(failure)) return Effect.andThen(failed(failure), alone(part, failures))
       if (failures + 1 < failuresOfAPart) return Effect.andThen(failed(failure), alone(part, failures + 1))
       return Effect.matchEffect(attempt(noChanges), {
-        onSuccess: () => Effect.sync(() => options.onSetAside(part, failure)),
+        onSuccess: () => Effect.sync(() => options.onSkipped(part, failure)),
         // The store accepts nothing at the moment, so this part is not the cause.
         onFailure: (other) => Effect.andThen(failed(other), alone(part, failures))
       })

@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import { type DeliveryPage, hasMore, mayPass, pageOf, type StoreFailure } from "./Engine.ts"
 
-type SetAside = (sequence: number, failure: StoreFailure) => void
+type OnSkipped = (sequence: number, failure: StoreFailure) => void
 
 /** Reads the deliveries of one session. */
 export interface DeliveryReads {
@@ -18,16 +18,16 @@ export const readAround = (
   from: DeliveryReads,
   after: number,
   limit: number,
-  setAside: SetAside
+  onSkipped: OnSkipped
 ): Effect.Effect<DeliveryPage, StoreFailure> =>
   Effect.catch(from.read(after, limit), (failure) => {
     if (mayPass(failure)) return Effect.fail(failure)
-    if (limit > 1) return inHalves(from, after, limit, setAside)
+    if (limit > 1) return inHalves(from, after, limit, onSkipped)
     return Effect.catch(from.read(after, 1), (again) =>
       Effect.flatMap(from.next(after), (sequence) => {
         if (sequence === 0 || mayPass(again)) return Effect.fail(again)
-        setAside(sequence, again)
-        return readAround(from, sequence, limit, setAside)
+        onSkipped(sequence, again)
+        return readAround(from, sequence, limit, onSkipped)
       }))
   })
 
@@ -35,15 +35,15 @@ const inHalves = (
   from: DeliveryReads,
   after: number,
   limit: number,
-  setAside: SetAside
+  onSkipped: OnSkipped
 ): Effect.Effect<DeliveryPage, StoreFailure> => {
   const half = limit >> 1
-  return Effect.flatMap(readAround(from, after, half, setAside), (first) => {
+  return Effect.flatMap(readAround(from, after, half, onSkipped), (first) => {
     const last = first[first.length - 1]
     // The first half has the last delivery, or has reached the size limit of a page.
     if (last === undefined || !hasMore(first, half) || first.length < half) return Effect.succeed(first)
     return Effect.map(
-      readAround(from, last.sequence, limit - half, setAside),
+      readAround(from, last.sequence, limit - half, onSkipped),
       (rest) => pageOf([...first, ...rest], hasMore(rest, limit - half))
     )
   })

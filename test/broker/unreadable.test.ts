@@ -1,4 +1,5 @@
-// Stored bytes that make no message, behind a checksum that fits: each is set aside and named, and what is beside it goes on.
+// Stored bytes that make no message, behind a checksum that fits: each is skipped and named, and what is beside it goes
+// on.
 import { Effect } from "effect"
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"

@@ -12,7 +12,8 @@ it("emqttd ctl message-rules exports, retries and discards all refused results",
   const ctl = async (verb: string) =>
     JSON.parse((await run(["ctl", "message-rules", verb, "r", "--json", "--data", settings.node.dataDir])).stdout)
   const l = Array.from({ length: 1_200 }, (_, n) => n)
-  const refused = () => eventually("all are set aside", () => messageRules.current?.setAside.count("r") === l.length)
+  const refused = () =>
+    eventually("all are dead-lettered", () => messageRules.current?.deadLetters.count("r") === l.length)
   try {
     await (await inner.connect(5)).publish("t", JSON.stringify({ l }), { qos: 1 })
     await refused()

@@ -128,7 +128,7 @@ it("dead letters of a message rule move", () =>
       message_rules: [{ ...messageRuleDefaults, name: "copy", sql: `SELECT payload FROM "plant/#"`, sink: "web" }]
     }
     const [a, b] = await start({ a: tables, b: tables })
-    const lettersOf = ({ broker }) => broker.messageRules.current.setAsideOf("copy").map(({ result }) => result.id)
+    const lettersOf = ({ broker }) => broker.messageRules.current.deadLettersOf("copy").map(({ result }) => result.id)
     await (await a.connect(5)).publish("plant/a", "reading", { qos: 1 })
     await until("the sink has refused it", () => lettersOf(a).length === 1)
     const letters = lettersOf(a)

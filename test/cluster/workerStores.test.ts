@@ -4,7 +4,7 @@ import { assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import { join } from "node:path"
-import { setAsideKind } from "../../src/messageRules/SetAside.ts"
+import { deadLetterKind } from "../../src/messageRules/DeadLetters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { derivedSchemaOf } from "../../src/store/postgres/cluster/clusterSchema.ts"
 import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
@@ -14,8 +14,8 @@ import { changes } from "../store/rows.ts"
 import { skipUnless } from "../support/applicable.ts"
 import { freePort } from "../support/freePort.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
-import { TestClient } from "../support/TestClient.ts"
 import { releaseOnly } from "../support/releaseCheck.ts"
+import { TestClient } from "../support/TestClient.ts"
 import { connectDevice, devices, putToSleep, sendToAll, StoredNode, twoNodes, wakeAll } from "./StoredNode.ts"
 
 let database: PostgresDatabase | undefined
@@ -107,7 +107,7 @@ describe("the stores of workers", () => {
       client.drop()
     }
     await node.stop()
-    const refused = { kind: setAsideKind, key: "rule/1", value: Uint8Array.of(1) }
+    const refused = { kind: deadLetterKind, key: "rule/1", value: Uint8Array.of(1) }
     const fields = { payload: Buffer.from("x"), qos: 0, retain: true, publisher: "", properties: null } as const
     const message = contentOf(Message.make({ ...fields, topic: "only/there", now: Date.now() }))
     const retained = { topic: "only/there", message }
@@ -132,7 +132,7 @@ describe("the stores of workers", () => {
     await node.stop()
     const exported = await run(["store", "export", "--data", node.data, ...node.args])
     assert.strictEqual(exported.code, 0, exported.stderr)
-    assert.include(exported.stdout, `"kind":"${setAsideKind}","key":"rule/1"`)
+    assert.include(exported.stdout, `"kind":"${deadLetterKind}","key":"rule/1"`)
     await node.start(3)
     await wakeAll(node.port, ["first", "second"])
     const client = await (await TestClient.open(node.port, 5)).connect()

@@ -109,7 +109,7 @@ const order = ({ at }: Site, to: string, { text, times, topic }: Attempt): Promi
 const ofRule: Way = observed(async (site, attempt) => {
   const decided = () => {
     const rule = site.at.broker.messageRules.current?.list().find(({ name }) => name === "maker")
-    return (rule?.written ?? 0) + (rule?.setAside ?? 0)
+    return (rule?.written ?? 0) + (rule?.deadLetters ?? 0)
   }
   const before = decided()
   await attempt.ready("rule:maker")

@@ -67,7 +67,7 @@ describe("the writer of a rule", () => {
     writer.stop()
   })
 
-  it("reports a defect of its sink as trouble, and sets the result aside once others are written", async () => {
+  it("reports a defect of its sink as trouble, and dead-letters the result once others are written", async () => {
     const { seen, writer } = start((results) => {
       if (results.some(({ id }) => id === "c0")) throw new TypeError("private")
       return Effect.void
@@ -77,7 +77,7 @@ describe("the writer of a rule", () => {
     assert.match(seen.trouble[0] ?? "", /^the sink has failed with a defect \(TypeError at ResultWriter.test.ts:\d+\)$/)
     assert.isEmpty(seen.refused)
     writer.push(taken(4).slice(1))
-    await eventually("it is set aside", () => seen.refused.length > 0)
+    await eventually("it is dead-lettered", () => seen.refused.length > 0)
     await eventually("the others are written", () => seen.written.length === 3)
     assert.deepEqual([seen.written, seen.refused, seen.trouble.at(-1)], [["c1", "c2", "c3"], ["c0"], undefined])
     writer.stop()

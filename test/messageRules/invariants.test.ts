@@ -3,8 +3,8 @@ import { Effect } from "effect"
 import { describe, expect, it, onTestFinished, vi } from "vitest"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import { DeadLetters } from "../../src/messageRules/DeadLetters.ts"
 import { ResultWriter, type RunWrite } from "../../src/messageRules/ResultWriter.ts"
-import { SetAside } from "../../src/messageRules/SetAside.ts"
 import { SinkFailed, type Writer } from "../../src/messageRules/Sink.ts"
 import { seeded } from "../otp/turns.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
@@ -67,7 +67,7 @@ describe.each([1, 2, 3])("message rules, seed %i", (seed) => {
   it("refused results stay within their limits, the oldest goes first, and the store has the same ones", () => {
     const random = seeded(seed)
     const stored = new Map<string, number>()
-    const setAside = new SetAside({
+    const deadLetters = new DeadLetters({
       putRecord: (_, key, value) => stored.set(key, value.length).size,
       deleteRecord: (_, key) => Number(stored.delete(key))
     })
@@ -75,17 +75,17 @@ describe.each([1, 2, 3])("message rules, seed %i", (seed) => {
     const kept: Array<string> = []
     for (let id = 0; id < 300; id++) {
       kept.push(`${id}`)
-      kept.splice(0, setAside.add(limits, { result: resultOf(id, "c", "x".repeat(random(400))), reason: "", at: 0 }))
+      kept.splice(0, deadLetters.add(limits, { result: resultOf(id, "c", "x".repeat(random(400))), reason: "", at: 0 }))
       expect(kept.at(-1)).toBe(`${id}`)
-      for (const gone of kept.splice(random(40), 1)) setAside.remove("r", gone)
-      expect(setAside.of("r").map(({ result }) => result.id)).toEqual(kept)
+      for (const gone of kept.splice(random(40), 1)) deadLetters.remove("r", gone)
+      expect(deadLetters.of("r").map(({ result }) => result.id)).toEqual(kept)
       expect([...stored.keys()]).toEqual(kept.map((one) => `r/${one}`))
       expect(kept.length).toBeLessThanOrEqual(limits.setAsideMessages)
       expect([...stored.values()].reduce((sum, bytes) => sum + bytes, 0)).toBeLessThanOrEqual(limits.setAsideBytes)
     }
   })
 
-  it("matched = written + set aside + dropped + stored, whatever the sink and the operator do", () => {
+  it("matched = written + dead letters + dropped + stored, whatever the sink and the operator do", () => {
     const random = seeded(seed)
     let status = 200
     let taken = 0
@@ -103,8 +103,8 @@ describe.each([1, 2, 3])("message rules, seed %i", (seed) => {
       onTestFinished(() => at.stop())
       const rules = at.broker.messageRules.current
       const isBalanced = () =>
-        rules?.list().every(({ dropped, matched, setAside, stored, written }) =>
-          matched === Object.values(dropped).reduce((sum, count) => sum + count, written + setAside + stored)
+        rules?.list().every(({ dropped, matched, deadLetters, stored, written }) =>
+          matched === Object.values(dropped).reduce((sum, count) => sum + count, written + deadLetters + stored)
         ) === true
       const client = await at.connect(5)
       for (let step = 0; step < 60; step++) {

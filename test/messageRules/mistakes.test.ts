@@ -78,7 +78,7 @@ describe("a mistake", () => {
   it("in the topic of a new message is named", () =>
     assert.deepEqual(warningsOf(`SELECT qos FROM "t"`, "", "a/+/${topic}"), [
       "publish_topic: ${topic} is always null: SELECT does not give it",
-      "publish_topic: a topic must not have + or #, so every result is set aside"
+      "publish_topic: a topic must not have + or #, so every result is dead-lettered"
     ]))
 
   it.each([

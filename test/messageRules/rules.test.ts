@@ -7,11 +7,11 @@ import { join } from "node:path"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import type { MessageRuleSettings, SinkSettings } from "../../src/config/Settings.ts"
-import { RuleSession } from "../../src/messageRules/RuleSession.ts"
-import { setAsideKind } from "../../src/messageRules/SetAside.ts"
-import { Message } from "../../src/mqtt/Message.ts"
-import type { RuleStatus } from "../../src/messageRules/RuleStatus.ts"
 import type { LazyExtension } from "../../src/extension/Extension.ts"
+import { deadLetterKind } from "../../src/messageRules/DeadLetters.ts"
+import { RuleSession } from "../../src/messageRules/RuleSession.ts"
+import type { RuleStatus } from "../../src/messageRules/RuleStatus.ts"
+import { Message } from "../../src/mqtt/Message.ts"
 import { withPlugins } from "../plugin/support.ts"
 import { BridgedBrokers, bridgeSettings } from "../support/bridgedBrokers.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
@@ -82,9 +82,12 @@ describe("a message rule", () => {
         assert.strictEqual(String(received.payload), `{"n":${n}}`)
         await client.acknowledge(received)
       }
-      await eventually("the ninth result is set aside", () => statusOf(at).setAside === 1 && statusOf(at).stored === 0)
+      await eventually(
+        "the ninth result is dead-lettered",
+        () => statusOf(at).deadLetters === 1 && statusOf(at).stored === 0
+      )
       assert.strictEqual(at.broker.messageRules.current?.discard("r"), 1)
-      assert.deepInclude(statusOf(at), { matched: 9, written: 8, setAside: 0, dropped: { discarded: 1 } })
+      assert.deepInclude(statusOf(at), { matched: 9, written: 8, deadLetters: 0, dropped: { discarded: 1 } })
       await client.expectNothing()
     }))
 
@@ -169,7 +172,7 @@ describe("a message rule", () => {
 
   it("counts and logs stored results that are damaged, and writes the others", () =>
     withRules([rule({ sink: "f" })], [file], async (at) => {
-      at.broker.services.journal.putRecord(setAsideKind, "r/1", Buffer.from(`{"at":1,"res`))
+      at.broker.services.journal.putRecord(deadLetterKind, "r/1", Buffer.from(`{"at":1,"res`))
       await at.restart()
       const { services: { log, scheduler: { now } }, sessions } = at.broker
       const logged = vi.spyOn(log, "about")
@@ -260,7 +263,7 @@ describe("a message rule", () => {
       assert.strictEqual(new Set(linesOf(at).map((line) => JSON.stringify(line))).size, 9_000)
     }))
 
-  it("sets aside what a plugin refuses, what goes round through a plugin, and topics of the broker", () =>
+  it("dead-letters what a plugin refuses, what goes round through a plugin, and topics of the broker", () =>
     withPlugins({
       files: {
         "p.js": `export default { api: 1, topics: ["t/again", "no"], hooks: {
@@ -273,7 +276,7 @@ describe("a message rule", () => {
     }, async (at) => {
       const client = await at.connect(5)
       for (const to of ["no", "$SYS/x", "t/again"]) await client.publish("t/a", JSON.stringify({ to }), { qos: 1 })
-      await eventually("three are set aside", () => statusOf(at).setAside === 3 && statusOf(at).stored === 0)
+      await eventually("three are dead-lettered", () => statusOf(at).deadLetters === 3 && statusOf(at).stored === 0)
       assert.deepInclude(statusOf(at), { matched: 11, written: 8, retried: 0 })
     }))
 
@@ -318,7 +321,7 @@ describe("a message rule", () => {
     })
   })
 
-  it("sets aside the one line of many that a receiver rejects, keeps it over a restart, and tries it again", () => {
+  it("dead-letters the one line of many that a receiver rejects, keeps it over a restart, and tries it again", () => {
     const taken: Array<string> = []
     let bad = "m n=37"
     return withService(({ body }, response) => {
@@ -332,7 +335,7 @@ describe("a message rule", () => {
         const l = Array.from({ length: 100 }, (_, n) => n)
         await (await at.connect(5)).publish("t/a", JSON.stringify({ l }), { qos: 1 })
         await eventually("nothing waits", () => statusOf(at).written > 0 && statusOf(at).stored === 0)
-        assert.deepInclude(statusOf(at), { matched: 100, written: 99, setAside: 1, dropped: {} })
+        assert.deepInclude(statusOf(at), { matched: 100, written: 99, deadLetters: 1, dropped: {} })
         assert.deepEqual(taken, l.map((n) => `m n=${n}`).filter((line) => line !== bad))
         await at.restart()
         bad = ""
@@ -376,7 +379,7 @@ describe("a message rule", () => {
             await client.publish("t/a", JSON.stringify({ l }), { qos: 1 })
           }
           await eventually("nothing waits", () => statusOf(at).stored === 0)
-          assert.deepInclude(statusOf(at), { matched: 5, setAside: 2, dropped: { too_large: 2, discarded: 1 } })
+          assert.deepInclude(statusOf(at), { matched: 5, deadLetters: 2, dropped: { too_large: 2, discarded: 1 } })
           assert.deepEqual(
             seen.map(({ body }) => body.trim()),
             [`{"n":5}`, `{"n":6}`, `{"n":7}`]

@@ -5,9 +5,9 @@ import { join } from "node:path"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import type { MessageRuleSettings } from "../../src/config/Settings.ts"
+import { DeadLetters } from "../../src/messageRules/DeadLetters.ts"
 import { opened, sealed } from "../../src/messageRules/Envelope.ts"
 import { eventNames } from "../../src/messageRules/eventSources.ts"
-import { SetAside } from "../../src/messageRules/SetAside.ts"
 import { fieldsOf } from "../../src/messageRules/sql/fields.ts"
 import { jsonOf } from "../../src/messageRules/sql/Value.ts"
 import { run } from "../cli/EmqttdProcess.ts"
@@ -57,7 +57,7 @@ describe("a new message", () => {
     assert.strictEqual(Buffer.from(payload).toString("hex"), Buffer.from(expected).toString("hex"))
   })
 
-  it("is set aside if its topic or payload would change", async (context) => {
+  it("is dead-lettered if its topic or payload would change", async (context) => {
     const at = await start(context, { name: "a", publishTopic: "x/${payload}" }, {
       name: "b",
       sql: `SELECT payload.s AS s FROM "u"`,
@@ -66,8 +66,8 @@ describe("a new message", () => {
     })
     await at.client.publish("t", frame, { qos: 1 })
     await at.client.publish("u", String.raw`{"s":"\ud800"}`, { qos: 1 })
-    const reasons = () => ["a", "b"].flatMap((name) => at.broker.messageRules.current?.setAside.of(name) ?? [])
-    await eventually("both are set aside", () => reasons().length === 2)
+    const reasons = () => ["a", "b"].flatMap((name) => at.broker.messageRules.current?.deadLetters.of(name) ?? [])
+    await eventually("both are dead-lettered", () => reasons().length === 2)
     assert.match(reasons().map(({ reason }) => reason).join(), /is not UTF-8.*surrogate pair/)
   })
 })
@@ -87,7 +87,7 @@ describe("a rule", () => {
   it("shows all digits of a refused result", async (context) => {
     const at = await start(context, { sql: `SELECT payload.id AS n, payload.no AS no FROM "t"`, publishTopic: "${no}" })
     await at.client.publish("t", `{"id":1811234567890123457}`, { qos: 1 })
-    await eventually("it is set aside", () => at.broker.messageRules.current?.setAside.count("r") === 1)
+    await eventually("it is dead-lettered", () => at.broker.messageRules.current?.deadLetters.count("r") === 1)
     const exact = /"result":\s*\{\s*"n":\s*1811234567890123457,/
     assert.match(await at.get("/api/v1/message-rules/r/set-aside"), exact)
     assert.match(await at.ctl("refused", "r", "--json"), exact)
@@ -153,7 +153,7 @@ describe("a stored result", () => {
       putRecord: (_: string, __: string, value: Uint8Array) => void (record = value),
       deleteRecord: () => {}
     }
-    const [before, after] = [new SetAside(journal), new SetAside(journal)]
+    const [before, after] = [new DeadLetters(journal), new DeadLetters(journal)]
     const queued = opened(sealed({ ...result, fields }, 0, Infinity)) ?? assert.fail("it is damaged")
     before.add({ ...messageRuleDefaults, name: "r" }, { result: queued, reason: "no", at: 0 })
     after.restore("r/1", record)

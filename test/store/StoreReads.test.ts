@@ -49,12 +49,12 @@ const setup = (sequences: ReadonlyArray<number>, fails: Fails, pagesInARead = 0)
       }
     }
     const reads = new StoreReads()
-    const setAside: Array<string> = []
+    const skipped: Array<string> = []
     const failures: Array<string> = []
     yield* Effect.forkScoped(reading(reads, engine, {
       retryMillis: 1_000,
       onFailure: (failure) => failures.push(failure.message),
-      onSetAside: (session, sequence) => setAside.push(`${session}:${sequence}`)
+      onSkipped: (session, sequence) => skipped.push(`${session}:${sequence}`)
     }))
     const pages = new Map<number, ReadonlyArray<number>>()
     const want = (session: number, after = 0, limit = 8) =>
@@ -64,7 +64,7 @@ const setup = (sequences: ReadonlyArray<number>, fails: Fails, pagesInARead = 0)
         limit,
         reply: (rows) => pages.set(session, rows.map(({ sequence }) => sequence))
       })
-    return { failures, groups, pages, setAside, want }
+    return { failures, groups, pages, skipped, want }
   })
 
 const all = Array.from({ length: 10 }, (_, at) => at + 1)
@@ -89,7 +89,7 @@ describe("the store's reader", () => {
       yield* pass(31)
       assert.deepStrictEqual([...reader.pages.keys()].toSorted(), [1, 2, 3, 4, 5, 6, 7, 8])
       assert.deepStrictEqual(reader.pages.get(1), [1, 2, 3, 4, 5, 6, 7, 8])
-      assert.deepStrictEqual(reader.setAside, [])
+      assert.deepStrictEqual(reader.skipped, [])
     }))
 
   it.effect("waiting sessions share a read, and the next read serves those that it has left out", () =>
@@ -115,7 +115,7 @@ describe("the store's reader", () => {
       yield* settled
       assert.deepStrictEqual([reader.groups.length, reader.pages.size, reader.failures], [1, 19, ["bad row"]])
       yield* pass(60)
-      assert.deepStrictEqual(reader.setAside, ["10:2"])
+      assert.deepStrictEqual(reader.skipped, ["10:2"])
     }))
 
   it.effect("a page is requested again after a defect", () =>
@@ -143,11 +143,11 @@ describe("the store's reader", () => {
       )
       reader.want(1, 0, 4)
       yield* pass(10)
-      assert.deepStrictEqual(reader.setAside, ["1:1", "1:4", "1:1000000"])
+      assert.deepStrictEqual(reader.skipped, ["1:1", "1:4", "1:1000000"])
       assert.deepStrictEqual(reader.pages.get(1), [2, 3, 1_000_001, 1_000_002])
       reader.want(1, 1_000_002, 8)
       yield* pass(10)
-      assert.deepStrictEqual(reader.setAside.at(-1), "1:1000003")
+      assert.deepStrictEqual(reader.skipped.at(-1), "1:1000003")
       // Shorter than what was asked for: the end.
       assert.deepStrictEqual(reader.pages.get(1), [1_000_004, 1_000_005, 1_000_006])
     }))
@@ -158,7 +158,7 @@ describe("the store's reader", () => {
       const reader = yield* setup(all, () => broken ? storeFailure("other", "permission denied") : undefined)
       reader.want(1)
       yield* pass(120)
-      assert.deepStrictEqual(reader.setAside, [])
+      assert.deepStrictEqual(reader.skipped, [])
       assert.isBelow(reader.failures.length, 12)
       broken = false
       yield* pass(31)

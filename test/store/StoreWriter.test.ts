@@ -36,22 +36,22 @@ const setup = (validate: (changes: Changes) => Effect.Effect<void, ReturnType<ty
       onAlarm: (failure) => alarms.push(failure === undefined ? "over" : failure.message),
       onUnstorable: (topic) => unstorable.push(topic)
     })
-    const setAside: Array<Part> = []
+    const skipped: Array<Part> = []
     const fiber = yield* Effect.forkScoped(
-      writing(journal, engine, { retryMillis: 1_000, onSetAside: (part) => setAside.push(part) })
+      writing(journal, engine, { retryMillis: 1_000, onSkipped: (part) => skipped.push(part) })
     )
     const pass = (seconds: number) =>
       Effect.replicateEffect(Effect.andThen(TestClock.adjust(1_000), settled(scheduler)), seconds, { discard: true })
     let sequence = 0
     const deliver = (message: Message, to = 1) => journal.deliver(to, ++sequence, message, 1, false, "a/+", undefined)
     const stored = Effect.map(memory.readDeliveries(1, 0, 100), (rows) => rows.map((row) => row.sequence))
-    return { alarms, deliver, fiber, journal, memory, pass, setAside, stored, unstorable }
+    return { alarms, deliver, fiber, journal, memory, pass, skipped, stored, unstorable }
   })
 
 describe("the store's writer", () => {
   it.effect("skips and names a change that makes the engine throw, and commits the others", () =>
     Effect.gen(function* () {
-      const { alarms, deliver, fiber, journal, memory, pass, setAside, stored } = yield* setup((changes) => {
+      const { alarms, deliver, fiber, journal, memory, pass, skipped, stored } = yield* setup((changes) => {
         if (sequencesIn(changes).includes(3)) throw new Error("poison")
         return changes.retained.some(({ topic }) => topic === "r/bad")
           ? Effect.fail(storeFailure("other", "value too long"))
@@ -68,8 +68,8 @@ describe("the store's writer", () => {
       assert.deepStrictEqual(yield* stored, [1, 2, 4, 5, 6])
       assert.deepStrictEqual((yield* memory.readRetained("", 9)).map(({ topic }) => topic), ["r/good"])
       assert.strictEqual((yield* memory.readSessions(0, 9))[0]?.subscriptions.length, 1)
-      assert.deepStrictEqual(setAside.map(({ kind }) => kind), ["messages", "retained"])
-      const [message, retained] = setAside.map(describePart)
+      assert.deepStrictEqual(skipped.map(({ kind }) => kind), ["messages", "retained"])
+      const [message, retained] = skipped.map(describePart)
       assert.deepInclude(message, { part: "messages", message: 3, publisher: "p" })
       assert.deepInclude(retained, { part: "retained", topic: "r/bad" })
       assert.deepStrictEqual(alarms, ["the store's writer failed: Error: poison", "over"])
@@ -82,7 +82,7 @@ describe("the store's writer", () => {
   it.effect("loses no change while the store accepts nothing, whatever the error", () =>
     Effect.gen(function* () {
       let broken = true
-      const { deliver, journal, pass, setAside, stored } = yield* setup(() =>
+      const { deliver, journal, pass, skipped, stored } = yield* setup(() =>
         broken ? Effect.fail(storeFailure("other", "permission denied")) : Effect.void
       )
       journal.session(session(1))
@@ -93,13 +93,13 @@ describe("the store's writer", () => {
       broken = false
       yield* pass(2)
       assert.deepStrictEqual(yield* stored, [1, 2, 3, 4, 5, 6])
-      assert.deepStrictEqual(setAside, [])
+      assert.deepStrictEqual(skipped, [])
     }))
 
   it.effect("repeats the same batch while the disk accepts only small ones", () =>
     Effect.gen(function* () {
       let failing = true
-      const { deliver, journal, pass, setAside, stored } = yield* setup((changes) =>
+      const { deliver, journal, pass, skipped, stored } = yield* setup((changes) =>
         failing && changes.deliveries.length > 0
           ? Effect.fail(storeFailure("failing", "input/output error"))
           : Effect.void
@@ -111,13 +111,13 @@ describe("the store's writer", () => {
       failing = false
       yield* pass(2)
       assert.deepStrictEqual(yield* stored, [1, 2, 3, 4, 5, 6])
-      assert.deepStrictEqual(setAside, [])
+      assert.deepStrictEqual(skipped, [])
     }))
 
   it.effect("does not skip a change that is accepted at the second attempt", () =>
     Effect.gen(function* () {
       let failures = 7
-      const { deliver, journal, pass, setAside, stored } = yield* setup((changes) =>
+      const { deliver, journal, pass, skipped, stored } = yield* setup((changes) =>
         sequencesIn(changes).includes(3) && failures-- > 0
           ? Effect.fail(storeFailure("other", "deadlock"))
           : Effect.void
@@ -127,14 +127,14 @@ describe("the store's writer", () => {
       yield* pass(20)
       assert.isBelow(failures, 0)
       assert.deepStrictEqual(yield* stored, [1, 2, 3, 4, 5, 6])
-      assert.deepStrictEqual(setAside, [])
+      assert.deepStrictEqual(skipped, [])
     }))
 
   it.effect("waits if the disk becomes full while it commits in parts", () =>
     Effect.gen(function* () {
       let full = false
       let times = 0
-      const { deliver, journal, pass, setAside, stored } = yield* setup((changes) => {
+      const { deliver, journal, pass, skipped, stored } = yield* setup((changes) => {
         if (sequencesIn(changes).includes(3)) {
           full = times++ === 3
           throw new Error("poison")
@@ -145,12 +145,12 @@ describe("the store's writer", () => {
       for (let count = 0; count < 6; count++) deliver(messageOn("a/b"))
       yield* pass(60)
       assert.strictEqual(journal.failing?.kind, "full")
-      assert.deepStrictEqual(setAside, [])
+      assert.deepStrictEqual(skipped, [])
       full = false
       yield* pass(6)
       assert.deepStrictEqual(yield* stored, [1, 2, 4, 5, 6])
       assert.strictEqual(journal.committed, 1)
-      assert.strictEqual(setAside.length, 1)
+      assert.strictEqual(skipped.length, 1)
     }))
 
   it.effect("skips a message that cannot be turned into a row, with its deliveries", () =>

@@ -1,4 +1,5 @@
-// A damaged file: what fits its checksum is kept, what does not is set aside and named, and never is there silent emptiness.
+// A damaged file: what fits its checksum is kept, what does not is quarantined and named, and never is there silent
+// emptiness.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as fs from "node:fs"

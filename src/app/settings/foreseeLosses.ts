@@ -81,7 +81,7 @@ function* ofBridgesAndRules({ currentSettings: former, messageRules, sessions }:
     const after = next.message_rules.find((one) => one.name === name)
     if (after === undefined) yield* removed(ruleZone(name), `message rule ${name}`)
     else if (after.setAsideMessages < setAsideMessages || after.setAsideBytes < setAsideBytes) {
-      const count = messageRules.current?.setAside.count(name) ?? 0
+      const count = messageRules.current?.deadLetters.count(name) ?? 0
       const most = after.setAsideBytes < setAsideBytes ? count : count - after.setAsideMessages
       if (most > 0) {
         yield `deletes up to ${counted(most, "dead letter")} of message rule ${name} when the next one comes`

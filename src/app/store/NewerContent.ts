@@ -3,7 +3,7 @@ import { keyKind } from "../../access/keys/ApiKey.ts"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { isOfClient } from "../../config/sessionIds.ts"
 import { revisionKind } from "../../config/stored/Revision.ts"
-import { setAsideKind } from "../../messageRules/SetAside.ts"
+import { deadLetterKind } from "../../messageRules/DeadLetters.ts"
 import { stateKind } from "../../plugin/PluginStates.ts"
 import { delayedKind } from "../../publish/delayed/DelayedMessage.ts"
 import { groupOfRow } from "../../session/groups/Line.ts"
@@ -22,7 +22,7 @@ const ofRecords = new Map([
   [lossKind, after2("reports of damage")],
   [keyKind, after1("API keys")],
   [stateKind, after1("values of plugins")],
-  [setAsideKind, after1("refused results of message rules")]
+  [deadLetterKind, after1("refused results of message rules")]
 ])
 
 export class NewerContent {

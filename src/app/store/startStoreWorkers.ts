@@ -27,7 +27,7 @@ export const startStoreWorkers = (
   const { retryIntervalMillis } = settings.store
   const onFailure = (failure: StoreFailure) =>
     log.warning("store: cannot be read", { store: engine.description, kind: failure.kind, reason: failure.message })
-  const onSetAside = (session: number, sequence: number, failure: StoreFailure) => {
+  const onSkipped = (session: number, sequence: number, failure: StoreFailure) => {
     counters.store_deliveries_unreadable_total++
     losses.report("delivery", [session, sequence])
     log.error("store: a message cannot be read, its session continues without it", {
@@ -37,7 +37,7 @@ export const startStoreWorkers = (
       reason: failure.message
     })
   }
-  const onPartSetAside = (part: Part, failure: StoreFailure) => {
+  const onPartSkipped = (part: Part, failure: StoreFailure) => {
     counters.store_changes_set_aside_total++
     log.error("store: one change fails every time and is not stored", {
       store: engine.description,
@@ -58,10 +58,10 @@ export const startStoreWorkers = (
     "store": writing(journal, { commit: (changes) => clock.commit(engine, changes) }, {
       retryMillis: retryIntervalMillis,
       times: counters.times.storeCommit,
-      onSetAside: onPartSetAside,
+      onSkipped: onPartSkipped,
       onCommitted: () => budget.check(journal.committed + 1)
     }),
-    "store reader": reading(reads, engine, { retryMillis: retryIntervalMillis, onFailure, onSetAside }),
+    "store reader": reading(reads, engine, { retryMillis: retryIntervalMillis, onFailure, onSkipped }),
     "store clock": Effect.raceFirst(ticking, markingAlive(settings.node.dataDir, journal)),
     "store upkeep": compact(
       engine,

@@ -4,7 +4,7 @@
 import { Clock, Effect } from "effect"
 import type { Settings } from "../../config/Settings.ts"
 import { storeOfWorker, workerDirectory } from "../../config/workerSettings.ts"
-import { setAsideKind } from "../../messageRules/SetAside.ts"
+import { deadLetterKind } from "../../messageRules/DeadLetters.ts"
 import { stateKind } from "../../plugin/PluginStates.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { type Engine, growingChanges, noChanges } from "../../store/Engine.ts"
@@ -65,7 +65,7 @@ const retire = Effect.fnUntraced(function* (engine: Engine, heir: Engine, leftov
 const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, heir: Engine) {
   const changes = growingChanges()
   let dropped = 0
-  for (const kind of [setAsideKind, stateKind, lossKind]) {
+  for (const kind of [deadLetterKind, stateKind, lossKind]) {
     const present = new Map<string, Uint8Array>()
     yield* eachRecord(heir, kind, ({ key, value }) => present.set(key, value))
     yield* eachRecord(engine, kind, (record) => {

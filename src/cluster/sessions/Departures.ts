@@ -291,7 +291,7 @@ export class Departures {
       consider: (move) => this.consider(move),
       sendNone: (move) => bus.send(move.peer, FrameKind.SessionPart, sessionFrame(noSession(move), 0, now()).body),
       // The session loses its connection. This node has to claim the client id before it serves the client again.
-      setAside: (move) => {
+      suspend: (move) => {
         move.wanted = Wanted.Merge
         this.detach(move, (readout) => readout?.abort(() => {}))
       },

@@ -5,7 +5,7 @@
 const departure = [
   ["ordered", "blocked", "waiting", []],
   ["ordered", "overruled", "done", ["sendNone", "report"]],
-  ["ordered", "no link", "unreachable", ["setAside", "report"]],
+  ["ordered", "no link", "unreachable", ["suspend", "report"]],
   ["ordered", "doubtful", "asking", []],
   ["ordered", "ready", "detaching", ["detach"]],
   ["asking", "answered", "ordered", ["consider"]],

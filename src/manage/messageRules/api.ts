@@ -63,7 +63,7 @@ export const MessageRulesList = Schema.Struct({
   missing
 })
 
-export const SetAsideResult = Schema.Struct({
+export const DeadLetter = Schema.Struct({
   id: Schema.String,
   at: Schema.Finite,
   reason: Schema.String,
@@ -74,17 +74,17 @@ export const SetAsideResult = Schema.Struct({
   result_json: Schema.optional(Schema.String)
 })
 
-export const SetAsideList = Schema.Struct({
-  results: Schema.Array(SetAsideResult),
+export const DeadLetterList = Schema.Struct({
+  results: Schema.Array(DeadLetter),
   total: Schema.Int
 })
 
-export const SetAsideCount = Schema.Struct({ results: Schema.Int })
+export const DeadLetterCount = Schema.Struct({ results: Schema.Int })
 
 export type ListedMessageRule = typeof ListedMessageRule.Type
 export type MessageRulesList = typeof MessageRulesList.Type
-export type SetAsideList = typeof SetAsideList.Type
-export type SetAsideCount = typeof SetAsideCount.Type
+export type DeadLetterList = typeof DeadLetterList.Type
+export type DeadLetterCount = typeof DeadLetterCount.Type
 
 const name = { params: { name: Schema.String } }
 
@@ -126,17 +126,17 @@ export const combinedMessageRules = (all: All<MessageRulesList>): MessageRulesLi
 }
 
 /** The numbers of `result` may have been rounded when the answer of its node was read. */
-const exact = (refused: SetAsideList["results"][number]): SetAsideList["results"][number] => {
+const exact = (refused: DeadLetterList["results"][number]): DeadLetterList["results"][number] => {
   const result = refused.result_json === undefined ? undefined : readJson(refused.result_json)
   return result === undefined || result instanceof JsonFault ? refused : { ...refused, result: forStringify(result) }
 }
 
-export const combinedSetAside = (all: All<SetAsideList>): SetAsideList => ({
+export const combinedDeadLetters = (all: All<DeadLetterList>): DeadLetterList => ({
   results: all.flatMap(({ results }) => results.map(exact)),
   total: sum(all.map(({ total }) => total))
 })
 
-export const combinedCount = (all: All<SetAsideCount>): SetAsideCount => ({
+export const combinedCount = (all: All<DeadLetterCount>): DeadLetterCount => ({
   results: sum(all.map(({ results }) => results))
 })
 
@@ -159,7 +159,7 @@ export const MessageRulesApi = group("messageRules", {
     HttpApiEndpoint.get("setAside", "/:name/set-aside", {
       ...name,
       query: { skip: Schema.optional(Schema.FiniteFromString) },
-      success: SetAsideList,
+      success: DeadLetterList,
       error: NotFound
     }),
     {
@@ -167,11 +167,11 @@ export const MessageRulesApi = group("messageRules", {
       description:
         "Answers with the results that the sink refuses for good, at most 1,000 of each node. skip leaves out this number of the oldest on each node.",
       showsPayloads: true,
-      combining: merged("members", combinedSetAside, { addsMissing: false })
+      combining: merged("members", combinedDeadLetters, { addsMissing: false })
     }
   ),
   endpoint(
-    HttpApiEndpoint.post("retry", "/:name/set-aside/retry", { ...name, success: SetAsideCount, error: NotFound }),
+    HttpApiEndpoint.post("retry", "/:name/set-aside/retry", { ...name, success: DeadLetterCount, error: NotFound }),
     {
       summary: "Try the refused results of a rule again",
       description: "Use it after you have fixed the cause. Answers with their number.",
@@ -179,7 +179,7 @@ export const MessageRulesApi = group("messageRules", {
     }
   ),
   endpoint(
-    HttpApiEndpoint.delete("discard", "/:name/set-aside", { ...name, success: SetAsideCount, error: NotFound }),
+    HttpApiEndpoint.delete("discard", "/:name/set-aside", { ...name, success: DeadLetterCount, error: NotFound }),
     {
       summary: "Delete the refused results of a rule",
       description: "They are lost. Answers with their number.",

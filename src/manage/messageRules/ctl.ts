@@ -5,7 +5,7 @@ import { namedArgument } from "../../cli/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print, printsJson } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import type { ListedMessageRule, MessageRulesList, SetAsideList } from "./api.ts"
+import type { DeadLetterList, ListedMessageRule, MessageRulesList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the rule, as in [message_rules.<name>]")
 
@@ -79,7 +79,7 @@ const show = Command.make("show", { name }, ({ name }) =>
     return yield* exitWith(ExitCode.Refused, [line], "NotFound")
   })).pipe(Command.withDescription("Show the details of a message rule"))
 
-const refusedLines = ({ results, total }: SetAsideList): ReadonlyArray<string> =>
+const refusedLines = ({ results, total }: DeadLetterList): ReadonlyArray<string> =>
   results.length === 0 ? ["no refused results"] : [
     ...results.flatMap(({ at, reason, result, result_json, topic }) => [
       `${timeText(at)} ${plain(topic)}: ${plain(reason)}`,
@@ -95,13 +95,13 @@ const refused = Command.make("refused", { name }, ({ name }) =>
   Effect.gen(function* () {
     const page = (skip: number) => ask((api) => api.messageRules.setAside({ params: { name }, query: { skip } }))
     const first = yield* page(0)
-    const further: Array<SetAsideList> = []
+    const further: Array<DeadLetterList> = []
     // An export has all refused results.
     const wanted = (yield* printsJson) ? first.total : 0
     for (let skip = refusedPage; skip < wanted; skip += refusedPage) further.push(yield* page(skip))
     // The merge also restores the long numbers that reading the answers has rounded.
-    const { combinedSetAside } = yield* Effect.promise(() => import("./api.ts"))
-    yield* print({ ...combinedSetAside([first, ...further]), total: first.total }, refusedLines)
+    const { combinedDeadLetters } = yield* Effect.promise(() => import("./api.ts"))
+    yield* print({ ...combinedDeadLetters([first, ...further]), total: first.total }, refusedLines)
   })).pipe(
     Command.withDescription("List the results that the sink refuses for good, with the reason. --json exports them."),
     Command.withShortDescription("List the results that the sink refuses for good")

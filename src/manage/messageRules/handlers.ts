@@ -25,7 +25,7 @@ export const handlers: Handlers<typeof MessageRulesApi> = (node) => {
     show: ({ params: { name } }) =>
       Effect.flatMap(listed, (all) => orNotFound(all.find((one) => one.name === name), noRule(name))),
     setAside: Effect.fnUntraced(function* ({ params: { name }, query }) {
-      const refused = yield* orNotFound(node.messageRules.current?.setAsideOf(name), noRule(name))
+      const refused = yield* orNotFound(node.messageRules.current?.deadLettersOf(name), noRule(name))
       const skip = Math.max(0, query.skip ?? 0)
       return {
         total: refused.length,
@@ -71,7 +71,7 @@ const rowOf = (rule: RuleStatus): ListedMessageRule => ({
   matched: rule.matched,
   written: rule.written,
   retried: rule.retried,
-  set_aside: rule.setAside,
+  set_aside: rule.deadLetters,
   without_result: rule.withoutResult,
   left_out: rule.leftOut,
   unreadable: rule.unreadable,

@@ -36,7 +36,7 @@ export const messageRuleFamilies = (rules: ReadonlyArray<RuleStatus>): ReadonlyA
       "Messages whose payload the rule could not read as JSON.",
       each(({ unreadable }) => unreadable)
     ),
-    gauge("message_rule_set_aside", "Results that the sink refuses for good.", each(({ setAside }) => setAside)),
+    gauge("message_rule_set_aside", "Results that the sink refuses for good.", each(({ deadLetters }) => deadLetters)),
     gauge("message_rule_stored", "Results that wait for the sink.", each(({ stored }) => stored)),
     gauge(
       "message_rule_stored_bytes",

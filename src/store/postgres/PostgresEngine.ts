@@ -147,7 +147,7 @@ class PostgresEngine extends PageReader implements Engine {
       Effect.andThen(access.requireLease, runSteps(name, () => store.checkpointStep(mostStepWork)))
     )
       .pipe(
-        // The batch that waits for this step is not the cause, so it must not be set aside.
+        // The batch that waits for this step is not the cause, so it must not be skipped.
         Effect.mapError((failure) => isOfTheChange(failure) ? storeFailure("failing", failure.message) : failure)
       )
   }

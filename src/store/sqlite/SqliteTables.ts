@@ -13,9 +13,9 @@ import { readHighest, writeHighest } from "./highestRow.ts"
 import { checkEntry, deleteNamed, insertChunks } from "./indexEntries.ts"
 import { pageBytes } from "./pages/scanWal.ts"
 import { provenKey } from "./provenKey.ts"
+import { quarantine } from "./quarantine.ts"
 import { oldQueueTables, queueTables } from "./queueTables.ts"
 import { storeVersion } from "./schema.ts"
-import { setAside } from "./setAside.ts"
 import { bytesIn, type Row, type Statements } from "./Statements.ts"
 import { asBytes, wholeText } from "./wholeText.ts"
 
@@ -63,7 +63,7 @@ export class SqliteTables implements Tables<never> {
     const { statements } = this
     this.pagesWritten += pagesOfACommit + removedChunks.length + changedMessages.length / 8 + removedMessages.length / 8
     statements.transaction(() => {
-      for (const damaged of writes.damaged ?? []) setAside(statements, damaged)
+      for (const damaged of writes.damaged ?? []) quarantine(statements, damaged)
       for (const [operation, records] of rows) this.writeRows(operation, records)
       for (const { first, session } of removedChunks) {
         statements.run("DELETE FROM queue WHERE session = ? AND first = ?", session, first)

@@ -44,12 +44,12 @@ describe.skipIf(missingInflux !== undefined)("the sink for InfluxDB", () => {
     const rule = { name: "r", sql: `FOREACH payload.l AS v FROM "t"`, template: "partial v=${v}" }
     return withRulesFor(sink("&precision=s"), [rule], async (at, statuses) => {
       await (await at.connect(5)).publish("t", `{"l": [0, 1, 2, "three", 4, 5]}`, { qos: 1 })
-      await eventually("all are settled", () => statuses()[0]?.written === 5 && statuses()[0]?.setAside === 1)
+      await eventually("all are settled", () => statuses()[0]?.written === 5 && statuses()[0]?.deadLetters === 1)
       assert.deepStrictEqual((await points("partial")).map(([, v]) => v), [0, 1, 2, 4, 5])
     })
   })
 
-  it("sets nothing aside if the address is wrong", async () => {
+  it("causes no dead letters if the address is wrong", async () => {
     for (const path of ["/write", "/write?db=other", "/wirte?db=d", "/query?db=d", "/write?db=d&rp=none"]) {
       const failure = await writeOnce({ type: "influx", url: server.origin + path }, "m v=${v}", { v: 1 })
       assert.oneOf(verdictOf(failure), ["setting", "doubtful", "passing"], path)

@@ -73,7 +73,7 @@ describe.skipIf(missingPostgres !== undefined)("the sink for PostgreSQL", () => 
     )
   })
 
-  it("sets no bytes aside while their table, column or function is missing", async () => {
+  it("dead-letters no bytes while their table, column or function is missing", async () => {
     server.query("CREATE TABLE early (n int)")
     for (
       const statement of ["INSERT INTO late VALUES (${v})", "INSERT INTO early (v) VALUES (${v})", "SELECT late(${v})"]

@@ -38,7 +38,7 @@ describe.skipIf(missingRedis !== undefined)("the sink for Redis", () => {
   it("refuses a template with invalid JSON", () =>
     expect(writeOnce(sink(), 'RPUSH open:a {"n" ${n}}', {})).rejects.toThrow("word 3 is not valid JSON"))
 
-  it("sets nothing aside if no result can be written", async () => {
+  it("causes no dead letters if no result can be written", async () => {
     for (
       const command of ["SET ${key} 1", "RPUSH shut:a ${key}", "RPUHS ${key} 1", "HSET ${key} 1", "EVALSHA 0 1 ${key}"]
     ) {

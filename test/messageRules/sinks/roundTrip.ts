@@ -129,17 +129,17 @@ export const roundTrip = async (
       at,
       values.map((value, k) => typeof value === "string" ? [`json/${k}`, `{"v":${value}}`] : [`raw/${k}`, value])
     )
-    const isSettled = () => statuses().every(({ setAside, written }) => setAside + written === values.length)
+    const isSettled = () => statuses().every(({ deadLetters, written }) => deadLetters + written === values.length)
     // A long run of refusals shows as trouble in sinks over HTTP, but it does not block them.
     const isBlocked = () => sink.type !== "influx" && statuses().some(({ retried }) => retried > 0)
-    await eventually("each result is written or set aside", async () => {
+    await eventually("each result is written or dead-lettered", async () => {
       await delay(200) // The status of so many rules is costly.
       return isSettled() || isBlocked()
     })
     assert.isTrue(isSettled(), statuses().map(({ name, reason }) => reason && `${name}: ${reason}`).join(""))
     const found = await read()
     const faults = places.flatMap(({ same, takes, template }, index) => {
-      const refused = at.broker.messageRules.current?.setAsideOf(`r${index}`) ?? []
+      const refused = at.broker.messageRules.current?.deadLettersOf(`r${index}`) ?? []
       return values.flatMap((value, k) => {
         const stored = found[index]?.get(String(k))
         const reason = refused.find(({ result }) => result.fields["k"] === String(k))?.reason

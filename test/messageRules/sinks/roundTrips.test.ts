@@ -1,5 +1,5 @@
-// Values of every kind go through rules into real databases, alone and in batches. Each is equal, or set aside with a
-// reason.
+// Values of every kind go through rules into real databases, alone and in batches. Each is equal, or dead-lettered with
+// a reason.
 import { afterAll, beforeAll, describe, it } from "@effect/vitest"
 import { InfluxServer, missingInflux } from "../../support/InfluxServer.ts"
 import { mariaDb, mysql, type MysqlProduct, MysqlServer } from "../../support/MysqlServer.ts"
@@ -92,7 +92,7 @@ describe.skipIf(missingPostgres !== undefined)("a round trip through PostgreSQL"
     server.query(`ALTER DATABASE ${server.name} SET timezone = 'UTC'`)
   })
 
-  it.each(ways)("keeps each value or sets it aside, %s", async (_, batches) => {
+  it.each(ways)("keeps each value or dead-letters it, %s", async (_, batches) => {
     server.query(
       columns.map(([type], n) => `DROP TABLE IF EXISTS t${n}; CREATE TABLE t${n} (k int, v ${type})`).join(";")
     )
@@ -196,7 +196,7 @@ const throughMysql = (product: MysqlProduct, mode: string) => () => {
       ["with INSERT IGNORE", { batchMillis: 200 }, "INSERT IGNORE", "InnoDB"],
       ["without transactions", { batchMillis: 200 }, "INSERT", "MyISAM"]
     ] as const
-  )("keeps each value or sets it aside, %s", async (way, batches, insert, engine) => {
+  )("keeps each value or dead-letters it, %s", async (way, batches, insert, engine) => {
     const columns = isReleaseCheck && way === "in batches" ? [...common, ...rare] : common
     server.query(
       columns.map(([type], n) => `DROP TABLE IF EXISTS t${n}; CREATE TABLE t${n} (k int, v ${type}) ENGINE ${engine}`)
@@ -229,7 +229,7 @@ describe.skipIf(mariaDb.missing)(
 describe.skipIf(mysql.missing)("a round trip through MySQL that is not strict", releaseOnly, throughMysql(mysql, ""))
 
 describe.skipIf(missingRedis !== undefined)("a round trip through Redis", () => {
-  it.each(ways)("keeps each value or sets it aside, %s", async (_, batches) => {
+  it.each(ways)("keeps each value or dead-letters it, %s", async (_, batches) => {
     const server = await RedisServer.start()
     const script = `local lines = {}
       for place = 0, 1 do
@@ -262,7 +262,7 @@ describe.skipIf(missingInflux !== undefined)("a round trip through InfluxDB", ()
     // A line without a time gets the present one.
     sent === "null" || sent === `""` || number(sent, read) || nanoseconds(textSent(sent)) === BigInt(read.toString())
 
-  it.each(ways)("keeps each value or sets it aside, %s", async (_, batches) => {
+  it.each(ways)("keeps each value or dead-letters it, %s", async (_, batches) => {
     const server = await InfluxServer.start()
     const places = [
       { template: "m0,k=${k} v=${v}", same: number, takes: ["21.3", "1e39"] },

@@ -9,7 +9,7 @@ import { verdictOf, withRulesFor, writeOnce } from "./withSink.ts"
 const rule = { name: "r", sql: `SELECT payload AS v FROM "t"`, template: "${v}" }
 
 describe("a rule with a web service", () => {
-  it.each([404, 401])("sets nothing aside while every address gives %i, and then writes all in order", (status) => {
+  it.each([404, 401])("causes no dead letters while every address gives %i, and then writes all in order", (status) => {
     let [isRepairing, isThere] = [false, false]
     const taken: Array<string> = []
     return withService(
@@ -28,13 +28,13 @@ describe("a rule with a web service", () => {
           isRepairing = true
           await client.publish("t", "f", { qos: 1 })
           await eventually("all are written", () => statuses()[0]?.written === 6)
-          assert.deepInclude(statuses()[0], { state: "running", setAside: 0 })
+          assert.deepInclude(statuses()[0], { state: "running", deadLetters: 0 })
           assert.strictEqual(taken.join(""), "abcdef")
         })
     )
   })
 
-  it("sets the results of an unknown device aside once the service has taken another", () => {
+  it("dead-letters the results of an unknown device once the service has taken another", () => {
     const asked = new Set<string>()
     return withService(
       ({ body }, response) => {
@@ -49,7 +49,7 @@ describe("a rule with a web service", () => {
           await eventually("each was tried", () => asked.size === 5)
           await eventually("the rule is in trouble", () => statuses()[0]?.state === "troubled")
           await (await at.connect(5)).publish("t", "known", { qos: 1 })
-          await eventually("they are set aside", () => statuses()[0]?.setAside === 5)
+          await eventually("they are dead-lettered", () => statuses()[0]?.deadLetters === 5)
           assert.deepInclude(statuses()[0], { state: "running", written: 1 })
         })
     )
@@ -63,10 +63,10 @@ describe("a rule with a web service", () => {
         withRulesFor({ type: "http", url, batchMillis: 0 }, [rule], async (at, statuses) => {
           const client = await at.connect(5)
           for (let n = 0; n < 10; n++) await client.publish("t", "private", { qos: 1 })
-          await eventually("they are set aside", () => statuses()[0]?.setAside === 10)
+          await eventually("they are dead-lettered", () => statuses()[0]?.deadLetters === 10)
           assert.strictEqual(statuses()[0]?.state, "troubled")
           assert.notInclude(statuses()[0]?.reason, "private")
-          assert.include(at.broker.messageRules.current?.setAsideOf("r")?.[0]?.reason, "status 400: bad: private")
+          assert.include(at.broker.messageRules.current?.deadLettersOf("r")?.[0]?.reason, "status 400: bad: private")
           await client.publish("t", "good", { qos: 1 })
           await eventually("it runs", () => statuses()[0]?.state === "running")
         })

@@ -20,7 +20,7 @@ const deadLetter = requestKind<{ readonly key: string; readonly value: Uint8Arra
 })
 
 export const deadLetterHandOver = (node: ClusteredNode, journal: Journal): HandOver => {
-  const letters = () => node.later.broker?.messageRules.current?.setAside
+  const letters = () => node.later.broker?.messageRules.current?.deadLetters
   node.requests.serve(
     deadLetter,
     ({ key, value }) =>

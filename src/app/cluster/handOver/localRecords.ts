@@ -1,7 +1,7 @@
 // Counts the records that no hand-over moves, so that a leave or an adoption can name them. They do not prevent it.
 import { Effect } from "effect"
 import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
-import { setAsideKind } from "../../../messageRules/SetAside.ts"
+import { deadLetterKind } from "../../../messageRules/DeadLetters.ts"
 import { stateKind } from "../../../plugin/PluginStates.ts"
 import { eachRecord } from "../../../store/eachRecord.ts"
 
@@ -10,6 +10,6 @@ export const localRecords = Effect.fnUntraced(function* ({ engine, messageRules 
   const values = { kind: "plugin_state", count: 0, reason: "each node has its own" }
   const letters = { kind: "refused_results", count: 0, reason: "this node has no message rules any more" }
   yield* eachRecord(engine, stateKind, () => values.count++)
-  if (messageRules.current === undefined) yield* eachRecord(engine, setAsideKind, () => letters.count++)
+  if (messageRules.current === undefined) yield* eachRecord(engine, deadLetterKind, () => letters.count++)
   return [values, letters].filter(({ count }) => count > 0)
 })

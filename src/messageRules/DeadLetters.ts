@@ -1,6 +1,6 @@
-// Results that a sink refuses permanently, for example because a value does not fit its column. They are kept in the
-// store, so that an operator can look at them, fix the cause and try them again. Invariant: each message rule has a
-// limited number of them; the oldest one goes first.
+// The dead-letter queue: results that a sink refuses permanently, for example because a value does not fit its column.
+// They are kept in the store, so that an operator can look at them, fix the cause and try them again. Invariant: each
+// message rule has a limited number of them; the oldest one goes first.
 import { Buffer } from "node:buffer"
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import type { Journal } from "../store/Journal.ts"
@@ -8,7 +8,7 @@ import { type Envelope, envelopeOf, storedForm } from "./Envelope.ts"
 import { textOf } from "./sql/Value.ts"
 import { storedJson, storedRecord } from "./storedJson.ts"
 
-export const setAsideKind = "set aside"
+export const deadLetterKind = "set aside"
 
 export const ruleOfKey = (key: string): string => key.slice(0, key.indexOf("/"))
 
@@ -26,7 +26,7 @@ const recordOf = (rule: string, { at, reason, result }: RefusedResult) => ({
   value: Buffer.from(storedJson({ at, reason, result: storedForm(result) }))
 })
 
-export class SetAside {
+export class DeadLetters {
   private readonly journal: Pick<Journal, "putRecord" | "deleteRecord">
   private readonly byRule = new Map<string, Map<string, RefusedResult & { readonly bytes: number }>>()
   private readonly bytesByRule = new Map<string, number>()
@@ -55,14 +55,14 @@ export class SetAside {
 
   /** Takes a record of another node, also above the limits. Returns false if it is damaged. */
   receive(key: string, value: Uint8Array): boolean {
-    this.journal.putRecord(setAsideKind, key, value)
+    this.journal.putRecord(deadLetterKind, key, value)
     return this.restore(key, value)
   }
 
   /** Returns the number of older results that were dropped to make room. */
   add({ name: rule, setAsideBytes, setAsideMessages }: RuleLimits, refused: RefusedResult): number {
     const { key, value } = recordOf(rule, refused)
-    this.journal.putRecord(setAsideKind, key, value)
+    this.journal.putRecord(deadLetterKind, key, value)
     this.keep(rule, refused, value.length)
     const before = this.count(rule)
     for (const oldest of this.byRule.get(rule)?.keys() ?? []) {
@@ -88,15 +88,15 @@ export class SetAside {
     if (found === undefined) return
     this.byRule.get(rule)?.delete(id)
     this.grow(rule, -found.bytes)
-    this.journal.deleteRecord(setAsideKind, `${rule}/${id}`)
+    this.journal.deleteRecord(deadLetterKind, `${rule}/${id}`)
   }
 
-  /** Takes a stored record of `setAsideKind`. Returns false if it is damaged, and deletes it. */
+  /** Takes a stored record of `deadLetterKind`. Returns false if it is damaged, and deletes it. */
   restore(key: string, value: Uint8Array): boolean {
     const { at, reason = null, result: stored = null } = storedRecord(value) ?? {}
     const result = envelopeOf(stored)
     if (result === undefined) {
-      this.journal.deleteRecord(setAsideKind, key)
+      this.journal.deleteRecord(deadLetterKind, key)
       return false
     }
     const refused = { at: typeof at === "number" ? at : 0, reason: textOf(reason), result: { ...result, hops: 0 } }

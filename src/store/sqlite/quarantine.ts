@@ -16,7 +16,7 @@ export const keepCopy = (statements: Statements, { bytes, key, table }: Damaged)
   statements.run(`${into} VALUES(unixepoch(), ?, ?, ?, ?)`, table, key[0] ?? null, key[1] ?? null, bytes)
 
 /** The LogStore ends the queue of a lost session. */
-export const setAside = (statements: Statements, damaged: Damaged): void => {
+export const quarantine = (statements: Statements, damaged: Damaged): void => {
   const { key, table } = damaged
   keepCopy(statements, damaged)
   const where = keyColumns.get(table)?.map((column) => `${column} = ?`).join(" AND ")
