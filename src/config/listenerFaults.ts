@@ -50,7 +50,7 @@ const faultsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyAr
     if (listener.clientCertificate !== "off" && listener.ca === "") {
       fault(
         "ca",
-        `missing: client_certificate = "${listener.clientCertificate}" needs the authorities that sign client certificates`
+        `missing: client_certificate = "${listener.clientCertificate}" needs the CAs that sign client certificates`
       )
     }
   }

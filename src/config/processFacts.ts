@@ -15,5 +15,5 @@ export const processFacts = (environment: Environment = process.env): ProcessFac
   }
 }
 
-/** The file with more authorities for the TLS clients of this process. "" if there is none. */
-export const extraAuthoritiesFile = (): string => process.env["NODE_EXTRA_CA_CERTS"] ?? ""
+/** The file with more CAs for the TLS clients of this process. "" if there is none. */
+export const extraCaFile = (): string => process.env["NODE_EXTRA_CA_CERTS"] ?? ""

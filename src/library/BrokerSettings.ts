@@ -184,9 +184,9 @@ export interface BrokerSettings {
     readonly key?: string | undefined
     /** Other certificates for clients that request another server name (SNI), as "name=certificate:key": ["*.example.org=/etc/emqttd/org.pem:/etc/emqttd/org.key"]. */
     readonly sni_certificates?: ReadonlyArray<string> | undefined
-    /** A PEM file with the authorities that sign client certificates. */
+    /** A PEM file with the CAs that sign client certificates. */
     readonly ca?: string | undefined
-    /** A PEM file with revocation lists. It needs one for each authority in ca: if a list is missing or expired, the broker rejects all clients of that authority. The log and `emqttd check` warn seven days before a list expires. Only for Bun: with Deno the broker does not start. When the lists are read again, connected clients with a revoked certificate are disconnected (MQTT 5: DISCONNECT 0x87 Not authorized), unless authentication.when_revoked = "keep". */
+    /** A PEM file with revocation lists. It needs one for each CA in ca: if a list is missing or expired, the broker rejects all clients of that CA. The log and `emqttd check` warn seven days before a list expires. Only for Bun: with Deno the broker does not start. When the lists are read again, connected clients with a revoked certificate are disconnected (MQTT 5: DISCONNECT 0x87 Not authorized), unless authentication.when_revoked = "keep". */
     readonly crl?: string | undefined
     /** Whether clients need a certificate: "off", "optional" (a client may have none, but an invalid one is rejected) or "required". */
     readonly client_certificate?: "off" | "optional" | "required" | undefined
@@ -370,7 +370,7 @@ export interface BrokerSettings {
     readonly tls?: boolean | undefined
     /** false: any certificate of the server is accepted. Deno always checks those of https:// addresses. */
     readonly tls_verify?: boolean | undefined
-    /** A PEM file with the authorities that may sign the server's certificate. "" = those of the system. */
+    /** A PEM file with the CAs that may sign the server's certificate. "" = those of the system. */
     readonly ca?: string | undefined
     /** A PEM file with a certificate for this broker. "" = none. */
     readonly certificate?: string | undefined
@@ -444,7 +444,7 @@ export interface BrokerSettings {
     readonly password?: string | undefined
     /** A program and its arguments, as in ["/usr/local/bin/sas-token", "plant-1"]. The bridge runs it before each connection and uses its output as the password, for tokens that expire. */
     readonly password_command?: ReadonlyArray<string> | undefined
-    /** For mqtts and wss: a PEM file with the authorities that may sign the peer's certificate. "" = those of the system. */
+    /** For mqtts and wss: a PEM file with the CAs that may sign the peer's certificate. "" = those of the system. */
     readonly ca?: string | undefined
     /** A PEM file with the certificate of this bridge, followed by its chain. "" = none. */
     readonly certificate?: string | undefined
@@ -454,7 +454,7 @@ export interface BrokerSettings {
     readonly server_name?: string | undefined
     /** Protocol names for ALPN. Some services need one on port 443. */
     readonly alpn?: ReadonlyArray<string> | undefined
-    /** false: accepts a certificate for another name. Its authority is still checked. */
+    /** false: accepts a certificate for another name. Its CA is still checked. */
     readonly verify_name?: boolean | undefined
     /** The bridge sends something at least this often, "5s" to "18h". If the peer does not answer, the bridge connects again. */
     readonly keep_alive?: string | number | undefined
@@ -593,7 +593,7 @@ export interface BrokerSettings {
     readonly jwks_file?: string | undefined
     /** The URL of a JWKS. If a token has an unknown key, the broker downloads the JWKS again at once. */
     readonly jwks_url?: string | undefined
-    /** A PEM file with the authorities for jwks_url. "" = those of the system. */
+    /** A PEM file with the CAs for jwks_url. "" = those of the system. */
     readonly jwks_ca?: string | undefined
     /** Time between two downloads of jwks_url, "1s" to "1d". The old keys are used in the meantime. */
     readonly jwks_refresh?: string | number | undefined
@@ -646,7 +646,7 @@ export interface BrokerSettings {
     readonly acl_req_params?: string | undefined
     /** Headers for every request, each as "name: value". The values are secret. */
     readonly headers?: ReadonlyArray<string> | undefined
-    /** A PEM file with the authorities that signed the service's certificate. "" = those of the system. */
+    /** A PEM file with the CAs that signed the service's certificate. "" = those of the system. */
     readonly ca?: string | undefined
     /** false: requests to a service on this machine or in the local network never use the proxy in HTTP_PROXY, because they contain passwords. Such a service has a loopback or private address, a name without a dot, or a name that ends in .local, .lan or .internal. true: they use the proxy, unless NO_PROXY names the service. */
     readonly proxy_nearby?: boolean | undefined
@@ -713,7 +713,7 @@ export interface BrokerSettings {
     readonly tls?: boolean | undefined
     /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** PEM files: the authorities that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    /** PEM files: the CAs that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
     readonly ca?: string | undefined
     /** As above. */
     readonly certificate?: string | undefined
@@ -754,7 +754,7 @@ export interface BrokerSettings {
     readonly tls?: boolean | undefined
     /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** PEM files: the authorities that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    /** PEM files: the CAs that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
     readonly ca?: string | undefined
     /** As above. */
     readonly certificate?: string | undefined
@@ -795,7 +795,7 @@ export interface BrokerSettings {
     readonly tls?: boolean | undefined
     /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** PEM files: the authorities that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    /** PEM files: the CAs that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
     readonly ca?: string | undefined
     /** As above. */
     readonly certificate?: string | undefined
@@ -836,7 +836,7 @@ export interface BrokerSettings {
     readonly start_tls?: boolean | undefined
     /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** PEM files: the authorities that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    /** PEM files: the CAs that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
     readonly ca?: string | undefined
     /** As above. */
     readonly certificate?: string | undefined
@@ -1124,7 +1124,7 @@ export interface BrokerSettings {
     readonly durability?: "fsync" | "process" | "memory" | undefined
     /** For postgres: "postgres://user:password@host:5432/database?schema=emqttd". Each node needs its own schema in the database (letters, digits, _; default "emqttd"). The broker creates it at the first start, unless an administrator has created it (docs/store.md). With "one:5432,two:5432" as the host, the broker uses the one that is the primary. With cluster.ownership = "database", all nodes use one address without a schema. This setting does not appear in logs or dumps. */
     readonly url?: string | undefined
-    /** A PEM file with the authority that signed the certificate of that server. The connection must then be encrypted. "" = sslmode and sslrootcert in url decide (docs/databases.md). */
+    /** A PEM file with the CA that signed the certificate of that server. The connection must then be encrypted. "" = sslmode and sslrootcert in url decide (docs/databases.md). */
     readonly ca?: string | undefined
     /** If the store hangs, is locked or cannot be reached, clients that need it wait for this time, "1s" to "10m". Then they are refused, and /readyz fails. Choose more than a restart or a failover of your database takes. */
     readonly refuse_after?: string | number | undefined
@@ -1169,7 +1169,7 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the certificate. */
     readonly key?: string | undefined
-    /** A PEM file with the authorities that sign the certificates of nodes. */
+    /** A PEM file with the CAs that sign the certificates of nodes. */
     readonly ca?: string | undefined
     /** While this node can reach no more than half of the members: "serve" (it continues, and synchronises later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules). */
     readonly minority?: "serve" | "refuse" | undefined

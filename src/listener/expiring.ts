@@ -1,5 +1,5 @@
 // Finds certificates and revocation lists of a listener that expire soon, for `emqttd check` and the log. Pure. After a
-// revocation list has expired, the runtime rejects every client of its authority, so the operator must know in time.
+// revocation list has expired, the runtime rejects every client of its CA, so the operator must know in time.
 import { X509Certificate } from "node:crypto"
 import type { ListenerSettings } from "../config/Settings.ts"
 import { pemBlocks } from "../platform/pem.ts"
@@ -14,7 +14,7 @@ export const warningDays = 7
 export interface Expiry {
   /** The key of its setting. */
   readonly setting: "certificate" | "sni_certificates" | "crl"
-  /** The server name or the authority that it is for; "" for the certificate of the listener. */
+  /** The server name or the CA that it is for; "" for the certificate of the listener. */
   readonly of: string
   /** In ms since 1970. */
   readonly at: number
@@ -33,7 +33,7 @@ export const expiriesOf = ({ certificate, crl, names }: TlsCertificates): Readon
     ...names.flatMap((one) =>
       endOf(one.certificate).map((at): Expiry => ({ setting: "sni_certificates", of: one.serverName, at }))
     ),
-    ...listExpiries(crl).map(({ at, authority }): Expiry => ({ setting: "crl", of: authority, at }))
+    ...listExpiries(crl).map(({ at, ca }): Expiry => ({ setting: "crl", of: ca, at }))
   ]
 }
 
@@ -51,7 +51,7 @@ export const expiring = (
       ? `the revocation list of "${of}" in ${settings.crl}`
       : `the certificate for ${of}`
     const effect = setting === "crl"
-      ? "the broker rejects all clients of this authority from then on"
+      ? "the broker rejects all clients of this CA from then on"
       : "clients reject it from then on"
     return `listeners.${settings.name}.${setting}: ${what} ${verb} ${new Date(at).toISOString()}; ${effect}`
   })

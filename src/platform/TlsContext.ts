@@ -18,7 +18,7 @@ export interface CertificatePair {
 }
 
 export interface TlsCertificates extends CertificatePair {
-  /** The authorities that sign client certificates. */
+  /** The CAs that sign client certificates. */
   readonly ca: string | undefined
   readonly crl: string | undefined
   /** For clients that request one of these server names. `*.example.org` covers one level. */
@@ -71,7 +71,7 @@ export const versionRange = (versions: ReadonlyArray<string>) => ({
 
 /**
  * The data by which node:tls checks client certificates. The runtimes read only the first block of a PEM text, so each
- * authority and each list is a separate text.
+ * CA and each list is a separate text.
  */
 export const clientTrust = (
   { ca, crl }: TlsCertificates,
@@ -90,11 +90,11 @@ export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertifi
   if (runtime === "deno" && policy.ciphers !== "") {
     return yield* new TlsInvalid({ message: "ciphers: Deno does not support this setting. Run emqttd with Bun." })
   }
-  const authorities = pemBlocks(ca ?? "", "CERTIFICATE")
-  if (ca !== undefined && authorities.length === 0) {
+  const cas = pemBlocks(ca ?? "", "CERTIFICATE")
+  if (ca !== undefined && cas.length === 0) {
     return yield* new TlsInvalid({ message: "ca: there is no PEM certificate in it" })
   }
-  for (const authority of authorities) yield* validated("ca", () => new X509Certificate(authority))
+  for (const pem of cas) yield* validated("ca", () => new X509Certificate(pem))
 
   if (crl !== undefined && pemBlocks(crl, "X509 CRL").length === 0) {
     return yield* new TlsInvalid({ message: "crl: there is no PEM revocation list in it" })

@@ -116,7 +116,7 @@ const secured = (host: string, port: number, tls: ClientTls): ConnectionOptions 
   ca: tls.ca,
   minVersion: "TLSv1.2",
   rejectUnauthorized: true,
-  // Nodes have changing addresses, so the host name is not checked. A certificate of this authority proves that the
+  // Nodes have changing addresses, so the host name is not checked. A certificate of this CA proves that the
   // peer is a node; the peer then proves which node it is.
   checkServerIdentity: () => undefined
 })

@@ -24,7 +24,7 @@ export interface DialTarget extends Dialling {
   readonly address: string
   readonly timeoutMillis: number
   /**
-   * PEM texts. `ca` undefined = the authorities of the system. Passing the same object again makes connecting faster.
+   * PEM texts. `ca` undefined = the CAs of the system. Passing the same object again makes connecting faster.
    */
   readonly tls: DialTls
 }

@@ -41,7 +41,7 @@ const tlsReasons: ReadonlyMap<string, string> = new Map([
   ["CERTIFICATE_UNKNOWN", rejectsCertificate],
   ["CERTIFICATE_REVOKED", `${rejectsCertificate}: it is revoked`],
   ["CERTIFICATE_EXPIRED", `${rejectsCertificate}: it has expired`],
-  ["UNKNOWN_CA", `${rejectsCertificate}: it does not know its authority`],
+  ["UNKNOWN_CA", `${rejectsCertificate}: it does not know its CA`],
   ["ACCESS_DENIED", `${rejectsCertificate}: access denied`],
   ["DECRYPT_ERROR", `${rejectsCertificate}: its signature is wrong`],
   ["NO_APPLICATION_PROTOCOL", "the peer accepts none of the ALPN protocols"],

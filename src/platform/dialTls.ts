@@ -9,12 +9,12 @@ import * as tls from "node:tls"
 import { type DialFailure } from "./dialFailure.ts"
 import { errorCode, errorMessage } from "./errors.ts"
 import { pemBlocks } from "./pem.ts"
-import { systemAuthorities } from "./systemAuthorities.ts"
+import { systemCas } from "./systemCas.ts"
 import { checkedPair } from "./TlsContext.ts"
 
 /** PEM texts. */
 export interface DialTls {
-  /** Undefined = the authorities of the system. */
+  /** Undefined = the CAs of the system. */
   readonly ca: string | undefined
   readonly certificate: string | undefined
   readonly key: string | undefined
@@ -30,11 +30,11 @@ export interface SeenCertificate {
   readonly names: ReadonlyArray<string>
   readonly validFrom: Date
   readonly validTo: Date
-  /** The authority that signed it, as in `O=Example, CN=Example CA`. */
+  /** The CA that signed it, as in `O=Example, CN=Example CA`. */
   readonly issuer: string
 }
 
-/** Reading a few hundred authorities takes several milliseconds, so each set of settings has one context. */
+/** Reading a few hundred CAs takes several milliseconds, so each set of settings has one context. */
 const contexts = new WeakMap<DialTls, tls.SecureContext>()
 
 /** Returns a text instead if the certificates of the settings have a fault. */
@@ -43,8 +43,8 @@ const contextOf = (options: DialTls): tls.SecureContext | string => {
   if (known !== undefined) return known
   const { ca, certificate, key } = options
   // The runtimes read only the first block of a PEM text.
-  const authorities = ca === undefined ? systemAuthorities() : [...pemBlocks(ca, "CERTIFICATE")]
-  if (authorities.length === 0) return "ca: there is no PEM certificate in it"
+  const cas = ca === undefined ? systemCas() : [...pemBlocks(ca, "CERTIFICATE")]
+  if (cas.length === 0) return "ca: there is no PEM certificate in it"
   if ((certificate === undefined) !== (key === undefined)) {
     return "a client certificate needs its key, and a key its certificate"
   }
@@ -53,7 +53,7 @@ const contextOf = (options: DialTls): tls.SecureContext | string => {
   if (checked !== undefined && Result.isFailure(checked)) return checked.failure.message
   try {
     const made = tls.createSecureContext({
-      ca: authorities,
+      ca: cas,
       minVersion: "TLSv1.2",
       ...(own === undefined ? {} : { cert: own.certificate, key: own.key })
     })
@@ -117,8 +117,8 @@ export const listedNames = (names: ReadonlyArray<string>): string => {
 export const dayOf = (date: Date): string =>
   Number.isNaN(date.getTime()) ? "an unknown day" : date.toISOString().slice(0, 10)
 
-/** Codes of certificates whose authority is not trusted. */
-export const authorityUnknown: ReadonlyArray<string> = [
+/** Codes of certificates whose CA is not trusted. */
+export const unknownCaCodes: ReadonlyArray<string> = [
   "CERT_UNTRUSTED",
   "SELF_SIGNED_CERT_IN_CHAIN",
   "UNABLE_TO_GET_ISSUER_CERT",
@@ -131,16 +131,16 @@ const certificateReason = (
   { issuer, names, validFrom, validTo }: SeenCertificate,
   name: string
 ): string => {
-  if (authorityUnknown.includes(code)) return `the certificate is from an unknown authority: ${issuer}`
+  if (unknownCaCodes.includes(code)) return `the certificate is from an unknown CA: ${issuer}`
   switch (code) {
     case "ERR_TLS_CERT_ALTNAME_INVALID":
       return `the certificate is for ${listedNames(names)}, and not for ${name}`
     case "DEPTH_ZERO_SELF_SIGNED_CERT":
-      return "the certificate is self-signed, so no authority vouches for it"
+      return "the certificate is self-signed, so no CA vouches for it"
     case "CERT_HAS_EXPIRED":
       return validTo.getTime() < Date.now()
         ? `the certificate expired on ${dayOf(validTo)}`
-        : "the certificate of an authority in the chain has expired"
+        : "the certificate of a CA in the chain has expired"
     case "CERT_NOT_YET_VALID":
       return `the certificate is valid from ${dayOf(validFrom)}. Perhaps the clock of this machine is wrong`
     case "CERT_REVOKED":
@@ -150,7 +150,7 @@ const certificateReason = (
   }
 }
 
-/** Deno reports an expired certificate with the same code as an unknown authority. So the dates are checked first. */
+/** Deno reports an expired certificate with the same code as an unknown CA. So the dates are checked first. */
 const faultCode = (error: unknown, { validFrom, validTo }: SeenCertificate): string => {
   const now = Date.now()
   if (validTo.getTime() < now) return "CERT_HAS_EXPIRED"

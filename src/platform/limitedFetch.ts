@@ -4,7 +4,7 @@
 // choose the address.
 import type { DialLimits } from "../config/sections/outbound.ts"
 import { destinationOf } from "./destinationOf.ts"
-import type { OwnCertificate, Trusting } from "./fetchAuthority.ts"
+import type { OwnCertificate, Trusting } from "./fetchTrusting.ts"
 import { DialRefused, limitedTo } from "./limitedTo.ts"
 import { nodeFetch } from "./nodeFetch.ts"
 

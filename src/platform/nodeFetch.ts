@@ -3,7 +3,7 @@
 import * as http from "node:http"
 import * as https from "node:https"
 import { pemBlocks } from "./pem.ts"
-import { systemAuthorities } from "./systemAuthorities.ts"
+import { systemCas } from "./systemCas.ts"
 
 /** Many servers close an idle connection after 5 s. A request that crosses their close would fail. */
 const idleMillis = 4_000
@@ -38,7 +38,7 @@ const responseOf = (answer: http.IncomingMessage): Response => {
 }
 
 export interface NodeFetchOptions {
-  /** The authorities to trust. Undefined stands for those of the system. */
+  /** The CAs to trust. Undefined stands for those of the system. */
   readonly pem: string | undefined
   readonly own: { readonly cert: string; readonly key: string } | undefined
   readonly verify: boolean
@@ -54,7 +54,7 @@ export const nodeFetch = ({ dialOptions, own, pem, verify }: NodeFetchOptions) =
   const plain = new http.Agent(kept)
   let secure: https.Agent | undefined
   const secureAgent = () =>
-    secure ??= new https.Agent({ ...kept, ca: ca ?? systemAuthorities(), ...own, rejectUnauthorized: verify })
+    secure ??= new https.Agent({ ...kept, ca: ca ?? systemCas(), ...own, rejectUnauthorized: verify })
   const send = async (address: string | URL, { body, headers, method = "GET", signal }: RequestInit = {}) => {
     const url = new URL(address)
     const dialing = dialOptions?.(url)

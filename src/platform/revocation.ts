@@ -67,13 +67,13 @@ const timeOf = (der: Buffer, { content, end, tag }: Element): number => {
   return Date.parse(whole.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/, "$1-$2-$3T$4:$5:$6Z"))
 }
 
-/** The authority of each list, and the date of its next list in ms since 1970. */
+/** The CA of each list, and the date of its next list in ms since 1970. */
 export const listExpiries = (
   pem: string | undefined
-): ReadonlyArray<{ readonly authority: string; readonly at: number }> =>
+): ReadonlyArray<{ readonly ca: string; readonly at: number }> =>
   listsIn(pem).flatMap(({ der, issuer, nextUpdate }) => {
     const at = nextUpdate === undefined ? NaN : timeOf(der, nextUpdate)
-    return Number.isNaN(at) ? [] : [{ authority: nameOf(der, issuer), at }]
+    return Number.isNaN(at) ? [] : [{ ca: nameOf(der, issuer), at }]
   })
 
 /**

@@ -99,7 +99,7 @@ describe("a broker with two workers after emqttd init", () => {
     succeeds("python3", "-c", pythonClient, `${port}`)
   })
 
-  it("gets a new certificate with two commands, and clients keep their authority", async () => {
+  it("gets a new certificate with two commands, and clients keep their CA", async () => {
     const { stdout } = await run(["ctl", "certificates", "create", "127.0.0.1"], { cwd })
     const command = /emqttd (ctl config set .*)/.exec(stdout)?.[1] ?? ""
     assert.strictEqual((await run(command.split(" "), { cwd })).code, 0)

@@ -30,9 +30,9 @@ describe("a listener that cannot be", () => {
   it.each([
     ["no certificate", tls("", ""), "missing: a listener of type tls needs one", 78],
     [
-      "authorities left out",
+      "CAs left out",
       tls("a", "b", `client_certificate = "required"`),
-      "needs the authorities that sign client certificates",
+      "needs the CAs that sign client certificates",
       78
     ],
     ["a zone that is not there", `[listeners.tcp]\nzone = "moon"`, "there is no table [zones.moon]", 78],

@@ -118,7 +118,7 @@ describe("nodes", { timeout: 300_000 }, () => {
   })
 
   it.skipIf(opensslMissing !== undefined)(
-    "with TLS: nodes with a certificate of the authority come in, others do not",
+    "with TLS: nodes with a certificate of the CA come in, others do not",
     async () => {
       const files = certificates()
       const withTls = (pair: CertificateName) => [

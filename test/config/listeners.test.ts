@@ -69,7 +69,7 @@ describe("faults", () => {
       "e.toml:1: listeners.tls.key: missing: a listener of type tls needs one"
     ]],
     [`[listeners.tls]\n${pair}client_certificate = "optional"`, [
-      `e.toml:1: listeners.tls.ca: missing: client_certificate = "optional" needs the authorities that sign client certificates`
+      `e.toml:1: listeners.tls.ca: missing: client_certificate = "optional" needs the CAs that sign client certificates`
     ]],
     [`[listeners.tcp]\ncertificate_as = "user_name_cn"`, [
       `e.toml:2: listeners.tcp.certificate_as: needs client_certificate = "optional" or "required"`

@@ -51,7 +51,7 @@ const connect = async (url: string, options: object) => {
 /** The facts that a client needs after the jobs. */
 interface Result {
   readonly listener: string
-  readonly authority: string
+  readonly ca: string
   readonly table: string
 }
 
@@ -74,13 +74,13 @@ const doJobs = async (node: FreshNode, table: string, { isAfterInit = false } = 
   await ui.press("Add listener")
   await ui.enter({ Address: "127.0.0.1", Port: "0" })
   const listener = await form.getByLabel("Name", { exact: true }).inputValue()
-  let authority = certificates().text("ca.crt")
+  let ca = certificates().text("ca.crt")
   if (isAfterInit) {
     await ui.upload("certificate", certificates().file("server.crt"))
     await ui.upload("key", certificates().file("server.key"))
   } else {
     await ui.press("Create a certificate")
-    authority = await ui.download("Download emqttd-ca.crt")
+    ca = await ui.download("Download emqttd-ca.crt")
   }
   await save()
 
@@ -112,17 +112,17 @@ const doJobs = async (node: FreshNode, table: string, { isAfterInit = false } = 
   await ui.enter({ "Receive maximum": String(receiveMaximum) })
   await save()
   await ui.close()
-  return { listener, authority, table }
+  return { listener, ca, table }
 }
 
 /** The user logs in over TLS and gets the setting. The message arrives at Mosquitto and in PostgreSQL. */
-const confirmJobs = async (node: FreshNode, { authority, listener, table }: Result) => {
+const confirmJobs = async (node: FreshNode, { ca, listener, table }: Result) => {
   let port: number | undefined
   await eventually("the node has the listener", async () => (port = await node.portOf(listener)) !== undefined)
   const url = `mqtts://localhost:${port}`
-  const refusal = await connect(url, { ca: authority, password: "wrong" }).catch((fault) => fault)
+  const refusal = await connect(url, { ca, password: "wrong" }).catch((fault) => fault)
   assert.strictEqual(refusal.code, 0x86)
-  const client = await connect(url, { ca: authority })
+  const client = await connect(url, { ca })
   assert.strictEqual(client.connackPacket.properties.receiveMaximum, receiveMaximum)
   const batch = randomUUID()
   await client.publishAsync("sensors/hall", JSON.stringify({ batch, temp: 30.25 }), { qos: 1 })

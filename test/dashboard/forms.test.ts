@@ -89,7 +89,7 @@ describe("the forms of the dashboard", patient, () => {
     assert.include(await ui.download("CSV", "link"), "running")
   })
 
-  it("chooses the key of a certificate, keeps the order of the list, and does not offer the authority", async () => {
+  it("chooses the key of a certificate, keeps the order of the list, and does not offer the CA", async () => {
     const made = [
       await broker.api("POST", "certificates", { hosts: ["a"] }),
       await broker.api("POST", "certificates", { hosts: ["b"] })

@@ -8,14 +8,14 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { ownHosts, readHosts } from "../../src/listener/certificates/hostNames.ts"
-import { type CertifiedKey, makeAuthority, makeCertificate } from "../../src/listener/certificates/makeCertificate.ts"
+import { type CertifiedKey, makeCa, makeCertificate } from "../../src/listener/certificates/makeCertificate.ts"
 import { opensslMissing } from "../support/certificates.ts"
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-made-"))
 afterAll(() => fs.rmSync(folder, { recursive: true }))
 
-const verifies = (authority: CertifiedKey, { certificate }: CertifiedKey, ...more: ReadonlyArray<string>): boolean => {
-  fs.writeFileSync(path.join(folder, "ca.crt"), authority.certificate)
+const verifies = (ca: CertifiedKey, { certificate }: CertifiedKey, ...more: ReadonlyArray<string>): boolean => {
+  fs.writeFileSync(path.join(folder, "ca.crt"), ca.certificate)
   const strict = ["-x509_strict", "-check_ss_sig", "-auth_level", "3", "-purpose", "sslserver"]
   const args = ["verify", ...strict, "-CAfile", "ca.crt", ...more]
   return spawnSync("openssl", args, { cwd: folder, input: certificate }).status === 0
@@ -23,19 +23,19 @@ const verifies = (authority: CertifiedKey, { certificate }: CertifiedKey, ...mor
 
 describe.skipIf(opensslMissing !== undefined)("a certificate that the broker makes", () => {
   const now = Date.now()
-  const authority = makeAuthority(now)
+  const ca = makeCa(now)
   const longName = `${"a".repeat(63)}.${"b".repeat(63)}.example`
   const addresses = ["192.0.2.1", "::1", "2001:db8::", "2001:db8:1:2:3:4:5:6", "::ffff:192.0.2.9"]
-  const server = makeCertificate(authority, [longName, "broker", "*.plant.example", ...addresses], now)
+  const server = makeCertificate(ca, [longName, "broker", "*.plant.example", ...addresses], now)
 
   it("passes the strict checks of OpenSSL for each of its hosts, and for no other", () => {
     for (const name of [longName, "broker", "a.plant.example"]) {
-      assert.isTrue(verifies(authority, server, "-verify_hostname", name), name)
+      assert.isTrue(verifies(ca, server, "-verify_hostname", name), name)
     }
-    for (const address of addresses) assert.isTrue(verifies(authority, server, "-verify_ip", address), address)
-    assert.isFalse(verifies(authority, server, "-verify_hostname", "plant.example"))
-    assert.isFalse(verifies(authority, server, "-verify_ip", "192.0.2.2"))
-    assert.isFalse(verifies(makeAuthority(now), server))
+    for (const address of addresses) assert.isTrue(verifies(ca, server, "-verify_ip", address), address)
+    assert.isFalse(verifies(ca, server, "-verify_hostname", "plant.example"))
+    assert.isFalse(verifies(ca, server, "-verify_ip", "192.0.2.2"))
+    assert.isFalse(verifies(makeCa(now), server))
   })
 
   it("fits its key, and cannot sign other certificates", () => {
@@ -46,14 +46,14 @@ describe.skipIf(opensslMissing !== undefined)("a certificate that the broker mak
   it("is valid for a client whose clock is some hours behind, and ends within 825 days", () => {
     const at = (hours: number) => ["-attime", String(Math.round(now / 1000) + hours * 3_600)]
     assert.deepStrictEqual(
-      [-23, 819 * 24, 824 * 24].map((hours) => verifies(authority, server, ...at(hours))),
+      [-23, 819 * 24, 824 * 24].map((hours) => verifies(ca, server, ...at(hours))),
       [true, true, false]
     )
   })
 
   it("can be valid beyond the year 2049", () => {
     const later = Date.UTC(2049, 5, 1)
-    const future = makeAuthority(later)
+    const future = makeCa(later)
     const moment = String(Date.UTC(2050, 5, 1) / 1000)
     assert.isTrue(verifies(future, makeCertificate(future, ["broker"], later), "-attime", moment))
   })

@@ -50,7 +50,7 @@ const startWith = async (settings: Partial<ListenerSettings>): Promise<InnerBrok
 
 const portOf = ({ broker }: InnerBroker): number => broker.addresses[0]?.port ?? 0
 
-/** A handshake that the client finds good; it verifies the server with the test's authority. */
+/** A handshake that the client finds good; it verifies the server with the test's CA. */
 const handshake = (broker: InnerBroker, options: ConnectionOptions = {}): Promise<TLSSocket> =>
   new Promise((resolve, reject) => {
     const ca = certificates().text("ca.crt")
@@ -269,7 +269,7 @@ describe.skipIf(opensslMissing !== undefined)("client certificates", () => {
     assert.deepStrictEqual([...broker.session("m").subscriptions?.topicFilters() ?? []], ["of/client-1/a"])
   })
 
-  it("uses all authorities and all revocation lists of the files (Bun)", async () => {
+  it("uses all CAs and all revocation lists of the files (Bun)", async () => {
     const second = new Certificates("Second CA")
     const folder = second.folder
     const both = (name: string) => {

@@ -2,7 +2,7 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { createPrivateKey, X509Certificate } from "node:crypto"
 import { mostUploads } from "../../src/access/uploads/Uploads.ts"
-import { makeAuthority } from "../../src/listener/certificates/makeCertificate.ts"
+import { makeCa } from "../../src/listener/certificates/makeCertificate.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 
@@ -15,7 +15,7 @@ const create = (...hosts: ReadonlyArray<string>) => adminCall(inner, "POST", "/a
 const textOf = (name: string): string => inner.broker.builtIn.uploads.find(name)?.text ?? ""
 
 describe("certificates", () => {
-  it("have no authority at first, and a wrong host makes none", async () => {
+  it("have no CA at first, and a wrong host makes none", async () => {
     const { body, status } = await create("localhost", "broker:8883")
     assert.strictEqual(status, 400)
     assert.match(body.message, /^hosts: .*"broker:8883"/)
@@ -25,13 +25,13 @@ describe("certificates", () => {
     assert.include(hosts, "localhost")
   })
 
-  it("are not signed by an upload that only has the name of the authority", async () => {
-    const text = makeAuthority(Date.now()).certificate + makeAuthority(Date.now()).key
+  it("are not signed by an upload that only has the name of the CA", async () => {
+    const text = makeCa(Date.now()).certificate + makeCa(Date.now()).key
     inner.broker.builtIn.uploads.put({ name: "emqttd-authority-000000000000.pem", text })
     assert.isNull((await show()).authority)
   })
 
-  it("share one authority, also if they are asked for at once, and no answer has a key", async () => {
+  it("share one CA, also if they are asked for at once, and no answer has a key", async () => {
     const made = (await Promise.all([create("One.example"), create("192.0.2.2")])).map(({ body }) => body)
     const { authority } = await show()
     assert.deepStrictEqual(made.map(({ hosts }) => hosts), [["one.example"], ["192.0.2.2"]])

@@ -47,11 +47,11 @@ describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
     socket.destroy()
   })
 
-  it("names the authority that is not known", async () => {
+  it("names the CA that is not known", async () => {
     const { address } = await servers.listen("mqtts")
     const { reason, step } = await new Dialed(address, { ...trusting(), ca: undefined }).failed()
     assert.strictEqual(step, "tls")
-    assert.strictEqual(reason, "the certificate is from an unknown authority: O=emqttd test, CN=Test CA")
+    assert.strictEqual(reason, "the certificate is from an unknown CA: O=emqttd test, CN=Test CA")
   })
 
   it("names the hosts of a certificate for another name, unless verifyName is false", async () => {
@@ -64,14 +64,14 @@ describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
     const socket = await unchecked.opened()
     socket.destroy()
     const stranger = await new Dialed(address, { ...trusting(), verifyName: false, ca: undefined }).failed()
-    assert.include(stranger.reason, "unknown authority")
+    assert.include(stranger.reason, "unknown CA")
   })
 
-  it("names a certificate that signs itself, and accepts it as its own authority", async () => {
+  it("names a certificate that signs itself, and accepts it as its own CA", async () => {
     const { certificate: cert, key } = certificates().pair("stranger")
     const { address } = await servers.listen("mqtts", { cert, key })
     const { reason } = await new Dialed(address, trusting()).failed()
-    assert.strictEqual(reason, "the certificate is self-signed, so no authority vouches for it")
+    assert.strictEqual(reason, "the certificate is self-signed, so no CA vouches for it")
     const trusted = new Dialed(address, { ca: cert, serverName: "stranger" })
     const socket = await trusted.opened()
     socket.destroy()

@@ -17,9 +17,9 @@ describe.skipIf(opensslMissing !== undefined)("revocation lists", () => {
       assert.notStrictEqual(idOf("client"), idOf("server"))
     }))
 
-  it("reads the authority and the next date of each list", () => {
+  it("reads the CA and the next date of each list", () => {
     const [list, ...more] = listExpiries(certificates().text("crl.pem"))
-    assert.deepStrictEqual([list?.authority, more], ["Test CA", []])
+    assert.deepStrictEqual([list?.ca, more], ["Test CA", []])
     const days = ((list?.at ?? 0) - Date.now()) / 86_400_000
     assert.isTrue(days > 29 && days <= 30, `${days} days`)
     assert.strictEqual(

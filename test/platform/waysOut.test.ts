@@ -180,8 +180,8 @@ describe("HTTP with limits", () => {
     const options = { cert: text("server.crt"), key: text("server.key"), ca: text("ca.crt"), requestCert: true }
     const server = createHttpsServer(options, (_, response) => response.end("x".repeat(200_000)))
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))
-    const ask = async (authority: string | undefined) => {
-      const client = limitedFetch(onlyLoopback, authority, { cert: text("client.crt"), key: text("client.key") })
+    const ask = async (ca: string | undefined) => {
+      const client = limitedFetch(onlyLoopback, ca, { cert: text("client.crt"), key: text("client.key") })
       const answer = client.fetch(`https://localhost:${portOf(server)}/`)
       return answer.then(async (whole) => (await whole.text()).length, () => "refused").finally(client.close)
     }

@@ -13,7 +13,7 @@ const parts = {
     "cli/{bridge/tryPeer,client/BrokerClient}",
     "cluster/{Dialer,discovery,handshake}",
     "connection/httpRules",
-    "e2e/{mqttjs,systemAuthorities}",
+    "e2e/{mqttjs,systemCas}",
     "web/eventStream"
   ],
   "threads and cryptography": ["access/{authentication,scram}/*", "plugin/{batches,examples}"],

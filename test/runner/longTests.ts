@@ -14,7 +14,7 @@ const groups = {
     "cli/{aclTest,commands,copy*,ctl*,dashboard,dataDirectory,keys,lateAtBoot,listeners,openFiles,overview}",
     "cli/{init,passwd,releasedAnswers,reload,ruleTest,start*,store,systemd}",
     "cli/{bridge/bridgeTest,import/importSettings,import/likeEmqx,import/likeMosquitto}",
-    "e2e/{passwords,secrets,systemAuthorities}",
+    "e2e/{passwords,secrets,systemCas}",
     "cli/client/{clients,history,measuring,sameAsMosquitto}",
     "docs/{examples,firstSteps,library}",
     "plugin/pluginCommand"

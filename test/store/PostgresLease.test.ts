@@ -164,7 +164,7 @@ describe("a schema that an administrator has prepared", () => {
 })
 
 describe("store.ca", () => {
-  it.live("is the authority that checks the server's certificate", (context) => {
+  it.live("is the CA that checks the server's certificate", (context) => {
     context.skip(missingPostgres !== undefined, missingPostgres)
     context.skip(opensslMissing !== undefined, opensslMissing)
     const files = certificates()

@@ -30,7 +30,7 @@ export class Certificates {
     return readFileSync(this.file(name), "utf8")
   }
 
-  /** Returns an expired certificate for localhost from the same authority. */
+  /** Returns an expired certificate for localhost from the same CA. */
   expired(): { readonly certificate: string; readonly key: string } {
     const openssl = (...args: ReadonlyArray<string>): void => {
       const { status, stderr } = spawnSync("openssl", args, { cwd: this.folder, encoding: "utf8" })
@@ -40,13 +40,13 @@ export class Certificates {
     writeFileSync(this.file("expired.cnf"), expiredConfiguration)
     openssl("req", "-new", "-key", "server.key", "-subj", "/CN=localhost", "-out", "expired.csr")
     const dates = ["-startdate", "20200101000000Z", "-enddate", "20200201000000Z"]
-    const authority = ["-keyfile", "ca.key", "-cert", "ca.crt"]
+    const ca = ["-keyfile", "ca.key", "-cert", "ca.crt"]
     openssl(
       "ca",
       "-batch",
       "-config",
       "expired.cnf",
-      ...authority,
+      ...ca,
       ...dates,
       "-in",
       "expired.csr",

@@ -50,7 +50,7 @@ export const ended = async (server: ChildProcess | undefined, signal: NodeJS.Sig
 export const childrenOf = (pid: number): ReadonlyArray<number> =>
   fs.readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g)?.map(Number) ?? []
 
-/** The certificate of a server, its key and its authority. */
+/** The certificate of a server, its key and its CA. */
 export interface ServerCertificates {
   readonly ca: string
   readonly cert: string

@@ -6,10 +6,10 @@ import { FetchHttpClient, HttpClient, HttpClientError, type HttpClientRequest } 
 import type { Dialling } from "../../config/sections/outbound.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import { monotonicMillis } from "../../otp/monotonicMillis.ts"
-import { fetchTrusting, type Trusting } from "../../platform/fetchAuthority.ts"
+import { isNearby } from "../../platform/addresses.ts"
+import { fetchTrusting, type Trusting } from "../../platform/fetchTrusting.ts"
 import { limitedFetch } from "../../platform/limitedFetch.ts"
 import { DialRefused } from "../../platform/limitedTo.ts"
-import { isNearby } from "../../platform/addresses.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import { Breaker, type BreakerOptions } from "./Breaker.ts"
 

@@ -29,7 +29,7 @@ const partsByLabel: ReadonlyMap<string, UploadPart> = new Map([
   ["X509 CRL", "revocation_list"]
 ])
 
-/** Each throws if the block is damaged. A listener checks the revocation lists against its authorities. */
+/** Each throws if the block is damaged. A listener checks the revocation lists against its CAs. */
 const readers: { readonly [Part in UploadPart]: (block: string) => unknown } = {
   certificate: (block) => new X509Certificate(block),
   private_key: createPrivateKey,

@@ -13,7 +13,7 @@ import { stampOf } from "../../cluster/replicas/ReplicaStamps.ts"
 import { retainedStampKind } from "../../cluster/replicas/RetainedReplica.ts"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { noRevision, recordOf, revisionAfter, revisionKind, withLineage } from "../../config/stored/Revision.ts"
-import { isAuthorityName } from "../../listener/certificates/issueCertificate.ts"
+import { isCaName } from "../../listener/certificates/issueCertificate.ts"
 import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { type Changes, type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
@@ -23,8 +23,7 @@ import { readLatestRevision } from "../settings/Revisions.ts"
 const mergedByKey = [userKind, keyKind, scramKind, uploadKind, banRecords]
 export const archivedKinds = [...mergedByKey, ruleKind, revisionKind, bridgeRecords, recordStampKind, provenanceKind]
 
-export const isAuthority = ({ key, kind }: Pick<RecordRow, "key" | "kind">): boolean =>
-  kind === uploadKind && isAuthorityName(key)
+export const isCa = ({ key, kind }: Pick<RecordRow, "key" | "kind">): boolean => kind === uploadKind && isCaName(key)
 
 /** `merge` has the name of the node and the time, in ms since 1970. Without it, nothing is kept. */
 export const changesForJoin = Effect.fnUntraced(function* (
@@ -37,7 +36,7 @@ export const changesForJoin = Effect.fnUntraced(function* (
   const written = [provenanceRecord(merge === undefined ? noProvenance : { ...noProvenance, accepts: "all" })]
   if (merge !== undefined) {
     // With a second CA, the cluster might sign its next certificate with one that its clients do not trust.
-    const kept = rows.filter((row) => mergedByKey.includes(row.kind) && !isAuthority(row))
+    const kept = rows.filter((row) => mergedByKey.includes(row.kind) && !isCa(row))
     const rules = rankedLast(rows.filter(({ kind }) => kind === ruleKind), merge.time)
     for (const row of [...kept, ...rules]) written.push(row, losingStampOf(row, merge.time))
     const { values } = yield* readLatestRevision(store)

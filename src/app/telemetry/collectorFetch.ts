@@ -1,9 +1,9 @@
 // Sends the requests of the OTLP exporters. Effect's exporters wait for an answer without a limit, and tell nobody of a
 // refusal, so this file does both.
 // Invariant: no log line has a header, the address or the answer, because each of them may contain a secret.
-import { isNearby } from "../../platform/addresses.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import type { Trusting } from "../../platform/fetchAuthority.ts"
+import { isNearby } from "../../platform/addresses.ts"
+import type { Trusting } from "../../platform/fetchTrusting.ts"
 
 export interface CollectorParts {
   readonly signal: "metrics" | "traces"

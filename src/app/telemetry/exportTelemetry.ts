@@ -6,12 +6,12 @@ import { ConfigProvider, Context, Effect, Layer, Logger, Metric, Scope, Tracer }
 import { FetchHttpClient } from "effect/http"
 import { OtlpMetrics, OtlpSerialization, OtlpTracer } from "effect/observability"
 import type { OpenTelemetrySettings } from "../../config/openTelemetry.ts"
-import { fetchTrusting } from "../../platform/fetchAuthority.ts"
 import { processMetrics } from "../../manage/metrics/processMetrics.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { fetchTrusting } from "../../platform/fetchTrusting.ts"
 import { collectorFetch } from "./collectorFetch.ts"
 import { LiveRegistry } from "./LiveRegistry.ts"
 import { MessageTracer } from "./MessageTracer.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 /** Exports until the scope ends. Then it sends the remaining data. */
 export const exportTelemetry = Effect.fn("exportTelemetry")(function* (

@@ -2,11 +2,11 @@
 import { connect as connectTcp, isIP, type Socket } from "node:net"
 import { connect as connectTls, type SecureVersion } from "node:tls"
 import { unixPath } from "../../platform/hostPort.ts"
-import { systemAuthorities } from "../../platform/systemAuthorities.ts"
+import { systemCas } from "../../platform/systemCas.ts"
 
 /** PEM texts. */
 export interface BrokerTls {
-  /** Undefined = the authorities that the system knows. */
+  /** Undefined = the CAs that the system knows. */
   readonly ca: string | undefined
   readonly certificate?: string | undefined
   readonly key?: string | undefined
@@ -33,7 +33,7 @@ export const socketTo = ({ host, port, tls }: BrokerAccess): Socket => {
     host,
     port,
     ...(isIP(host) === 0 ? { servername: host } : {}),
-    ca: tls.ca ?? systemAuthorities(),
+    ca: tls.ca ?? systemCas(),
     ...(tls.oldestVersion === undefined ? {} : { minVersion: tls.oldestVersion }),
     ...(tls.certificate === undefined ? {} : { cert: tls.certificate, key: tls.key }),
     ...(tls.isAnyHost === true ? { checkServerIdentity: () => undefined } : {})

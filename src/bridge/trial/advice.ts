@@ -1,7 +1,7 @@
 // Says what to do about a step of `emqttd bridge test` that failed. Pure.
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { certificateRequired } from "../../platform/dialFailure.ts"
-import { authorityUnknown } from "../../platform/dialTls.ts"
+import { unknownCaCodes } from "../../platform/dialTls.ts"
 import { dialRefusedCode } from "../../platform/limitedTo.ts"
 import type { PeerTrial, StepFailed } from "./tryPeer.ts"
 
@@ -11,7 +11,7 @@ type Tried = Pick<PeerTrial, "clientId" | "isBridgesOwn" | "settings">
 type Asker = "command" | "api"
 
 const tlsAdvice = (code: string, table: string): string => {
-  if (code === "DEPTH_ZERO_SELF_SIGNED_CERT" || authorityUnknown.includes(code)) {
+  if (code === "DEPTH_ZERO_SELF_SIGNED_CERT" || unknownCaCodes.includes(code)) {
     return `If you trust it, save its certificate as a PEM file and name the file in ${table}.ca.`
   }
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {

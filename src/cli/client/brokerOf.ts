@@ -3,6 +3,8 @@
 import { readdirSync, readFileSync, statSync } from "node:fs"
 import { join } from "node:path"
 import type { SecureVersion } from "node:tls"
+import type { BrokerAccess, BrokerTls } from "../../bridge/client/BrokerAccess.ts"
+import type { ClientSession } from "../../bridge/client/BrokerClient.ts"
 import type { ClientWill } from "../../mqtt/encodeClient.ts"
 import type { ProtocolVersion } from "../../mqtt/Packet.ts"
 import { Property } from "../../mqtt/Properties.ts"
@@ -10,13 +12,11 @@ import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { errorMessage } from "../../platform/errors.ts"
 import { pemBlocks } from "../../platform/pem.ts"
-import { systemAuthorities } from "../../platform/systemAuthorities.ts"
-import type { ClientSession } from "../../bridge/client/BrokerClient.ts"
-import type { BrokerAccess, BrokerTls } from "../../bridge/client/BrokerAccess.ts"
+import { systemCas } from "../../platform/systemCas.ts"
 import { type ClientArguments, UsageFault } from "./ClientArguments.ts"
-import type { PacketProperties } from "./propertiesOf.ts"
 import type { benchOptions, pubOptions, subOptions } from "./options.ts"
 import type { Warn } from "./printError.ts"
+import type { PacketProperties } from "./propertiesOf.ts"
 
 type BrokerOption = Extract<keyof typeof benchOptions, keyof typeof pubOptions>
 type SessionName = Extract<keyof typeof subOptions, keyof typeof pubOptions>
@@ -64,7 +64,7 @@ const pemOf = (file: string): string =>
   Buffer.from(contentOf(file).filter((byte) => byte > 0 && byte < 0x80)).toString()
 
 /** Reads all PEM files, so the directory needs no links from `openssl rehash`. */
-const authoritiesIn = (directory: string, warn: Warn): ReadonlyArray<string> => {
+const casIn = (directory: string, warn: Warn): ReadonlyArray<string> => {
   if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() !== true) {
     throw new Error(`--capath ${directory}: there is no such directory`)
   }
@@ -85,13 +85,13 @@ const certificatesIn = (file: string, warn: Warn): ReadonlyArray<string> => {
 }
 
 /** Undefined = those of the system. */
-const authoritiesOf = (args: ClientArguments<BrokerOption>, warn: Warn): string | undefined => {
+const casOf = (args: ClientArguments<BrokerOption>, warn: Warn): string | undefined => {
   const [file, directory] = [args.text("caFile"), args.text("caPath")]
   if (file === undefined && directory === undefined) return undefined
   const all = new Set([
     ...file === undefined ? [] : [pemOf(file)],
-    ...directory === undefined ? [] : authoritiesIn(directory, warn),
-    ...args.has("systemCa") ? systemAuthorities() : []
+    ...directory === undefined ? [] : casIn(directory, warn),
+    ...args.has("systemCa") ? systemCas() : []
   ])
   if (all.size === 0) throw new Error(`--capath ${directory}: it has no certificate in a file *.pem, *.crt or *.0`)
   return [...all].join("\n")
@@ -115,7 +115,7 @@ const tlsOf = (args: ClientArguments<BrokerOption>, isSecure: boolean, warn: War
   const [certificate, key] = [args.text("certificate"), args.text("key")]
   if ((certificate === undefined) !== (key === undefined)) throw new UsageFault("--cert and --key need each other")
   const oldestVersion = tlsVersionOf(args)
-  const ca = authoritiesOf(args, warn)
+  const ca = casOf(args, warn)
   if (ca === undefined && !args.has("systemCa") && !isSecure) {
     if (certificate === undefined && !args.has("insecure")) return undefined
     throw new UsageFault("--cert, --key and --insecure need TLS: add --cafile FILE or --tls-use-os-certs")

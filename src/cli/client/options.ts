@@ -32,7 +32,7 @@ const brokerOptions = {
     value: "VERSION",
     help: "Oldest version of TLS to accept: tlsv1.3, tlsv1.2 or tlsv1.1 (tlsv1.2)"
   },
-  systemCa: { names: ["--tls-use-os-certs"], help: "Use TLS and trust the authorities that the system knows" },
+  systemCa: { names: ["--tls-use-os-certs"], help: "Use TLS and trust the CAs that the system knows" },
   certificate: { names: ["--cert"], value: "FILE", help: "Certificate of this client, PEM" },
   key: { names: ["--key"], value: "FILE", help: "Private key of this client, PEM" },
   insecure: { names: ["--insecure"], help: "Accept a certificate for another host name. For tests only" }

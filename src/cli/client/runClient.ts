@@ -26,11 +26,11 @@ const advice: ReadonlyMap<string, string> = new Map([
   ["EAI_AGAIN", "the host name cannot be resolved now"],
   ["ETIMEDOUT", "no answer"],
   ["DEPTH_ZERO_SELF_SIGNED_CERT", "its certificate is self-signed. Name it with --cafile if you trust it"],
-  ["SELF_SIGNED_CERT_IN_CHAIN", "its certificate is from an unknown authority. Name the authority with --cafile"],
-  ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "its certificate is from an unknown authority. Name the authority with --cafile"],
+  ["SELF_SIGNED_CERT_IN_CHAIN", "its certificate is from an unknown CA. Name the CA with --cafile"],
+  ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "its certificate is from an unknown CA. Name the CA with --cafile"],
   [
     "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
-    "its certificate is from an unknown authority. Name the authority with --cafile"
+    "its certificate is from an unknown CA. Name the CA with --cafile"
   ],
   ["ERR_TLS_CERT_ALTNAME_INVALID", "its certificate is for another host name"],
   ["CERT_HAS_EXPIRED", "its certificate has expired"]

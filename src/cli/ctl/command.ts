@@ -89,7 +89,7 @@ const base = Command.make("ctl").pipe(
       "Use this API key with --url. Other users of this machine can see it, so prefer $EMQTTD_CTL_KEY or --key-file"
     ),
     keyFile: textFlag("key-file", "FILE", "Read the API key from the first line of this file"),
-    cacert: textFlag("cacert", "FILE", "Trust the authority in this PEM file with --url"),
+    cacert: textFlag("cacert", "FILE", "Trust the CA in this PEM file with --url"),
     json: switchFlag("json", "Print JSON, for programs")
   })
 )

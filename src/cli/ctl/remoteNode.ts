@@ -8,7 +8,7 @@ import { remoteEnvironment } from "../../config/environment.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
 import type { Missing } from "../../manage/combining.ts"
 import { leftOutHeader, missingHeader } from "../../manage/server/jointAnswer.ts"
-import { fetchTrusting } from "../../platform/fetchAuthority.ts"
+import { fetchTrusting } from "../../platform/fetchTrusting.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { plain } from "./render.ts"
 
@@ -23,8 +23,8 @@ export interface RemoteFlags {
 export interface RemoteNode {
   readonly url: string
   readonly key: { readonly name: string; readonly secret: string } | undefined
-  /** The PEM of the authority that has signed the node's certificate. By default the system's authorities are used. */
-  readonly authority: string | undefined
+  /** The PEM of the CA that has signed the node's certificate. By default the system's CAs are used. */
+  readonly ca: string | undefined
 }
 
 /** `message` is one line without "emqttd:". */
@@ -64,16 +64,16 @@ export const remoteNode = Effect.fnUntraced(function* (flags: RemoteFlags): Effe
   return {
     url: parsed.origin + parsed.pathname.replace(/\/+$/, ""),
     key: name === undefined || secret === undefined ? undefined : { name, secret },
-    authority: cacert === undefined ? undefined : yield* textOf(cacert, "--cacert")
+    ca: cacert === undefined ? undefined : yield* textOf(cacert, "--cacert")
   }
 })
 
 /** An HTTP client that fails with `RemoteFailed` if the answer does not come from the API. */
-export const overHttp = ({ authority, key, url }: RemoteNode): Effect.Effect<HttpClient.HttpClient> =>
+export const overHttp = ({ ca, key, url }: RemoteNode): Effect.Effect<HttpClient.HttpClient> =>
   Effect.gen(function* () {
     const client = yield* HttpClient.HttpClient
     // The process ends after the command, which closes the connections.
-    const init = fetchTrusting(authority).optionsFor(url)
+    const init = fetchTrusting(ca).optionsFor(url)
     return HttpClient.make((request) => {
       const failed = (cause: RemoteFailed) =>
         new HttpClientError.HttpClientError({ reason: new HttpClientError.TransportError({ request, cause }) })
@@ -99,7 +99,7 @@ const reasons: ReadonlyMap<string, string> = new Map([
     "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
     "UNABLE_TO_GET_ISSUER_CERT",
     "UNABLE_TO_GET_ISSUER_CERT_LOCALLY"
-  ].map((code) => [code, "its certificate is not trusted. Name its authority with --cacert FILE"] as const)
+  ].map((code) => [code, "its certificate is not trusted. Name its CA with --cacert FILE"] as const)
 ])
 
 /** Bun gives a code. Deno only gives a text, which is in the cause of its error. */

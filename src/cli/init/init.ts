@@ -39,11 +39,11 @@ const tryValues = (base: LoadedSettings, set: Values) =>
 /** Returns the uploads for the store, and the settings of the listener. */
 const prepareTls = Effect.fnUntraced(
   function* ({ file = "", settings }: LoadedSettings, stored: ReadonlyArray<Upload>, hosts: ReadonlyArray<string>) {
-    const { authority, expiresAt, files, uploads } = issueCertificate(stored, hosts, yield* Clock.currentTimeMillis)
-    const authorityFile = path.join(path.dirname(file), "emqttd-ca.crt")
-    yield* createFile(authorityFile, authority)
+    const { ca, expiresAt, files, uploads } = issueCertificate(stored, hosts, yield* Clock.currentTimeMillis)
+    const caFile = path.join(path.dirname(file), "emqttd-ca.crt")
+    yield* createFile(caFile, ca)
     for (const upload of uploads) yield* createUploadFile(settings.node.dataDir, upload)
-    return { authorityFile, expiresAt, hosts, uploads, set: Record.mapKeys(files, (key) => `listeners.tls.${key}`) }
+    return { caFile, expiresAt, hosts, uploads, set: Record.mapKeys(files, (key) => `listeners.tls.${key}`) }
   }
 )
 

@@ -9,7 +9,7 @@ export interface Outcome {
   readonly settings: Settings
   readonly user: string
   readonly certificate:
-    | { readonly hosts: ReadonlyArray<string>; readonly expiresAt: number; readonly authorityFile: string }
+    | { readonly hosts: ReadonlyArray<string>; readonly expiresAt: number; readonly caFile: string }
     | undefined
   readonly consequences: ReadonlyArray<string>
   /** The keys that could not be stored, because their place `origin` sets them. `value` is in TOML. */
@@ -21,7 +21,7 @@ export interface Outcome {
 const certificateRows = ({ certificate }: Outcome): ReadonlyArray<ReadonlyArray<string>> =>
   certificate === undefined ? [["certificate", "none was made"]] : [
     ["certificate", `for ${certificate.hosts.join(", ")}; valid until ${timeText(certificate.expiresAt).slice(0, 10)}`],
-    ["authority", `${certificate.authorityFile} (give this file to the clients)`]
+    ["CA", `${certificate.caFile} (give this file to the clients)`]
   ]
 
 export const reportOf = (outcome: Outcome): string => {

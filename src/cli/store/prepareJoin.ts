@@ -9,7 +9,7 @@ import { banRecords } from "../../access/bans/Bans.ts"
 import { keyKind } from "../../access/keys/ApiKey.ts"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { userKind } from "../../access/users/User.ts"
-import { archivedKinds, changesForJoin, isAuthority } from "../../app/cluster/changesForJoin.ts"
+import { archivedKinds, changesForJoin, isCa } from "../../app/cluster/changesForJoin.ts"
 import { readLatestRevision } from "../../app/settings/Revisions.ts"
 import { filesFolder, uploadKind } from "../../config/guard/filesFolder.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
@@ -68,20 +68,20 @@ export const prepareJoin = Effect.fnUntraced(function* (
   })
 
   const asMerge = { node: nodeNameOf(settings), time: yield* Clock.currentTimeMillis }
-  const authorities = new Set<string>()
+  const cas = new Set<string>()
   for (const engine of engines.toReversed()) {
     const changes = yield* changesForJoin(engine, merge && engine === engines[0] ? asMerge : undefined)
     yield* engine.commit(changes, engine.highest.committedAt)
-    for (const { key } of changes.records.filter(isAuthority)) authorities.add(key)
+    for (const { key } of changes.records.filter(isCa)) cas.add(key)
   }
-  for (const name of authorities) {
+  for (const name of cas) {
     const file = join(filesFolder(settings.node.dataDir), name)
     yield* changeFile(file, () => rmSync(file, { force: true }))
   }
   return [
     ...report,
     `Archive: ${archive}. It contains secrets; emqttd store import reads it.`,
-    ...authorities.size === 0 ? [] : [
+    ...cas.size === 0 ? [] : [
       "This node's CA is only in the archive now. Give its clients the cluster's: emqttd ctl certificates authority"
     ],
     "Sessions and messages stay. Now start the node with the address of the cluster."
@@ -102,7 +102,7 @@ const contentOf = Effect.fnUntraced(function* (store: Pick<Engine, "readRecords"
   const lines = [...values].map(([key, value]) => `${key} = ${tomlValue(shownValue(key, value))}`)
   for (const [kind, title] of titles) {
     const names: Array<string> = []
-    yield* eachRecord(store, kind, (row) => isAuthority(row) || names.push(row.key))
+    yield* eachRecord(store, kind, (row) => isCa(row) || names.push(row.key))
     const more = names.length > mostNames ? ` and ${names.length - mostNames} more` : ""
     if (names.length > 0) lines.push(`${title}: ${names.slice(0, mostNames).join(", ")}${more}`)
   }

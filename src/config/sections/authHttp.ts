@@ -55,7 +55,7 @@ export const authHttp = section({
     headers: setting("headers", secretHeaders, [])`
       Headers for every request, each as "name: value". The values are secret.`,
     ca: setting("ca", pemFile, "")`
-      A PEM file with the authorities that signed the service's certificate. "" = those of the system.`,
+      A PEM file with the CAs that signed the service's certificate. "" = those of the system.`,
     proxyNearby: setting("proxy_nearby", trueOrFalse, false)`
       false: requests to a service on this machine or in the local network never use the proxy in HTTP_PROXY, because
       they contain passwords. Such a service has a loopback or private address, a name without a dot, or a name that

@@ -57,7 +57,7 @@ export const authJwt = section({
     jwksUrl: setting("jwks_url", url, "")`
       The URL of a JWKS. If a token has an unknown key, the broker downloads the JWKS again at once.`,
     jwksCa: setting("jwks_ca", pemFile, "")`
-      A PEM file with the authorities for jwks_url. "" = those of the system.`,
+      A PEM file with the CAs for jwks_url. "" = those of the system.`,
     jwksRefreshMillis: setting("jwks_refresh", duration("1s", "1d"), "10m")`
       Time between two downloads of jwks_url, {range}. The old keys are used in the meantime.`,
     jwksCooldownMillis: setting("jwks_cooldown", duration("1s", "1h"), "30s")`

@@ -25,7 +25,7 @@ export const backendFields = {
   tlsVerify: setting("tls_verify", trueOrFalse, true, "trust")`
     false: the broker accepts any certificate of the server, so it cannot detect a false server.`,
   ca: setting("ca", pemFile, "")`
-    PEM files: the authorities that signed the server's certificate ("" = the system's), and a client certificate with
+    PEM files: the CAs that signed the server's certificate ("" = the system's), and a client certificate with
     its key if the server requires one. They are read again for each connection.`,
   certificate: setting("certificate", pemFile, "")`
     As above.`,

@@ -82,7 +82,7 @@ const fields = {
     A program and its arguments, as in ["/usr/local/bin/sas-token", "plant-1"]. The bridge runs it before each
     connection and uses its output as the password, for tokens that expire.`,
   ca: setting("ca", pemFile, "")`
-    For mqtts and wss: a PEM file with the authorities that may sign the peer's certificate. "" = those of the system.`,
+    For mqtts and wss: a PEM file with the CAs that may sign the peer's certificate. "" = those of the system.`,
   certificate: setting("certificate", pemFile, "")`
     A PEM file with the certificate of this bridge, followed by its chain. "" = none.`,
   key: setting("key", pemFile, "")`
@@ -93,7 +93,7 @@ const fields = {
   alpn: setting("alpn", textList("texts"), [])`
     Protocol names for ALPN. Some services need one on port 443.`,
   verifyName: setting("verify_name", trueOrFalse, true, "trust")`
-    false: accepts a certificate for another name. Its authority is still checked.`,
+    false: accepts a certificate for another name. Its CA is still checked.`,
   keepAliveMillis: setting("keep_alive", duration("5s", "18h"), "1m")`
     The bridge sends something at least this often, {range}. If the peer does not answer, the bridge connects again.`,
   connectTimeoutMillis: setting("connect_timeout", duration("100ms", "10m"), "10s")`

@@ -76,7 +76,7 @@ export const cluster = section({
     key: setting("key", file, "", "live")`
       A PEM file with the private key of the certificate.`,
     ca: setting("ca", file, "", "live")`
-      A PEM file with the authorities that sign the certificates of nodes.`,
+      A PEM file with the CAs that sign the certificates of nodes.`,
     minority: setting("minority", choice(["serve", "refuse"]), "serve", "uniform")`
       While this node can reach no more than half of the members: "serve" (it continues, and synchronises later) or
       "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules).`,

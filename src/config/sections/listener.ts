@@ -129,10 +129,10 @@ const fields = {
     Other certificates for clients that request another server name (SNI), as "name=certificate:key":
     ["*.example.org=/etc/emqttd/org.pem:/etc/emqttd/org.key"].`,
   ca: setting("ca", pemFile, "")`
-    A PEM file with the authorities that sign client certificates.`,
+    A PEM file with the CAs that sign client certificates.`,
   crl: setting("crl", pemFile, "")`
-    A PEM file with revocation lists. It needs one for each authority in ca: if a list is missing or expired, the broker
-    rejects all clients of that authority. The log and \`emqttd check\` warn seven days before a list expires. Only for
+    A PEM file with revocation lists. It needs one for each CA in ca: if a list is missing or expired, the broker
+    rejects all clients of that CA. The log and \`emqttd check\` warn seven days before a list expires. Only for
     Bun: with Deno the broker does not start. When the lists are read again, connected clients with a revoked
     certificate are disconnected (MQTT 5: DISCONNECT 0x87 Not authorized), unless authentication.when_revoked =
     "keep".`,

@@ -39,7 +39,7 @@ const fields = {
   tlsVerify: setting("tls_verify", trueOrFalse, true, "trust")`
     false: any certificate of the server is accepted. Deno always checks those of https:// addresses.`,
   ca: setting("ca", pemFile, "")`
-    A PEM file with the authorities that may sign the server's certificate. "" = those of the system.`,
+    A PEM file with the CAs that may sign the server's certificate. "" = those of the system.`,
   certificate: setting("certificate", pemFile, "")`
     A PEM file with a certificate for this broker. "" = none.`,
   key: setting("key", pemFile, "")`

@@ -17,7 +17,7 @@ export const store = section({
       has created it (docs/store.md). With "one:5432,two:5432" as the host, the broker uses the one that is the primary.
       With cluster.ownership = "database", all nodes use one address without a schema. This setting does not appear in logs or dumps.`,
     ca: setting("ca", text("the path of a file"), "")`
-      A PEM file with the authority that signed the certificate of that server. The connection must then be encrypted.
+      A PEM file with the CA that signed the certificate of that server. The connection must then be encrypted.
       "" = sslmode and sslrootcert in url decide (docs/databases.md).`,
     refuseAfterMillis: setting("refuse_after", duration("1s", "10m"), "10s")`
       If the store hangs, is locked or cannot be reached, clients that need it wait for this time, {range}. Then they

@@ -21,7 +21,7 @@ const pemContents: ReadonlyMap<string, ListedFile["contains"][number]> = new Map
 ])
 
 /** This file has the key with which the broker signs its certificates. */
-export const isOwnAuthority = ({ name }: ListedFile): boolean => name.startsWith("emqttd-authority-")
+export const isOwnCa = ({ name }: ListedFile): boolean => name.startsWith("emqttd-authority-")
 
 /** The broker takes far less. This limit keeps the page from reading a file that was chosen by mistake. */
 const mostBytes = 512 * 1024
@@ -37,7 +37,7 @@ export const PemFile = ({ declaration: { key }, enter, entry, ties }: ControlPro
   const [fault, setFault] = useState<string>()
   const files = useLive<FilesList>("files").value?.files ?? []
   const wanted = pemContents.get(key)
-  const offered = key === "certificate" || key === "key" ? files.filter((file) => !isOwnAuthority(file)) : files
+  const offered = key === "certificate" || key === "key" ? files.filter((file) => !isOwnCa(file)) : files
   const fitting = offered.filter(({ contains }) => wanted === undefined || contains.includes(wanted))
   const certificate = key === "key" ? undefined : files.find(({ name }) => name === entry)?.certificate
   /** The key follows its certificate. */

@@ -79,15 +79,15 @@ export const formTexts = {
       public_key: "public key",
       revocation_list: "revocation list"
     },
-    ownAuthority: "the broker's authority, which signs its certificates",
+    ownCa: "the broker's CA, which signs its certificates",
     usedBy: "Used by",
     remove: { verb: "Delete", title: "Delete this file?", effect: "You cannot undo this." },
     hosts: "Host names",
     create: "Create a certificate",
     createHint:
-      "The names and addresses that clients connect to. The broker's own authority signs the certificate. Or upload yours below.",
-    trust: "Clients have to trust the broker's authority.",
-    authority: "Download emqttd-ca.crt"
+      "The names and addresses that clients connect to. The broker's own CA signs the certificate. Or upload yours below.",
+    trust: "Clients have to trust the broker's CA.",
+    downloadCa: "Download emqttd-ca.crt"
   },
   listeners: {
     add: "Add listener",

@@ -1,7 +1,7 @@
 // The certificates and keys in the store. The card is hidden while there are none.
 import type { Certificates } from "../../manage/certificates/api.ts"
 import type { FilesList, ListedFile } from "../../manage/files/api.ts"
-import { isOwnAuthority } from "../forms/PemFile.tsx"
+import { isOwnCa } from "../forms/PemFile.tsx"
 import { inPath } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
@@ -15,12 +15,12 @@ import { Text, Time } from "../widgets/Text.tsx"
 const t = texts.files
 const c = texts.columns
 
-export const AuthorityButton = ({ pem }: { readonly pem: string }) => (
+export const CaButton = ({ pem }: { readonly pem: string }) => (
   <button
     type="button"
     onClick={() => save("emqttd-ca.crt", pem)}
   >
-    {t.authority}
+    {t.downloadCa}
   </button>
 )
 
@@ -28,9 +28,9 @@ const contentOf = ({ certificate, contains }: ListedFile): string =>
   contains.map((one) => t.contents[one]).join(", ") +
   (certificate ? `: ${certificate.names.join(", ") || certificate.subject}` : "")
 
-/** Clients trust the authority, so the page does not offer to delete it. */
+/** Clients trust the CA, so the page does not offer to delete it. */
 const actionFor = (file: ListedFile) =>
-  file.used_by.length === 0 && !isOwnAuthority(file) && (
+  file.used_by.length === 0 && !isOwnCa(file) && (
     <Action
       words={t.remove}
       subject={file.name}
@@ -41,13 +41,13 @@ const actionFor = (file: ListedFile) =>
 
 export const Files = () => {
   const files = useLive<FilesList>("files").value?.files ?? []
-  const authority = useLive<Certificates>("certificates").value?.authority
+  const ca = useLive<Certificates>("certificates").value?.authority
   return files.length === 0 ? null : (
     <Card
       title={t.title}
       count={files.length}
       command={ctl("files", "list")}
-      tools={authority && <AuthorityButton pem={authority} />}
+      tools={ca && <CaButton pem={ca} />}
     >
       <Table
         stacks
@@ -57,7 +57,7 @@ export const Files = () => {
           { title: c.name, cell: (row) => row.name },
           {
             title: t.content,
-            cell: (row) => isOwnAuthority(row) ? t.ownAuthority : <Text of={contentOf(row)} most={64} />
+            cell: (row) => isOwnCa(row) ? t.ownCa : <Text of={contentOf(row)} most={64} />
           },
           { title: c.expires, cell: ({ certificate }) => certificate && <Time at={certificate.expires_at} /> },
           { title: t.usedBy, cell: (row) => row.used_by.join(", ") || "–" },

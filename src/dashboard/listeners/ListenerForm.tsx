@@ -10,7 +10,7 @@ import type { FormProps } from "../forms/ListOrForm.tsx"
 import { messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
-import { AuthorityButton } from "./Files.tsx"
+import { CaButton } from "./Files.tsx"
 
 const t = texts.listeners
 
@@ -72,7 +72,7 @@ const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
   const help = made
     ? (
       <p class="note good row">
-        <span>{texts.files.trust}</span> <AuthorityButton pem={made.authority} />
+        <span>{texts.files.trust}</span> <CaButton pem={made.authority} />
       </p>
     )
     : <p>{texts.files.createHint}</p>

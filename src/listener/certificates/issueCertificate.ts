@@ -1,25 +1,25 @@
 // Makes the certificate of a listener as uploads, which the store keeps and all nodes get. The API and `emqttd init` use
-// it. The authority is one more upload, with its certificate and its key.
-// Invariant: an existing authority signs all later certificates, so clients do not have to trust another one.
+// it. The CA is one more upload, with its certificate and its key.
+// Invariant: an existing CA signs all later certificates, so clients do not have to trust another one.
 import { Result } from "effect"
 import { X509Certificate } from "node:crypto"
 import { pemBlocks, privateKeyIn } from "../../platform/pem.ts"
 import { readUpload, type Upload } from "../../access/uploads/Upload.ts"
-import { type CertifiedKey, isOwnAuthority, makeAuthority, makeCertificate } from "./makeCertificate.ts"
+import { type CertifiedKey, isOwnCa, makeCa, makeCertificate } from "./makeCertificate.ts"
 
-const authorityName = "emqttd-authority"
+const caName = "emqttd-authority"
 
-export const isAuthorityName = (upload: string): boolean => upload.startsWith(`${authorityName}-`)
+export const isCaName = (upload: string): boolean => upload.startsWith(`${caName}-`)
 
-/** Both sides of a split may have made an authority. Then all nodes choose the same one. */
-export const findAuthority = (uploads: ReadonlyArray<Upload>): CertifiedKey | undefined =>
-  uploads.filter(({ name }) => isAuthorityName(name))
+/** Both sides of a split may have made a CA. Then all nodes choose the same one. */
+export const findCa = (uploads: ReadonlyArray<Upload>): CertifiedKey | undefined =>
+  uploads.filter(({ name }) => isCaName(name))
     .toSorted((one, other) => one.name < other.name ? -1 : 1)
     .flatMap(({ text }) => {
       const [[certificate], key] = [pemBlocks(text, "CERTIFICATE"), privateKeyIn(text)]
       return certificate === undefined || key === undefined ? [] : [{ certificate: `${certificate}\n`, key }]
     })
-    .find(isOwnAuthority)
+    .find(isOwnCa)
 
 export interface IssuedCertificate {
   /** The caller has to store these. */
@@ -27,7 +27,7 @@ export interface IssuedCertificate {
   /** The values for the settings of a listener. */
   readonly files: { readonly certificate: string; readonly key: string }
   /** The certificate that clients have to trust, in the format PEM. */
-  readonly authority: string
+  readonly ca: string
   readonly expiresAt: number
 }
 
@@ -39,15 +39,15 @@ export const issueCertificate = (
   hosts: ReadonlyArray<string>,
   now: number
 ): IssuedCertificate => {
-  const existing = findAuthority(stored)
-  const authority = existing ?? makeAuthority(now)
-  const server = makeCertificate(authority, hosts, now)
+  const existing = findCa(stored)
+  const ca = existing ?? makeCa(now)
+  const server = makeCertificate(ca, hosts, now)
   const [certificate, key] = [asUpload("server", server.certificate), asUpload("server-key", server.key)]
-  const added = existing === undefined ? [asUpload(authorityName, authority.certificate + authority.key)] : []
+  const added = existing === undefined ? [asUpload(caName, ca.certificate + ca.key)] : []
   return {
     uploads: [...added, certificate, key],
     files: { certificate: certificate.name, key: key.name },
-    authority: authority.certificate,
+    ca: ca.certificate,
     expiresAt: Date.parse(new X509Certificate(server.certificate).validTo)
   }
 }

@@ -1,4 +1,4 @@
-// Makes an authority, and certificates for servers that it signs (RFC 5280). `emqttd init` and the API use it. The
+// Makes a CA, and certificates for servers that it signs (RFC 5280). `emqttd init` and the API use it. The
 // runtime makes the keys and signatures: ECDSA on the curve P-256, which small devices support too.
 // Invariant: the certificates have all extensions that strict clients demand, such as Python from 3.13 on.
 import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign, X509Certificate } from "node:crypto"
@@ -13,10 +13,10 @@ export interface CertifiedKey {
   readonly key: string
 }
 
-const authorityTitle = "emqttd authority"
+const caTitle = "emqttd authority"
 
 const dayMillis = 86_400_000
-const authorityDays = 20 * 365
+const caDays = 20 * 365
 /** Apple's systems reject the certificate of a server if it is valid for more than 825 days. */
 const serverDays = 820
 
@@ -53,7 +53,7 @@ const newParty = (commonName: string): Party => {
 const partyOf = ({ certificate, key }: CertifiedKey): Party => {
   const bytes = derOf(certificate)
   const [name, publicKey] = signedFields(bytes).slice(4).map(({ end, start }) => bytes.subarray(start, end))
-  if (name === undefined || publicKey === undefined) throw new Error("The certificate of the authority is damaged.")
+  if (name === undefined || publicKey === undefined) throw new Error("The certificate of the CA is damaged.")
   return { name, publicKey, key }
 }
 
@@ -99,28 +99,28 @@ const certify = ({ days, extensions, issuer, now, subject }: Content): Certified
   return { certificate: `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`, key: subject.key }
 }
 
-/** `now` is in ms since 1970. The name has a random part, so a client can trust the authorities of several brokers. */
-export const makeAuthority = (now: number): CertifiedKey => {
-  const authority = newParty(`${authorityTitle} ${randomBytes(4).toString("hex")}`)
-  const signsNoAuthorities = der.sequence(der.booleanTrue, der.integer(Uint8Array.of(0)))
+/** `now` is in ms since 1970. The name has a random part, so a client can trust the CAs of several brokers. */
+export const makeCa = (now: number): CertifiedKey => {
+  const ca = newParty(`${caTitle} ${randomBytes(4).toString("hex")}`)
+  const signsNoCas = der.sequence(der.booleanTrue, der.integer(Uint8Array.of(0)))
   const signsCertificatesAndLists = der.bitString(Uint8Array.of(0b0000_0110), 1)
   return certify({
-    subject: authority,
-    issuer: authority,
+    subject: ca,
+    issuer: ca,
     now,
-    days: authorityDays,
+    days: caDays,
     extensions: [
-      criticalExtension("basicConstraints", signsNoAuthorities),
+      criticalExtension("basicConstraints", signsNoCas),
       criticalExtension("keyUsage", signsCertificatesAndLists)
     ]
   })
 }
 
-/** True for the result of `makeAuthority`. Other authorities may need other kinds of signatures. */
-export const isOwnAuthority = (pair: CertifiedKey): boolean => {
+/** True for the result of `makeCa`. Other CAs may need other kinds of signatures. */
+export const isOwnCa = (pair: CertifiedKey): boolean => {
   const [certificate, key] = [new X509Certificate(pair.certificate), createPrivateKey(pair.key)]
   return certificate.ca && key.asymmetricKeyType === "ec" && certificate.checkPrivateKey(key) &&
-    certificate.subject?.startsWith(`CN=${authorityTitle} `) === true
+    certificate.subject?.startsWith(`CN=${caTitle} `) === true
 }
 
 const ipv6Bytes = (address: string): Buffer => {
@@ -136,13 +136,13 @@ const alternativeName = (host: string): Buffer =>
     ? der.element(0x82, Buffer.from(host))
     : der.element(0x87, isIP(host) === 4 ? Uint8Array.from(host.split("."), Number) : ipv6Bytes(host))
 
-/** `authority` comes from `makeAuthority`, and `hosts` from hostNames.ts. */
-export const makeCertificate = (authority: CertifiedKey, hosts: ReadonlyArray<string>, now: number): CertifiedKey => {
+/** `ca` comes from `makeCa`, and `hosts` from hostNames.ts. */
+export const makeCertificate = (ca: CertifiedKey, hosts: ReadonlyArray<string>, now: number): CertifiedKey => {
   const signsHandshakes = der.bitString(Uint8Array.of(0b1000_0000), 7)
   return certify({
     // A common name has at most 64 characters. Clients read the alternative names.
     subject: newParty(hosts.find((host) => host.length <= 64) ?? "emqttd"),
-    issuer: partyOf(authority),
+    issuer: partyOf(ca),
     now,
     days: serverDays,
     extensions: [

@@ -1,4 +1,4 @@
-// The endpoints that make certificates for TLS listeners. All nodes of a cluster share one authority, so a client that
+// The endpoints that make certificates for TLS listeners. All nodes of a cluster share one CA, so a client that
 // trusts it also trusts later certificates.
 // Invariant: no answer contains a private key.
 import { Schema } from "effect"
@@ -34,10 +34,10 @@ export type CertificateMade = typeof CertificateMade.Type
 export const CertificatesApi = group("certificates", {
   prefix: "/api/v1/certificates",
   summary: "Certificates",
-  description: "Certificates for TLS listeners, which the broker's own authority signs."
+  description: "Certificates for TLS listeners, which the broker's own CA signs."
 }, [
   endpoint(HttpApiEndpoint.get("show", "/", { success: Certificates }), {
-    summary: "Show the authority",
+    summary: "Show the CA",
     description: "Answers with the certificate that clients have to trust, and proposes hosts for a new certificate.",
     combining: merged<Certificates>("members", (all) => ({
       ...all[0],
@@ -53,7 +53,7 @@ export const CertificatesApi = group("certificates", {
     {
       summary: "Make a certificate",
       description:
-        "hosts are the names and addresses that clients connect to. Stores the certificate and its key as files, and changes no setting. The first request also makes the authority.",
+        "hosts are the names and addresses that clients connect to. Stores the certificate and its key as files, and changes no setting. The first request also makes the CA.",
       combining: alone
     }
   )

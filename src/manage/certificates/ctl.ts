@@ -1,4 +1,4 @@
-// `emqttd ctl certificates`: certificates for TLS listeners from the broker's own authority.
+// `emqttd ctl certificates`: certificates for TLS listeners from the broker's own CA.
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
 import { timeText } from "../../cli/ctl/render.ts"
@@ -31,7 +31,7 @@ const authority = Command.make("authority", {}, () =>
   Effect.gen(function* () {
     const { authority } = yield* ask((api) => api.certificates.show())
     if (authority !== null) return yield* print({ authority }, () => [authority.trimEnd()])
-    const advice = "emqttd: there is no authority yet. The command emqttd ctl certificates create makes it."
+    const advice = "emqttd: there is no CA yet. The command emqttd ctl certificates create makes it."
     return yield* exitWith(ExitCode.Refused, [advice], "NotFound")
   })).pipe(
     Command.withDescription("Print the certificate that clients have to trust"),
@@ -39,6 +39,6 @@ const authority = Command.make("authority", {}, () =>
   )
 
 export const certificatesCommand = Command.make("certificates").pipe(
-  Command.withDescription("Make certificates for TLS listeners with the broker's own authority"),
+  Command.withDescription("Make certificates for TLS listeners with the broker's own CA"),
   Command.withSubcommands([create, authority])
 )

@@ -1,7 +1,7 @@
-// Makes certificates for listeners, and shows the authority that signs them.
+// Makes certificates for listeners, and shows the CA that signs them.
 import { Clock, Effect } from "effect"
 import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
-import { findAuthority, issueCertificate } from "../../listener/certificates/issueCertificate.ts"
+import { findCa, issueCertificate } from "../../listener/certificates/issueCertificate.ts"
 import { Invalid, Refused } from "../faults.ts"
 import { awaitDisk, type Handlers, logChange } from "../server/Handlers.ts"
 import { requireWritable } from "../server/requireWritable.ts"
@@ -10,7 +10,7 @@ import type { CertificatesApi } from "./api.ts"
 export const handlers: Handlers<typeof CertificatesApi> = (node) => {
   const { uploads } = node.builtIn
   return {
-    show: () => Effect.succeed({ authority: findAuthority(uploads.all())?.certificate ?? null, hosts: ownHosts() }),
+    show: () => Effect.succeed({ authority: findCa(uploads.all())?.certificate ?? null, hosts: ownHosts() }),
     create: Effect.fnUntraced(function* ({ payload }) {
       yield* requireWritable(node)
       const hosts = yield* Effect.mapError(
@@ -18,7 +18,7 @@ export const handlers: Handlers<typeof CertificatesApi> = (node) => {
         (message) => new Invalid({ message: `hosts: ${message}` })
       )
       const now = yield* Clock.currentTimeMillis
-      // Nothing waits between these steps, so two requests cannot make two authorities.
+      // Nothing waits between these steps, so two requests cannot make two CAs.
       const issued = issueCertificate(uploads.all(), hosts, now)
       for (const [index, upload] of issued.uploads.entries()) {
         const stored = uploads.put(upload)
@@ -28,7 +28,7 @@ export const handlers: Handlers<typeof CertificatesApi> = (node) => {
       }
       yield* logChange(node, "certificate made", { file: issued.files.certificate, hosts: hosts.join(" ") })
       yield* awaitDisk(node)
-      return { ...issued.files, hosts, expires_at: issued.expiresAt, authority: issued.authority }
+      return { ...issued.files, hosts, expires_at: issued.expiresAt, authority: issued.ca }
     })
   }
 }

@@ -37,7 +37,7 @@ const add = Command.make("add", {
     Command.withDescription("Upload a file to all nodes, and print the name by which stored settings use it."),
     Command.withShortDescription("Upload a certificate, a key or a revocation list"),
     Command.withExamples([
-      { command: `emqttd ctl config set bridges.cloud.ca="$(emqttd ctl files add authority.pem)"` }
+      { command: `emqttd ctl config set bridges.cloud.ca="$(emqttd ctl files add ca.pem)"` }
     ])
   )
 

@@ -109,7 +109,7 @@ const expiryGauge = (broker: ManagedNode): Family => {
   const first = new Map<string, readonly [Labels, number]>()
   for (const { at, of, setting, table } of expiriesOf(broker)) {
     const key = `${table}.${setting} ${of}`
-    // A file can have several lists of one authority.
+    // A file can have several lists of one CA.
     if ((first.get(key)?.[1] ?? Infinity) > at / 1000) {
       first.set(key, [{ setting: `${table}.${setting}`, of }, at / 1000])
     }

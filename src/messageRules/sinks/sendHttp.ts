@@ -6,7 +6,7 @@ import { reasonOf } from "../../access/backends/transport.ts"
 import { readPem } from "../../access/readText.ts"
 import type { SinkSettings } from "../../config/Settings.ts"
 import { hidden, shownAddress } from "../../config/shownAddress.ts"
-import { canSkipVerification, fetchTrusting } from "../../platform/fetchAuthority.ts"
+import { canSkipVerification, fetchTrusting } from "../../platform/fetchTrusting.ts"
 import { limitedFetch } from "../../platform/limitedFetch.ts"
 import { SinkFailed, sinkFailed, type SinkTrouble } from "../Sink.ts"
 import type { ClassifyResponse } from "./classifyResponse.ts"
@@ -67,7 +67,7 @@ export const openHttp = (
       return yield* failed("setting", "certificate and key belong together, and one of them is missing")
     }
     if (!tlsVerify && !canSkipVerification) {
-      const advice = "name the server's authority in ca"
+      const advice = "name the server's CA in ca"
       return yield* failed("setting", `with Deno, a web service is always verified: remove tls_verify, and ${advice}`)
     }
     const own = cert === undefined || key === undefined ? undefined : { cert, key }

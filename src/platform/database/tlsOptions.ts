@@ -8,7 +8,7 @@ import type { Database } from "../../config/database/databaseOf.ts"
 import { tlsFiles } from "../../config/database/readParameters.ts"
 import type { Server } from "../../config/database/splitUrl.ts"
 import { decodePem } from "../../config/decodeText.ts"
-import { systemAuthorities } from "../systemAuthorities.ts"
+import { systemCas } from "../systemCas.ts"
 import { ConnectFailed } from "./ConnectFailed.ts"
 
 export interface TlsOptions {
@@ -32,7 +32,7 @@ export const tlsOptions = Effect.fnUntraced(function* (
   const host = "path" in server ? "localhost" : server.name ?? server.host
   return {
     rejectUnauthorized: tls.verify !== "nothing",
-    ca: ca ?? (tls.verify === "nothing" ? [] : systemAuthorities()),
+    ca: ca ?? (tls.verify === "nothing" ? [] : systemCas()),
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
     ...(isIP(host) === 0 ? { servername: host } : {}),

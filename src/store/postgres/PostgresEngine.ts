@@ -38,7 +38,7 @@ export interface PostgresOptions {
   /** postgres://user:password@host:port/database?schema=emqttd */
   readonly url: string
   /**
-   * A PEM file with the authority of the server's certificate. "" = the system's authorities, and TLS only if the
+   * A PEM file with the CA of the server's certificate. "" = the system's CAs, and TLS only if the
    * address requires it.
    */
   readonly ca?: string

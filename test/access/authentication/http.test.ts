@@ -314,7 +314,7 @@ describe("the authenticator http", () => {
     }))
 
   it.effect.skipIf(opensslMissing !== undefined)(
-    "TLS: only with the authority of the settings; headers with secrets go along and are shown nowhere",
+    "TLS: only with the CA of the settings; headers with secrets go along and are shown nowhere",
     () =>
       Effect.gen(function* () {
         const file = (name: string) => certificates().file(name)

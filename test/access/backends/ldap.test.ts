@@ -132,7 +132,7 @@ describe("ldap", () => {
       }
     }))
 
-  test("StartTLS with the authority's certificate, not without", (settings, { port }) =>
+  test("StartTLS with the CA's certificate, not without", (settings, { port }) =>
     Effect.gen(function* () {
       const overTcp = { ...settings, url: `ldap://localhost:${port}`, tls: true }
       const connection = yield* openLdap("ldap", { ...overTcp, ca: certificates().file("ca.crt") })

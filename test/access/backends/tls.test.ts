@@ -91,7 +91,7 @@ const asked = (backend: Backend) => Effect.map(backend.findUser(names), (user) =
 
 describe("TLS", () => {
   for (const [name, make] of backends) {
-    it.live(`${name}: with the authority, or without looking, and not otherwise`, (context) => {
+    it.live(`${name}: with the CA, or without looking, and not otherwise`, (context) => {
       context.skip(missing !== undefined, missing)
       if (missing !== undefined) return Effect.void
       return Effect.scoped(Effect.gen(function* () {

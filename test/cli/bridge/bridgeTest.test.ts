@@ -34,7 +34,7 @@ const tested = async (
   })
 }
 
-/** The system then trusts only the authority of the tests. */
+/** The system then trusts only the CA of the tests. */
 const trusting = () => ({ SSL_CERT_FILE: certificates().file("ca.crt"), SSL_CERT_DIR: folder })
 
 const addressesOf = ({ broker }: InnerBroker): ReadonlyArray<string> =>
@@ -43,7 +43,7 @@ const addressesOf = ({ broker }: InnerBroker): ReadonlyArray<string> =>
   )
 
 describe.skipIf(opensslMissing !== undefined)("emqttd bridge test", () => {
-  it("connects over each transport, and knows the authorities of the system", async () => {
+  it("connects over each transport, and knows the CAs of the system", async () => {
     const files = certificates()
     const listeners = (["tcp", "tls", "ws", "wss"] as const).map((type): ListenerSettings => ({
       ...defaultListener,

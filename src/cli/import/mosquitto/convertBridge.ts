@@ -85,8 +85,8 @@ const needsTls = (options: Options) => options.peek("bridge_certfile") ?? option
 
 const usesTls = (options: Options): boolean => usesTlsInMosquitto(options) || needsTls(options) !== undefined
 
-/** The directory with the authorities of the system. */
-const systemAuthorities = /^\/(?:etc\/ssl|etc\/pki\/tls)\/certs\/?$/
+/** The directory with the CAs of the system. */
+const systemCas = /^\/(?:etc\/ssl|etc\/pki\/tls)\/certs\/?$/
 
 const convertTls = ({ options, set, to }: Target): void => {
   for (const [option, key] of [["cafile", "ca"], ["certfile", "certificate"], ["keyfile", "key"]] as const) {
@@ -100,13 +100,13 @@ const convertTls = ({ options, set, to }: Target): void => {
   const [directory, system] = [options.last("bridge_capath"), options.last("bridge_tls_use_os_certs")]
   for (const line of [directory, usesOsCertificates(options) ? system : undefined]) {
     if (line === undefined) continue
-    if (hasFile) to.note(line, "only the authorities in bridge_cafile count")
-    else if (line === directory && !systemAuthorities.test(line.value)) {
+    if (hasFile) to.note(line, "only the CAs in bridge_cafile count")
+    else if (line === directory && !systemCas.test(line.value)) {
       to.note(line, "put the certificates into one file and name it in ca; until then, those of the system count")
     }
   }
   const reason = usesTlsInMosquitto(options) ? undefined : needsTls(options)
-  if (reason !== undefined) to.note(reason, "the bridge now uses TLS; Mosquitto does so only if it has authorities")
+  if (reason !== undefined) to.note(reason, "the bridge now uses TLS; Mosquitto does so only if it has CAs")
 }
 
 /** Returns true if the bridge uses MQTT 5. */

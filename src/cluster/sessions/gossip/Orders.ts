@@ -1,4 +1,4 @@
-// Decides about the orders to give a session away, while no authority says who owns it. An order may be late or
+// Decides about the orders to give a session away, while no single node decides who owns it. An order may be late or
 // repeated, so the tokens and the connection of the session count too. Plain code in the cluster's turns.
 // Invariant: in an unsettled cluster, an order closes a connection only after the other node was asked.
 import type { Session } from "../../../session/Session.ts"

@@ -3,7 +3,7 @@ import { once } from "node:events"
 import type { AddressInfo } from "node:net"
 import { createServer, type Server } from "node:tls"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { fetchTrusting, type Trusting } from "../../src/platform/fetchAuthority.ts"
+import { fetchTrusting, type Trusting } from "../../src/platform/fetchTrusting.ts"
 import { runtimeName } from "../../src/platform/runtimeName.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 
@@ -31,7 +31,7 @@ describe.skipIf(opensslMissing !== undefined)(`fetchTrusting on ${runtimeName}`,
     }
   }
 
-  it("trusts the authority that it is given, and only then", async () => {
+  it("trusts the CA that it is given, and only then", async () => {
     expect(await ask(fetchTrusting(pem("ca.crt")))).toBe("anonymous")
     await expect(ask(fetchTrusting(undefined))).rejects.toThrow()
   })

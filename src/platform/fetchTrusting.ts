@@ -1,11 +1,11 @@
-// Options for `fetch` to trust an authority of the operator, to show a certificate of this broker, and to ignore the
+// Options for `fetch` to trust a CA of the operator, to show a certificate of this broker, and to ignore the
 // proxy of the environment (HTTP_PROXY).
-// Bun accepts these options with each request. Deno needs a client object that is created once. On Bun the authority
+// Bun accepts these options with each request. Deno needs a client object that is created once. On Bun the CA
 // replaces those of the system; on Deno it is added to those of the runtime. The `fetch` of Node.js takes none of
 // these options, so there it is replaced.
 import { nodeFetch } from "./nodeFetch.ts"
 import { runtime } from "./runtimeName.ts"
-import { systemAuthorities } from "./systemAuthorities.ts"
+import { systemCas } from "./systemCas.ts"
 
 interface DenoClient {
   readonly close: () => void
@@ -58,7 +58,7 @@ export interface OwnCertificate {
 export const canSkipVerification = denoOf(globalThis) === undefined
 
 /**
- * If `pem` is undefined, the system's authorities count. Throws if the PEM is invalid. `verify = false` accepts any
+ * If `pem` is undefined, the system's CAs count. Throws if the PEM is invalid. `verify = false` accepts any
  * certificate of the server, if `canSkipVerification`.
  */
 export const fetchTrusting = (pem: string | undefined, own?: OwnCertificate, verify = true): Trusting => {
@@ -67,15 +67,15 @@ export const fetchTrusting = (pem: string | undefined, own?: OwnCertificate, ver
   if (deno === undefined) {
     let tls: object | undefined
     const optionsFor = (url: string, isDirect = false): object => ({
-      // Bun copies the authorities for each request, so a request without TLS does not get them.
+      // Bun copies the CAs for each request, so a request without TLS does not get them.
       ...(/^https:/i.test(url)
-        ? { tls: tls ??= { ca: pem ?? systemAuthorities().join("\n"), ...own, rejectUnauthorized: verify } }
+        ? { tls: tls ??= { ca: pem ?? systemCas().join("\n"), ...own, rejectUnauthorized: verify } }
         : {}),
       ...(isDirect ? { proxy: false } : {})
     })
     return { fetch: (url, init) => fetch(url, init), optionsFor, close: () => {} }
   }
-  const options = { caCerts: pem === undefined ? systemAuthorities() : [pem], ...own }
+  const options = { caCerts: pem === undefined ? systemCas() : [pem], ...own }
   const usual = deno.createHttpClient(options)
   const straight = withoutProxy(deno, () => deno.createHttpClient(options))
   return {

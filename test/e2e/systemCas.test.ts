@@ -1,4 +1,4 @@
-// Without `ca`, TLS clients trust the authorities of the system. SSL_CERT_DIR names them here, as it does for OpenSSL.
+// Without `ca`, TLS clients trust the CAs of the system. SSL_CERT_DIR names them here, as it does for OpenSSL.
 import { assert, describe, it } from "@effect/vitest"
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { createServer } from "node:https"
@@ -14,11 +14,11 @@ import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../support/RedisServer.ts"
 import { TestClient } from "../support/TestClient.ts"
 
-describe.skipIf((opensslMissing ?? missingPostgres ?? missingRedis) !== undefined)("the system's authorities", () => {
+describe.skipIf((opensslMissing ?? missingPostgres ?? missingRedis) !== undefined)("the system's CAs", () => {
   it("count for sinks, the store and OpenTelemetry", async () => {
     const made = certificates()
     const files = { ca: made.file("ca.crt"), cert: made.file("server.crt"), key: made.file("server.key") }
-    const folder = mkdtempSync(join(tmpdir(), "emqttd-authorities-"))
+    const folder = mkdtempSync(join(tmpdir(), "emqttd-cas-"))
     const [port, httpPort, webPort, pgPort] = [await freePort(), await freePort(), await freePort(), await freePort()]
     const paths = new Set<string | undefined>()
     const web = createServer({ cert: made.text("server.crt"), key: made.text("server.key") }, (request, response) => {
