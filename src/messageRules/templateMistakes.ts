@@ -49,7 +49,7 @@ export const templateMistakes = ({ paths, texts }: Template, statement: Statemen
 
 const mostChecked = 100
 
-/** One line for each selected value that nothing uses. That may be meant, so only the trial of a draft reports it. */
+/** One line for each selected value that nothing uses. That may be meant, so only the dry run of a draft reports it. */
 export const unusedFields = ({ paths }: Template, { each, selections, where }: Statement): ReadonlyArray<string> => {
   const selected = each?.selections ?? selections
   const expressions = [...expressionsOf(selected), where, each?.condition].flatMap((one) => allWithin(one))

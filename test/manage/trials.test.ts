@@ -1,8 +1,8 @@
-// The trials of drafts over the API. Their peers are brokers and servers that the test has started on loopback.
+// The dry runs of drafts over the API. Their peers are brokers and servers that the test has started on loopback.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { existsSync } from "node:fs"
 import { join } from "node:path"
-import type { BridgeTrial, RuleTrial, TrialStep } from "../../src/manage/trials/api.ts"
+import type { BridgeDryRun, DryRunStep, RuleDryRun } from "../../src/manage/trials/api.ts"
 import { withService } from "../messageRules/withService.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { eventually } from "../support/eventually.ts"
@@ -27,8 +27,8 @@ afterAll(async () => {
   for (const inner of [broker, peer]) await inner.stop()
 })
 
-const trial = (kind: string, draft: object) => adminCall(broker, "POST", `/api/v1/trials/${kind}`, draft)
-const outline = (steps: ReadonlyArray<TrialStep>) =>
+const dryRun = (kind: string, draft: object) => adminCall(broker, "POST", `/api/v1/trials/${kind}`, draft)
+const outline = (steps: ReadonlyArray<DryRunStep>) =>
   steps.map(({ ok, step }) => ok ? step : `${step} failed`).join(", ")
 
 it("only administrators may try anything", async () => {
@@ -51,7 +51,7 @@ describe("a bridge", () => {
     ...more
   })
   const stepsOf = async (draft: object) => {
-    const { addresses }: BridgeTrial = (await trial("bridge", { name: "up", ...draft })).body
+    const { addresses }: BridgeDryRun = (await dryRun("bridge", { name: "up", ...draft })).body
     return addresses.flatMap(({ steps }) => steps)
   }
 
@@ -62,7 +62,7 @@ describe("a bridge", () => {
     assert.strictEqual(outline(steps), "name, tcp, connack, suback, publish")
     await watcher.receive("publish", { topic: "hello" })
     assert.isEmpty(broker.broker.currentSettings.bridges)
-    assert.strictEqual((await trial("bridge", { name: "up" })).status, 404)
+    assert.strictEqual((await dryRun("bridge", { name: "up" })).status, 404)
   })
 
   it("names the step that fails, and what to do", async () => {
@@ -75,7 +75,7 @@ describe("a bridge", () => {
     const { port } = new URL(broker.url)
     const at = (host: string) => ({ set: { "bridges.up": table({ addresses: [`ws://${host}:${port}/metrics`] }) } })
     for (const host of ["127.0.0.1", "localhost"]) {
-      assert.match(JSON.stringify((await trial("bridge", { name: "up", ...at(host) })).body), /outbound\.\w+/)
+      assert.match(JSON.stringify((await dryRun("bridge", { name: "up", ...at(host) })).body), /outbound\.\w+/)
     }
   })
 
@@ -83,7 +83,7 @@ describe("a bridge", () => {
     await adminCall(broker, "PATCH", "/api/v1/config", { set: { "bridges.up": table({ start: "manual" }) } })
     assert.strictEqual(outline(await stepsOf({})), "name, tcp, connack, suback")
     const faultsOf = async (set: object) =>
-      (await trial("bridge", { name: "up", set })).body.faults.map(({ key }: { key: string }) => key)
+      (await dryRun("bridge", { name: "up", set })).body.faults.map(({ key }: { key: string }) => key)
     const moved = { "bridges.up.addresses": [address.replace("127.0.0.1", "localhost")] }
     assert.deepStrictEqual(await faultsOf(moved), ["bridges.up.password"])
     assert.deepStrictEqual(await faultsOf({ ...moved, "bridges.up.password": "********" }), ["bridges.up.password"])
@@ -93,15 +93,15 @@ describe("a bridge", () => {
 })
 
 describe("a sink", () => {
-  const sinkTrial = (table: object, template?: string) =>
-    trial("sink", { name: "s", set: { "sinks.s": table }, template })
+  const dryRunSink = (table: object, template?: string) =>
+    dryRun("sink", { name: "s", set: { "sinks.s": table }, template })
 
   it("asks a web service without a result", () =>
     withService(
       ({ headers }, response) => response.writeHead(headers["x-key"] === "right" ? 405 : 401).end(),
       async (url, seen) => {
         const withKey = async (key: string, template?: string) =>
-          outline((await sinkTrial({ type: "http", url, headers: [`X-Key: ${key}`] }, template)).body.steps)
+          outline((await dryRunSink({ type: "http", url, headers: [`X-Key: ${key}`] }, template)).body.steps)
         assert.strictEqual(await withKey("right", "${a}"), "settings, connect, template")
         assert.strictEqual(await withKey("right", "${a[}"), "settings, connect, template failed")
         assert.strictEqual(await withKey("wrong"), "settings, connect failed")
@@ -110,17 +110,17 @@ describe("a sink", () => {
     ))
 
   it("makes no file", async () => {
-    assert.isTrue((await sinkTrial({ type: "file", path: "new/out.jsonl" })).body.ok)
+    assert.isTrue((await dryRunSink({ type: "file", path: "new/out.jsonl" })).body.ok)
     assert.isFalse(existsSync(join(broker.broker.currentSettings.node.dataDir, "files/new")))
-    assert.strictEqual((await sinkTrial({ type: "file", path: "../out.jsonl" })).status, 400)
+    assert.strictEqual((await dryRunSink({ type: "file", path: "../out.jsonl" })).status, 400)
   })
 
-  it("is refused while 16 trials run", () => {
+  it("is refused while 16 dry runs are in progress", () => {
     const waiting: Array<() => void> = []
     return withService((_, response) => waiting.push(() => response.end()), async (url) => {
-      const running = Array.from({ length: 16 }, () => sinkTrial({ type: "http", url }))
+      const running = Array.from({ length: 16 }, () => dryRunSink({ type: "http", url }))
       await eventually("all have asked", () => waiting.length === 16)
-      assert.strictEqual((await sinkTrial({ type: "http", url })).status, 409)
+      assert.strictEqual((await dryRunSink({ type: "http", url })).status, 409)
       for (const answer of waiting) answer()
       assert.isTrue((await Promise.all(running)).every(({ body }) => body.ok))
       assert.strictEqual(broker.broker.counters.trials_refused_total, 1)
@@ -129,7 +129,7 @@ describe("a sink", () => {
 })
 
 describe("a message rule", () => {
-  const ruleTrial = async (draft: object): Promise<RuleTrial> => (await trial("rule", draft)).body
+  const dryRunRule = async (draft: object): Promise<RuleDryRun> => (await dryRun("rule", draft)).body
 
   it("runs on the messages of streams, on retained ones and on the latest", async () => {
     const client = await broker.connect(5)
@@ -137,9 +137,9 @@ describe("a message rule", () => {
     for (const t of [1, 2]) await client.publish("kept/a", `{"t": ${t}}`, { qos: 1 })
     await client.publish("live/old", `{"t": 3}`, { retain: true, qos: 1 })
     // The topic tree counts from the first request on.
-    await ruleTrial({ sql })
+    await dryRunRule({ sql })
     for (const topic of ["live/new", "other"]) await client.publish(topic, `{"t": 9007199254740993}`)
-    const { messages } = await ruleTrial({ sql, template: "t=${t}" })
+    const { messages } = await dryRunRule({ sql, template: "t=${t}" })
     assert.sameDeepMembers(messages.map(({ results, source, topic }) => [source, topic, ...results]), [
       ["stream", "kept/a"],
       ["stream", "kept/a", { json: `{"t":2}`, filled: "t=2" }],
@@ -149,12 +149,12 @@ describe("a message rule", () => {
   })
 
   it("points to faults and mistakes", async () => {
-    const { faults } = await ruleTrial({ sql: "SELECT a\nFORM b" })
+    const { faults } = await dryRunRule({ sql: "SELECT a\nFORM b" })
     assert.deepInclude(faults[0], { key: "sql", line: 2 })
-    const { warnings } = await ruleTrial({ sql: `SELECT payload.t AS temp FROM "x"`, template: "${tmp}" })
+    const { warnings } = await dryRunRule({ sql: `SELECT payload.t AS temp FROM "x"`, template: "${tmp}" })
     assert.match(warnings[0]?.message ?? "", /always null/)
     const sql = `SELECT payload.t AS temp, payload.h AS wet, payload.k AS kind FROM "x" WHERE kind = 1`
-    const unused = await ruleTrial({ sql, template: "INSERT INTO t VALUES (${temp})" })
+    const unused = await dryRunRule({ sql, template: "INSERT INTO t VALUES (${temp})" })
     assert.deepStrictEqual(unused.warnings.map(({ message }) => message), [
       "wet is not written, because the template has no ${wet}"
     ])
@@ -163,12 +163,12 @@ describe("a message rule", () => {
   it("says what is wrong with a given message, and shortens a long answer", async () => {
     const given = [["x", "{oops"], ["y", "[]"], ["x", JSON.stringify(Array(5_000).fill(1))]]
     const messages = given.map(([topic, payload]) => ({ topic, payload }))
-    const [broken, foreign, long] = (await ruleTrial({ sql: `FOREACH payload FROM "x"`, messages })).messages
+    const [broken, foreign, long] = (await dryRunRule({ sql: `FOREACH payload FROM "x"`, messages })).messages
     assert.include(broken?.problem, "not JSON")
     assert.include(foreign?.problem, "not about this topic")
     assert.deepStrictEqual([long?.results.length, long?.total_results, long?.shortened], [20, 5_000, true])
     assert.strictEqual(
-      (await trial("rule", { sql: `SELECT * FROM "x"`, messages: [{ topic: "#", payload: "" }] })).status,
+      (await dryRun("rule", { sql: `SELECT * FROM "x"`, messages: [{ topic: "#", payload: "" }] })).status,
       400
     )
   })
@@ -179,11 +179,11 @@ describe("a message rule", () => {
       messages: [{ topic: "x", payload: `{"temp": 21}` }],
       type: "postgres"
     }
-    assert.deepInclude((await trial("table", { ...draft, table: "plant.readings" })).body, {
+    assert.deepInclude((await dryRun("table", { ...draft, table: "plant.readings" })).body, {
       create_table: `CREATE TABLE "plant"."readings" (\n  "topic" text,\n  "temp" double precision,\n  "unit" text\n);`,
       template:
         'INSERT INTO "plant"."readings" ("topic", "temp", "unit") VALUES (${topic}, ${payload.temp}, ${payload.unit})'
     })
-    assert.strictEqual((await trial("table", { ...draft, table: `t"; --` })).status, 400)
+    assert.strictEqual((await dryRun("table", { ...draft, table: `t"; --` })).status, 400)
   })
 })

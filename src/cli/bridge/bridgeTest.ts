@@ -2,19 +2,19 @@
 // Invariant: exit code 0 means that the bridge works with all of its addresses.
 import { Console, Effect } from "effect"
 import { savedIdentity } from "../../app/bridgeIdentity.ts"
+import { adviceFor } from "../../bridge/dryRun/advice.ts"
+import type { StepName } from "../../bridge/dryRun/Step.ts"
+import { certificateJson, certificateText, stepJson, stepText } from "../../bridge/dryRun/stepText.ts"
+import { type AddressDryRun, dryRunClientId, tryAddress } from "../../bridge/dryRun/tryAddress.ts"
+import type { StepFailed } from "../../bridge/dryRun/tryPeer.ts"
 import { peerClientId } from "../../config/bridgeNames.ts"
-import { shownAddress } from "../../config/shownAddress.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { BridgeSettings, Settings } from "../../config/Settings.ts"
+import { shownAddress } from "../../config/shownAddress.ts"
 import { nearest } from "../../config/suggest.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { plain } from "../ctl/render.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
-import { adviceFor } from "../../bridge/trial/advice.ts"
-import type { StepName } from "../../bridge/trial/Step.ts"
-import { certificateJson, certificateText, stepJson, stepText } from "../../bridge/trial/stepText.ts"
-import { type AddressTrial, trialClientId, tryAddress } from "../../bridge/trial/tryAddress.ts"
-import type { StepFailed } from "../../bridge/trial/tryPeer.ts"
 
 export interface BridgeTest {
   readonly name: string
@@ -41,7 +41,7 @@ export const bridgeTest = Effect.fnUntraced(function* ({ settings }: LoadedSetti
   for (const address of bridge.addresses) {
     const steps: Array<object> = []
     if (!asked.json) yield* Console.log(shownAddress(address))
-    const trial: AddressTrial = {
+    const dryRun: AddressDryRun = {
       settings: bridge,
       address,
       clientId,
@@ -54,9 +54,9 @@ export const bridgeTest = Effect.fnUntraced(function* ({ settings }: LoadedSetti
         else console.log(line("ok", step.step, stepText(step)))
       }
     }
-    const failure = yield* tryAddress(trial)
+    const failure = yield* tryAddress(dryRun)
     if (failure !== undefined) {
-      const advice = adviceFor(failure, trial)
+      const advice = adviceFor(failure, dryRun)
       if (asked.json) steps.push(failureJson(failure, advice))
       else for (const one of failureLines(failure, advice)) yield* Console.log(one)
     }
@@ -107,6 +107,6 @@ const identityIn = (dataDir: string): string | undefined => {
 /** Returns undefined if the test needs the client id of the bridge and cannot know it. */
 const clientIdOf = ({ node }: Settings, bridge: BridgeSettings, sameId: boolean): string | undefined => {
   const identity = identityIn(node.dataDir)
-  if (!sameId) return trialClientId(bridge, identity)
+  if (!sameId) return dryRunClientId(bridge, identity)
   return bridge.clientId || (identity === undefined ? undefined : peerClientId(identity, bridge.name))
 }

@@ -1,5 +1,5 @@
 // The form for a bridge, with the test of its connection.
-import type { BridgeTrial } from "../../manage/trials/api.ts"
+import type { BridgeDryRun } from "../../manage/trials/api.ts"
 import type { ListedBridge } from "../../manage/bridges/api.ts"
 import { useDraft } from "../forms/basis.tsx"
 import { Editor } from "../forms/Editor.tsx"
@@ -19,7 +19,7 @@ export const BridgeForm = ({ name }: FormProps) => {
   const hasTls = /^(?:mqtts|wss):/m.test(bridge.text("addresses"))
   const usual = ["addresses", "username", "password", ...hasTls ? ["ca", "certificate", "key"] : [], "topics"]
   const tester = (
-    <Tester<BridgeTrial> words={t.test} path="trials/bridge" of={bridge}>
+    <Tester<BridgeDryRun> words={t.test} path="trials/bridge" of={bridge}>
       {({ addresses }) =>
         addresses.map(({ address, steps }) => (
           <div key={address}>

@@ -20,7 +20,7 @@ import { type Basis, type Change, changeOf, type Draft, isWithin, namesOf, pathO
 import { faultsContext } from "./Fields.tsx"
 import { type Confirmation, Effects, saveChange } from "./saveChange.tsx"
 import { TestShortcut } from "./Tester.tsx"
-import { useTrial } from "./useTrial.ts"
+import { useDryRun } from "./useDryRun.ts"
 
 const t = texts.editor
 
@@ -67,7 +67,7 @@ export const Editor = ({ children, drafts, isWaiting = false, only, removal, tes
   const isChanged = change.unset.length + Object.keys(change.set).length > 0
   const wrongNames = drafts.flatMap((draft) => nameFaults(basis, draft))
   const isComplete = isChanged && wrongNames.length === 0
-  const dryRun = useTrial<ConfigChanged>(
+  const dryRun = useDryRun<ConfigChanged>(
     "PATCH",
     "config",
     isComplete && isWritable ? { ...change, dry_run: true } : undefined

@@ -1,7 +1,7 @@
 // Runs the test of a bridge or a sink with the entries of its form, and shows each step.
 import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
-import type { TrialStep } from "../../manage/trials/api.ts"
+import type { DryRunStep } from "../../manage/trials/api.ts"
 import { messageOf, send } from "../state/api.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -73,7 +73,7 @@ export const TestShortcut = () => {
   return <button type="button" class="test-shortcut" onClick={run}>{t.run}</button>
 }
 
-export const Steps = ({ of }: { readonly of: ReadonlyArray<TrialStep> }) => (
+export const Steps = ({ of }: { readonly of: ReadonlyArray<DryRunStep> }) => (
   <ol class="events steps">
     {of.map(({ advice, ok, step, text }, at) => (
       <li key={at} class={ok ? "good" : "bad"}>

@@ -1,8 +1,8 @@
 // Shows what the message rule in the form makes of recent messages, and of a message that the user types.
 import { useEffect, useState } from "preact/hooks"
-import type { RuleDraft, RuleRemark, RuleTrial, TriedMessage } from "../../manage/trials/api.ts"
+import type { RuleDraft, RuleDryRun, RuleRemark, TriedMessage } from "../../manage/trials/api.ts"
 import { plainText } from "../forms/Control.tsx"
-import type { Trial } from "../forms/useTrial.ts"
+import type { DryRun } from "../forms/useDryRun.ts"
 import { messageOf } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
@@ -28,11 +28,11 @@ export const Warnings = ({ of = [] }: { readonly of: ReadonlyArray<RuleRemark> |
 )
 
 interface Props {
-  readonly trial: Trial<RuleTrial>
+  readonly dryRun: DryRun<RuleDryRun>
   readonly onExample: (example: Example | undefined) => void
 }
 
-export const Results = ({ onExample, trial: { fault, value } }: Props) => {
+export const Results = ({ onExample, dryRun: { fault, value } }: Props) => {
   // This request makes the broker remember the latest message of each topic.
   useLive("topics/tree")
   const [typed, setTyped] = useState<Partial<Example>>({})

@@ -2,7 +2,8 @@
 // same change, and proposes the table and the template for a database.
 import { useState } from "preact/hooks"
 import type { ListedMessageRule } from "../../manage/messageRules/api.ts"
-import type { ProposedTable, RuleRemark, RuleTrial } from "../../manage/trials/api.ts"
+import type { ProposedTable, RuleDryRun, RuleRemark } from "../../manage/trials/api.ts"
+import { nameFor } from "../format/names.ts"
 import { type OpenDraft, useBasis, useDraft } from "../forms/basis.tsx"
 import { plainText } from "../forms/Control.tsx"
 import type { ControlProps } from "../forms/ControlProps.ts"
@@ -10,8 +11,7 @@ import { namesOf } from "../forms/draft.ts"
 import { Editor } from "../forms/Editor.tsx"
 import { FieldRow, Fields, MoreFields, NameField, SettingField } from "../forms/Fields.tsx"
 import type { FormProps } from "../forms/ListOrForm.tsx"
-import { type Trial, useTrial } from "../forms/useTrial.ts"
-import { nameFor } from "../format/names.ts"
+import { type DryRun, useDryRun } from "../forms/useDryRun.ts"
 import { inPath, mayChange, messageOf } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
@@ -67,7 +67,7 @@ export const RuleForm = ({ name }: FormProps) => {
   const [typedTable, setTable] = useState<string>()
   const table = typedTable ?? typed.name.toLowerCase().replaceAll("-", "_")
   const tried = { sql: typed.text("sql"), messages: example ? [example] : [] }
-  const proposal = useTrial<ProposedTable>(
+  const proposal = useDryRun<ProposedTable>(
     "POST",
     "trials/table",
     proposesTable ? { ...tried, type, table } : undefined,
@@ -80,20 +80,20 @@ export const RuleForm = ({ name }: FormProps) => {
   const rule: OpenDraft = { ...typed, entries }
   const isProposed = typed.entries["template"] === undefined && template !== undefined
   const templateText = isProposed ? template : typed.text("template")
-  const trial = useTrial<RuleTrial>(
+  const dryRun = useDryRun<RuleDryRun>(
     "POST",
     "trials/rule",
     mayChange() ? { ...tried, template: templateText } : undefined,
     repeatMillis
   )
   const faultsAt = (key: RuleRemark["key"]) =>
-    trial.value?.faults.filter((one) => one.key === key).map(remarkText) ?? []
-  const hasFault = proposal.fault !== undefined || Boolean(trial.value?.faults.length)
-  const templateWarnings = isProposed ? [] : trial.value?.warnings.filter(({ key }) => key === "template")
+    dryRun.value?.faults.filter((one) => one.key === key).map(remarkText) ?? []
+  const hasFault = proposal.fault !== undefined || Boolean(dryRun.value?.faults.length)
+  const templateWarnings = isProposed ? [] : dryRun.value?.warnings.filter(({ key }) => key === "template")
 
   const testers = (
     <>
-      <Results trial={trial} onExample={setExample} />
+      <Results dryRun={dryRun} onExample={setExample} />
       {sink && <SinkTest of={sink} template={templateText} hasFault={hasFault} />}
     </>
   )
@@ -172,7 +172,7 @@ const PresentState = ({ name }: { readonly name: string }) => {
 interface TableProps {
   readonly name: string
   readonly rename: (name: string) => void
-  readonly proposal: Trial<ProposedTable>
+  readonly proposal: DryRun<ProposedTable>
   /** The template that the form has now. */
   readonly template: string
   readonly adopt: (template: string) => void

@@ -1,5 +1,5 @@
 // The form for a sink. The form of a message rule has the same fields and the same test.
-import type { SinkTrial } from "../../manage/trials/api.ts"
+import type { SinkDryRun } from "../../manage/trials/api.ts"
 import { type OpenDraft, useDraft } from "../forms/basis.tsx"
 import type { Draft } from "../forms/draft.ts"
 import { Editor } from "../forms/Editor.tsx"
@@ -44,7 +44,7 @@ interface TestProps {
 }
 
 export const SinkTest = ({ hasFault, of, template }: TestProps) => (
-  <Tester<SinkTrial> words={t.test} path="trials/sink" of={of} more={template ? { template } : {}} hasFault={hasFault}>
+  <Tester<SinkDryRun> words={t.test} path="trials/sink" of={of} more={template ? { template } : {}} hasFault={hasFault}>
     {({ steps }) => <Steps of={steps} />}
   </Tester>
 )

@@ -1,6 +1,6 @@
 // The endpoints that try a bridge, a message rule or a sink before it is stored. Each takes a draft: the name of the
 // table, and a change as for PATCH /api/v1/config. Without a change they try the table as it is.
-// Invariant: a trial stores nothing, and has the same limits as a stored change.
+// Invariant: a dry run stores nothing, and has the same limits as a stored change.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { type All, alone, merged } from "../combining.ts"
@@ -10,7 +10,7 @@ import { Invalid, NotFound, Refused } from "../faults.ts"
 
 const draft = { name: Schema.String, set: ConfigChange.fields.set, unset: ConfigChange.fields.unset }
 
-export const TrialStep = Schema.Struct({
+export const DryRunStep = Schema.Struct({
   /** For a bridge: settings, name, tcp, tls, websocket, connack, suback, publish. For a sink: settings, connect, template. */
   step: Schema.String,
   ok: Schema.Boolean,
@@ -21,14 +21,16 @@ export const TrialStep = Schema.Struct({
 
 export const BridgeDraft = Schema.Struct({
   ...draft,
-  /** A topic at the peer, to which the trial sends one message. */
+  /** A topic at the peer, to which the dry run sends one message. */
   publish: Schema.optional(Schema.String)
 })
 
-export const BridgeTrial = Schema.Struct({
+export const BridgeDryRun = Schema.Struct({
   ok: Schema.Boolean,
   /** The steps of an address end with the first that fails. */
-  addresses: Schema.Array(Schema.Struct({ address: Schema.String, ok: Schema.Boolean, steps: Schema.Array(TrialStep) }))
+  addresses: Schema.Array(
+    Schema.Struct({ address: Schema.String, ok: Schema.Boolean, steps: Schema.Array(DryRunStep) })
+  )
 })
 
 export const SinkDraft = Schema.Struct({
@@ -37,7 +39,7 @@ export const SinkDraft = Schema.Struct({
   template: Schema.optional(Schema.String)
 })
 
-export const SinkTrial = Schema.Struct({ ok: Schema.Boolean, steps: Schema.Array(TrialStep) })
+export const SinkDryRun = Schema.Struct({ ok: Schema.Boolean, steps: Schema.Array(DryRunStep) })
 
 const Example = Schema.Struct({ topic: Schema.String, payload: Schema.String })
 
@@ -70,7 +72,7 @@ export const TriedMessage = Schema.Struct({
   problem: Schema.optional(Schema.String)
 })
 
-export const RuleTrial = Schema.Struct({
+export const RuleDryRun = Schema.Struct({
   /** The rule cannot start with these. Then there are no messages. */
   faults: Schema.Array(RuleRemark),
   warnings: Schema.Array(RuleRemark),
@@ -94,15 +96,15 @@ export const ProposedTable = Schema.Struct({
   columns: Schema.Array(Schema.Struct({ name: Schema.String, type: Schema.String, guessed: Schema.Boolean }))
 })
 
-export type TrialStep = typeof TrialStep.Type
+export type DryRunStep = typeof DryRunStep.Type
 export type BridgeDraft = typeof BridgeDraft.Type
-export type BridgeTrial = typeof BridgeTrial.Type
+export type BridgeDryRun = typeof BridgeDryRun.Type
 export type SinkDraft = typeof SinkDraft.Type
-export type SinkTrial = typeof SinkTrial.Type
+export type SinkDryRun = typeof SinkDryRun.Type
 export type RuleDraft = typeof RuleDraft.Type
 export type RuleRemark = typeof RuleRemark.Type
 export type TriedMessage = typeof TriedMessage.Type
-export type RuleTrial = typeof RuleTrial.Type
+export type RuleDryRun = typeof RuleDryRun.Type
 export type TableDraft = typeof TableDraft.Type
 export type ProposedTable = typeof ProposedTable.Type
 
@@ -123,7 +125,7 @@ export const distinctMessages = <A>(
 }
 
 /** The topic tree of a node has only the messages that were published there. */
-const combinedRuleTrial = (all: All<RuleTrial>): RuleTrial => {
+const combinedDryRun = (all: All<RuleDryRun>): RuleDryRun => {
   const given = all[0].messages.filter(({ source }) => source === "given")
   const recent = all.flatMap(({ messages }) => messages).toSorted((one, other) => other.at - one.at)
   return { ...all[0], messages: distinctMessages([...given, ...recent], ({ payload, topic }) => [topic, payload]) }
@@ -138,25 +140,25 @@ const error = [Invalid, NotFound, Refused] as const
 
 export const TrialsApi = group("trials", {
   prefix: "/api/v1/trials",
-  summary: "Trials",
+  summary: "Dry runs",
   description: "Tests of bridges, message rules and sinks that need not be stored yet."
 }, [
-  endpoint(HttpApiEndpoint.post("bridge", "/bridge", { payload: BridgeDraft, success: BridgeTrial, error }), {
+  endpoint(HttpApiEndpoint.post("bridge", "/bridge", { payload: BridgeDraft, success: BridgeDryRun, error }), {
     summary: "Connect to the peer of a bridge step by step",
     description:
-      "Does the same as emqttd bridge test, from this node. set and unset change the settings for this trial only. A running bridge stays connected.",
+      "Does the same as emqttd bridge test, from this node. set and unset change the settings for this dry run only. A running bridge stays connected.",
     combining: alone
   }),
-  endpoint(HttpApiEndpoint.post("sink", "/sink", { payload: SinkDraft, success: SinkTrial, error }), {
+  endpoint(HttpApiEndpoint.post("sink", "/sink", { payload: SinkDraft, success: SinkDryRun, error }), {
     summary: "Connect to the target of a sink",
-    description: "Writes no result. set and unset change the settings for this trial only.",
+    description: "Writes no result. set and unset change the settings for this dry run only.",
     combining: alone
   }),
-  endpoint(HttpApiEndpoint.post("rule", "/rule", { payload: RuleDraft, success: RuleTrial, error }), {
+  endpoint(HttpApiEndpoint.post("rule", "/rule", { payload: RuleDraft, success: RuleDryRun, error }), {
     summary: "Run a message rule on recent messages",
     description:
       "Takes the messages from streams, the topic tree and the retained messages. Nothing is published or written. A fault in the SQL is part of the answer.",
-    combining: merged("members", combinedRuleTrial, { addsMissing: false })
+    combining: merged("members", combinedDryRun, { addsMissing: false })
   }),
   endpoint(HttpApiEndpoint.post("table", "/table", { payload: TableDraft, success: ProposedTable, error }), {
     summary: "Propose a table for the results of a message rule",

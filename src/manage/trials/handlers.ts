@@ -1,5 +1,5 @@
 // Tries drafts of bridges, sinks and message rules.
-// Invariant: each connection of a trial has the limits of `[outbound]`, even if its address is in the settings file.
+// Invariant: each connection of a dry run has the limits of `[outbound]`, even if its address is in the settings file.
 import { Effect } from "effect"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -14,30 +14,30 @@ import { tryBridge } from "./tryBridge.ts"
 import { proposeDraftTable, tryDraftRule } from "./tryDraftRule.ts"
 import { trySink } from "./trySink.ts"
 
-const mostTrials = 16
+const mostDryRuns = 16
 /** Somebody waits for the answer, so no step takes longer. */
 const longestStepMillis = 10_000
-const longestTrialMillis = 60_000
+const longestDryRunMillis = 60_000
 
-const runningOn = oncePerNode(() => ({ trials: 0 }))
+const runningOn = oncePerNode(() => ({ count: 0 }))
 
-/** Limits the number of trials that run at the same time, and their duration. */
-const bounded = <A, E, R>(node: ManagedNode, trial: Effect.Effect<A, E, R>): Effect.Effect<A, E | Refused, R> => {
+/** Limits the number of concurrent dry runs, and their duration. */
+const bounded = <A, E, R>(node: ManagedNode, dryRun: Effect.Effect<A, E, R>): Effect.Effect<A, E | Refused, R> => {
   const running = runningOn(node)
   const refused = (message: string) =>
     Effect.suspend(() => {
       node.services.counters.trials_refused_total++
-      node.services.log.warning("trial refused: a limit was reached", { reason: message })
+      node.services.log.warning("dry run refused: a limit was reached", { reason: message })
       return new Refused({ message })
     })
-  const inTime = Effect.timeoutOrElse(trial, {
-    duration: longestTrialMillis,
-    orElse: () => refused("the trial has taken more than a minute")
+  const inTime = Effect.timeoutOrElse(dryRun, {
+    duration: longestDryRunMillis,
+    orElse: () => refused("the dry run has taken more than a minute")
   })
   return Effect.acquireUseRelease(
-    Effect.sync(() => ++running.trials),
-    (count) => count > mostTrials ? refused(`${mostTrials} trials are running. Try again in a moment`) : inTime,
-    () => Effect.sync(() => running.trials--)
+    Effect.sync(() => ++running.count),
+    (count) => count > mostDryRuns ? refused(`${mostDryRuns} dry runs are in progress. Try again in a moment`) : inTime,
+    () => Effect.sync(() => running.count--)
   )
 }
 
@@ -53,7 +53,7 @@ const settingsOf = (
 const named = <A extends { readonly name: string }>(kind: string, tables: ReadonlyArray<A>, name: string) =>
   orNotFound(tables.find((one) => one.name === name), `the draft has no table [${kind}.${name.slice(0, 64)}]`)
 
-const bridgeTrial = Effect.fnUntraced(function* (node: ManagedNode, draft: BridgeDraft) {
+const dryRunBridge = Effect.fnUntraced(function* (node: ManagedNode, draft: BridgeDraft) {
   if (draft.publish !== undefined && !validateTopicName(draft.publish)) {
     return yield* new Invalid({ message: "publish: expected a topic without + and #" })
   }
@@ -64,7 +64,7 @@ const bridgeTrial = Effect.fnUntraced(function* (node: ManagedNode, draft: Bridg
   return yield* tryBridge(node, { ...bridge, connectTimeoutMillis, dialLimits: dialLimitsOf(settings) }, draft.publish)
 })
 
-const sinkTrial = Effect.fnUntraced(function* (node: ManagedNode, draft: SinkDraft) {
+const dryRunSink = Effect.fnUntraced(function* (node: ManagedNode, draft: SinkDraft) {
   const settings = yield* settingsOf(node, draft)
   const sink = yield* named("sinks", settings.sinks, draft.name)
   const timeoutMillis = Math.min(sink.timeoutMillis, longestStepMillis)
@@ -73,8 +73,8 @@ const sinkTrial = Effect.fnUntraced(function* (node: ManagedNode, draft: SinkDra
 })
 
 export const handlers: Handlers<typeof TrialsApi> = (node) => ({
-  bridge: ({ payload }) => bounded(node, bridgeTrial(node, payload)),
-  sink: ({ payload }) => bounded(node, sinkTrial(node, payload)),
+  bridge: ({ payload }) => bounded(node, dryRunBridge(node, payload)),
+  sink: ({ payload }) => bounded(node, dryRunSink(node, payload)),
   rule: ({ payload }) => bounded(node, tryDraftRule(node, payload)),
   table: ({ payload }) => bounded(node, proposeDraftTable(node, payload))
 })

@@ -1,32 +1,32 @@
 // Tries all addresses of a bridge at the same time, and describes the steps as `emqttd bridge test` does.
 import { Effect } from "effect"
-import { adviceFor } from "../../bridge/trial/advice.ts"
-import { certificateText, stepText } from "../../bridge/trial/stepText.ts"
-import { type AddressTrial, trialClientId, tryAddress } from "../../bridge/trial/tryAddress.ts"
-import type { StepFailed } from "../../bridge/trial/tryPeer.ts"
+import { adviceFor } from "../../bridge/dryRun/advice.ts"
+import { certificateText, stepText } from "../../bridge/dryRun/stepText.ts"
+import { type AddressDryRun, dryRunClientId, tryAddress } from "../../bridge/dryRun/tryAddress.ts"
+import type { StepFailed } from "../../bridge/dryRun/tryPeer.ts"
 import type { BridgeSettings } from "../../config/Settings.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import type { BridgeTrial, TrialStep } from "./api.ts"
+import type { BridgeDryRun, DryRunStep } from "./api.ts"
 
 const addressesAtOnce = 4
 
-const failedStep = (failure: StepFailed, trial: AddressTrial): TrialStep => {
+const failedStep = (failure: StepFailed, dryRun: AddressDryRun): DryRunStep => {
   const { certificate, reason, step } = failure
   const text = certificate === undefined || step !== "tls" ? reason : `${reason} (${certificateText(certificate)})`
-  return { step, ok: false, text, advice: adviceFor(failure, trial, "api") }
+  return { step, ok: false, text, advice: adviceFor(failure, dryRun, "api") }
 }
 
 export const tryBridge = Effect.fnUntraced(function* (
   { currentSettings, sessions }: ManagedNode,
   bridge: BridgeSettings,
   publish: string | undefined
-): Effect.fn.Return<BridgeTrial> {
+): Effect.fn.Return<BridgeDryRun> {
   const brokerName = sessions.bridges.identity?.name
-  const clientId = trialClientId(bridge, brokerName)
+  const clientId = dryRunClientId(bridge, brokerName)
   const tryOne = Effect.fnUntraced(function* (address: string, index: number) {
-    const steps: Array<TrialStep> = []
-    const trial: AddressTrial = {
+    const steps: Array<DryRunStep> = []
+    const dryRun: AddressDryRun = {
       settings: bridge,
       address,
       // The addresses may be nodes of one cluster, which would disconnect a second client with the same id.
@@ -37,8 +37,8 @@ export const tryBridge = Effect.fnUntraced(function* (
       publish,
       onStep: (step) => steps.push({ step: step.step, ok: true, text: stepText(step) })
     }
-    const failure = yield* tryAddress(trial)
-    if (failure !== undefined) steps.push(failedStep(failure, trial))
+    const failure = yield* tryAddress(dryRun)
+    if (failure !== undefined) steps.push(failedStep(failure, dryRun))
     return { address: shownAddress(address), ok: failure === undefined, steps }
   })
   const addresses = yield* Effect.forEach(bridge.addresses, tryOne, { concurrency: addressesAtOnce })

@@ -19,8 +19,8 @@ import {
   distinctMessages,
   mostTriedMessages,
   type RuleDraft,
+  type RuleDryRun,
   type RuleRemark,
-  type RuleTrial,
   type TableDraft,
   type TriedMessage
 } from "./api.ts"
@@ -122,8 +122,8 @@ function* shown({ at, message, outcome, source }: Tried, template: Template | un
 export const tryDraftRule = Effect.fnUntraced(function* (
   node: ManagedNode,
   draft: RuleDraft
-): Effect.fn.Return<RuleTrial, Invalid> {
-  const faulty = (fault: RuleRemark): RuleTrial => ({ faults: [fault], warnings: [], topic_filters: [], messages: [] })
+): Effect.fn.Return<RuleDryRun, Invalid> {
+  const faulty = (fault: RuleRemark): RuleDryRun => ({ faults: [fault], warnings: [], topic_filters: [], messages: [] })
   const rule = readSql(node, draft.sql)
   if ("key" in rule) return faulty(rule)
   const parsed = parseTemplate(draft.template ?? "")

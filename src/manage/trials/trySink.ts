@@ -5,14 +5,14 @@ import type { SinkSettings } from "../../config/Settings.ts"
 import { openSink } from "../../messageRules/openSink.ts"
 import { fullReason, type SinkFailed, type SinkHost } from "../../messageRules/Sink.ts"
 import type { TemplateInvalid } from "../../messageRules/template.ts"
-import type { SinkTrial, TrialStep } from "./api.ts"
+import type { DryRunStep, SinkDryRun } from "./api.ts"
 
 export const trySink = Effect.fnUntraced(function* (
   settings: SinkSettings,
   host: SinkHost,
   template: string | undefined
-): Effect.fn.Return<SinkTrial> {
-  const steps: Array<TrialStep> = []
+): Effect.fn.Return<SinkDryRun> {
+  const steps: Array<DryRunStep> = []
   const step = <A, R>(
     name: string,
     work: Effect.Effect<A, SinkFailed | TemplateInvalid, R>,
@@ -20,7 +20,7 @@ export const trySink = Effect.fnUntraced(function* (
   ) =>
     work.pipe(
       Effect.tap((found) => Effect.sync(() => steps.push({ step: name, ok: true, text: textOf(found) }))),
-      Effect.mapError((failure): TrialStep => ({
+      Effect.mapError((failure): DryRunStep => ({
         step: name,
         ok: false,
         text: failure._tag === "SinkFailed" ? fullReason(failure) : failure.message

@@ -2,9 +2,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Result } from "effect"
 import { afterAll } from "vitest"
-import { adviceFor } from "../../../src/bridge/trial/advice.ts"
-import type { Step } from "../../../src/bridge/trial/Step.ts"
-import { type PeerTrial, tryPeer } from "../../../src/bridge/trial/tryPeer.ts"
+import { adviceFor } from "../../../src/bridge/dryRun/advice.ts"
+import type { Step } from "../../../src/bridge/dryRun/Step.ts"
+import { type DryRun, tryPeer } from "../../../src/bridge/dryRun/tryPeer.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/config/sections/bridges.ts"
 import { defaultSettings } from "../../../src/config/Settings.ts"
 import { plainTls } from "../../platform/Dialed.ts"
@@ -30,11 +30,11 @@ const play = async (peer: Accepted, script: Script): Promise<void> => {
   }
 }
 
-const tried = async (script: Script, given: Partial<PeerTrial> = {}) => {
+const tried = async (script: Script, given: Partial<DryRun> = {}) => {
   const { address } = await servers.listen("mqtt", {}, (peer) => void play(peer, script))
   const steps: Array<Step> = []
   const topic = { ...bridgeTopicDefaults, filter: "in/#", direction: "in" } as const
-  const trial: PeerTrial = {
+  const dryRun: DryRun = {
     settings: { ...bridgeDefaults, name: "cloud", addresses: [address], topics: [topic], connectTimeoutMillis: 60_000 },
     access: { tls: plainTls, username: undefined, password: undefined },
     address,
@@ -46,13 +46,13 @@ const tried = async (script: Script, given: Partial<PeerTrial> = {}) => {
     onStep: (step) => steps.push(step),
     ...given
   }
-  const result = await Effect.runPromise(Effect.result(tryPeer(trial)))
+  const result = await Effect.runPromise(Effect.result(tryPeer(dryRun)))
   const failure = Result.isFailure(result) ? result.failure : undefined
   return {
     steps: steps.map(({ step }) => step),
     last: steps.at(-1),
     failed: failure === undefined ? undefined : [failure.step, failure.reason],
-    advice: failure === undefined ? undefined : adviceFor(failure, trial)
+    advice: failure === undefined ? undefined : adviceFor(failure, dryRun)
   }
 }
 

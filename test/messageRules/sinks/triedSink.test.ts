@@ -1,4 +1,4 @@
-// The trial of a sink, and the proposed table, with real servers. Each connection has limits, as it has in the API.
+// The dry run of a sink, and the proposed table, with real servers. Each connection has limits, as it has in the API.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { outbound } from "../../../src/config/sections/outbound.ts"
@@ -84,7 +84,7 @@ for (
     beforeAll(async () => void (database = await start()))
     afterAll(() => database.stop())
 
-    it("takes the results in the proposed table, and a trial writes none", async () => {
+    it("takes the results in the proposed table, and a dry run writes none", async () => {
       const sql =
         `SELECT timestamp, topic, payload.temp, payload.on AS "order", payload.big, payload.list, payload.later FROM "s/#"`
       const { rows, statement } = resultsOf(

@@ -30,12 +30,12 @@ type Traits = Pick<ExactFunction, "fault" | "isLookup" | "isVolatile" | "mistake
 export type Functions = Readonly<Record<string, ExactFunction>>
 
 /** A call with nothing but constants only tries a function, for example to see that a wrong type gives null. */
-export const isTrial = (literals: Literals): boolean => !literals.includes(undefined)
+export const isConstantCall = (literals: Literals): boolean => !literals.includes(undefined)
 
 const wrongConstant = (parameters: ReadonlyArray<Parameter<unknown>>, literals: Literals): string | undefined => {
   for (const [index, { isOption = false, read, wanted }] of parameters.entries()) {
     const literal = literals[index]
-    if (literal === undefined || (isTrial(literals) && !isOption) || read(literal) !== undefined) continue
+    if (literal === undefined || (isConstantCall(literals) && !isOption) || read(literal) !== undefined) continue
     const shown = typeof literal === "string" ? `'${literal}'` : textOf(literal) || "null"
     return `value ${index + 1} must be ${wanted}, not ${shown}`
   }

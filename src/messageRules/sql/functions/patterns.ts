@@ -4,7 +4,7 @@ import { type Budget, partSteps, RuleLimit } from "../Budget.ts"
 import type { Literals } from "../RuleFunction.ts"
 import { bytesOf, textOrBytes } from "../Value.ts"
 import { type Binary, byteString } from "./binary.ts"
-import { type Answer, define, type Functions, isTrial } from "./define.ts"
+import { type Answer, define, type Functions, isConstantCall } from "./define.ts"
 import { binary } from "./parameters.ts"
 import { compileRegex, longestPattern, mostStates, type Regex } from "../../../platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../../platform/regex/parseRegex.ts"
@@ -133,7 +133,7 @@ export const patternFunctions: Functions = {
     fault,
     mistake: (literals) => {
       const regex = constantPattern(literals)
-      if (regex === undefined || regex instanceof RegexRefused || regex.groups > 0 || isTrial(literals)) {
+      if (regex === undefined || regex instanceof RegexRefused || regex.groups > 0 || isConstantCall(literals)) {
         return undefined
       }
       return "the pattern has no group in parentheses, so the list is always empty"
@@ -151,7 +151,7 @@ export const patternFunctions: Functions = {
       const template = binary.read(literals[2])
       if (regex === undefined || regex instanceof RegexRefused || template === undefined) return undefined
       const group = replacementOf(template).find((part) => typeof part === "number" && part > regex.groups)
-      return group === undefined || isTrial(literals)
+      return group === undefined || isConstantCall(literals)
         ? undefined
         : `the replacement names group ${group}, which the pattern does not have`
     }

@@ -1,8 +1,8 @@
-// Sends a request that changes nothing, such as a dry run, whenever the user pauses in typing.
+// Sends a dry run, which is a request that changes nothing, whenever the user pauses in typing.
 import { useEffect, useState } from "preact/hooks"
 import { send } from "../state/api.ts"
 
-export interface Trial<A> {
+export interface DryRun<A> {
   readonly value?: A
   readonly fault?: unknown
   /** True if the answer is for earlier entries. */
@@ -12,12 +12,12 @@ export interface Trial<A> {
 const pauseMillis = 350
 
 /** Without a body there is no request. With `repeatMillis` the request is repeated while the page is visible. */
-export const useTrial = <A>(
+export const useDryRun = <A>(
   method: string,
   path: string,
   body: object | undefined,
   repeatMillis?: number
-): Trial<A> => {
+): DryRun<A> => {
   const asked = JSON.stringify(body)
   const [answer, setAnswer] = useState<{ readonly asked?: string; readonly value?: A; readonly fault?: unknown }>({})
   useEffect(() => {

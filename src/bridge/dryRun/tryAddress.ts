@@ -5,19 +5,19 @@ import { randomBytes } from "node:crypto"
 import { peerClientId } from "../../config/bridgeNames.ts"
 import type { BridgeSettings } from "../../config/Settings.ts"
 import { peerAccess } from "../peerAccess.ts"
-import { type PeerTrial, StepFailed, tryPeer } from "./tryPeer.ts"
+import { type DryRun, StepFailed, tryPeer } from "./tryPeer.ts"
 
-export type AddressTrial = Omit<PeerTrial, "access">
+export type AddressDryRun = Omit<DryRun, "access">
 
 /** Returns the step that has failed, or undefined if all have worked. */
-export const tryAddress = (trial: AddressTrial): Effect.Effect<StepFailed | undefined> =>
-  peerAccess(trial.settings).pipe(
+export const tryAddress = (dryRun: AddressDryRun): Effect.Effect<StepFailed | undefined> =>
+  peerAccess(dryRun.settings).pipe(
     Effect.provide(NodeFileSystem.layer),
     Effect.mapError(({ message }) => new StepFailed({ step: "settings", code: "", reason: message })),
-    Effect.flatMap((access) => tryPeer({ ...trial, access })),
+    Effect.flatMap((access) => tryPeer({ ...dryRun, access })),
     Effect.match({ onFailure: (failure) => failure, onSuccess: () => undefined })
   )
 
 /** A client id that does not disconnect the running bridge. `identity` is the broker's name at its peers, if it has one. */
-export const trialClientId = ({ clientId, name }: BridgeSettings, identity: string | undefined): string =>
+export const dryRunClientId = ({ clientId, name }: BridgeSettings, identity: string | undefined): string =>
   `${clientId || peerClientId(identity ?? randomBytes(4).toString("hex"), name)}-test`

@@ -3,9 +3,9 @@ import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { certificateRequired } from "../../platform/dialFailure.ts"
 import { unknownCaCodes } from "../../platform/dialTls.ts"
 import { dialRefusedCode } from "../../platform/limitedTo.ts"
-import type { PeerTrial, StepFailed } from "./tryPeer.ts"
+import type { DryRun, StepFailed } from "./tryPeer.ts"
 
-type Tried = Pick<PeerTrial, "clientId" | "isBridgesOwn" | "settings">
+type Tried = Pick<DryRun, "clientId" | "isBridgesOwn" | "settings">
 
 /** Only the command has flags and a user of its own. The dashboard asks over the API. */
 type Asker = "command" | "api"
@@ -48,9 +48,9 @@ const connackAdvice = (
     : `${login} The bridge itself has another client id than this test.`
 }
 
-export const adviceFor = (failure: StepFailed, trial: Tried, asker: Asker = "command"): string => {
+export const adviceFor = (failure: StepFailed, dryRun: Tried, asker: Asker = "command"): string => {
   const { code, step } = failure
-  const table = `bridges.${trial.settings.name}`
+  const table = `bridges.${dryRun.settings.name}`
   if (code === reasonName(ReasonCode.PacketTooLarge)) {
     return "Raise connection.max_packet_size here, or the limit of the peer. The bridge drops larger messages."
   }
@@ -75,7 +75,7 @@ export const adviceFor = (failure: StepFailed, trial: Tried, asker: Asker = "com
         ? `Check the path in ${table}.addresses. Many brokers use /mqtt.`
         : "Check that this port of the peer accepts MQTT over WebSocket."
     case "connack":
-      return connackAdvice(failure, table, trial, asker)
+      return connackAdvice(failure, table, dryRun, asker)
     case "suback":
       return `Allow the client to subscribe to it at the peer, or change ${table}.topics. Some peers close the connection instead of a refusal.`
     case "publish":

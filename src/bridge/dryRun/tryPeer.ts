@@ -3,12 +3,6 @@
 import { Data, Effect } from "effect"
 import { lookup } from "node:dns"
 import { isIP } from "node:net"
-import type { PeerAccess } from "../peerAccess.ts"
-import { PeerHabits } from "../PeerHabits.ts"
-import type { LoginParts, PeerLogin } from "../peerLogin.ts"
-import { connectPacket, loginOf, protocolsFor } from "../peerLogin.ts"
-import { bridgeOptions, unsupportedReason } from "../PeerSubscriptions.ts"
-import { TopicMappings } from "../topics/TopicMappings.ts"
 import { peerLimits } from "../../config/peerLimits.ts"
 import type { BridgeSettings } from "../../config/Settings.ts"
 import { shownPath } from "../../config/shownAddress.ts"
@@ -25,6 +19,12 @@ import { dialFailure } from "../../platform/dialFailure.ts"
 import type { TcpHandlers } from "../../platform/Tcp.ts"
 import { BrokerClient, type ClientWatch } from "../client/BrokerClient.ts"
 import { BrokerFailed } from "../client/BrokerFailed.ts"
+import type { PeerAccess } from "../peerAccess.ts"
+import { PeerHabits } from "../PeerHabits.ts"
+import type { LoginParts, PeerLogin } from "../peerLogin.ts"
+import { connectPacket, loginOf, protocolsFor } from "../peerLogin.ts"
+import { bridgeOptions, unsupportedReason } from "../PeerSubscriptions.ts"
+import { TopicMappings } from "../topics/TopicMappings.ts"
 import type { Step, StepName } from "./Step.ts"
 
 export class StepFailed extends Data.TaggedError("StepFailed")<{
@@ -36,7 +36,7 @@ export class StepFailed extends Data.TaggedError("StepFailed")<{
   readonly certificate?: SeenCertificate | undefined
 }> {}
 
-export interface PeerTrial extends Pick<LoginParts, "brokerName" | "connection"> {
+export interface DryRun extends Pick<LoginParts, "brokerName" | "connection"> {
   readonly settings: BridgeSettings
   readonly access: PeerAccess
   readonly address: string
@@ -48,17 +48,17 @@ export interface PeerTrial extends Pick<LoginParts, "brokerName" | "connection">
   readonly onStep: (step: Step) => void
 }
 
-export const tryPeer = Effect.fnUntraced(function* (trial: PeerTrial) {
-  const address = dialAddress(trial.address)
+export const tryPeer = Effect.fnUntraced(function* (dryRun: DryRun) {
+  const address = dialAddress(dryRun.address)
   if (typeof address === "string") return yield* new StepFailed({ step: "name", code: "", reason: address })
-  yield* findName(trial, address)
-  const protocols = protocolsFor(trial.settings)
+  yield* findName(dryRun, address)
+  const protocols = protocolsFor(dryRun.settings)
   const habits = new PeerHabits()
   for (let index = 0, isFirst = true; index < protocols.length; isFirst = false) {
-    const wanted = loginOfTrial(trial, loginOf(trial.settings, protocols[index], { ...trial, ...trial.access }))
+    const wanted = dryRunLogin(dryRun, loginOf(dryRun.settings, protocols[index], { ...dryRun, ...dryRun.access }))
     const isLast = index === protocols.length - 1
     const next = yield* Effect.scoped(
-      converse({ ...trial, login: habits.fitted(wanted), habits, isFirst, isLast }, address)
+      converse({ ...dryRun, login: habits.fitted(wanted), habits, isFirst, isLast }, address)
     )
     if (next === "done") return
     // The bridge also tries the next version if the peer does not know this one, or if it closes the connection.
@@ -70,10 +70,10 @@ export const tryPeer = Effect.fnUntraced(function* (trial: PeerTrial) {
  * The test's own session leaves no state at the peer. If the test uses the bridge's session, that session keeps its
  * settings.
  */
-const loginOfTrial = ({ isBridgesOwn }: PeerTrial, login: PeerLogin): PeerLogin =>
+const dryRunLogin = ({ isBridgesOwn }: DryRun, login: PeerLogin): PeerLogin =>
   isBridgesOwn ? login : { ...login, cleanStart: true, sessionExpirySeconds: 0 }
 
-const findName = ({ onStep, settings }: PeerTrial, { host }: DialAddress) =>
+const findName = ({ onStep, settings }: DryRun, { host }: DialAddress) =>
   Effect.callback<void, StepFailed>((resume) => {
     if (isIP(host) !== 0) {
       onStep({ step: "name", host, found: [host] })
@@ -92,7 +92,7 @@ const findName = ({ onStep, settings }: PeerTrial, { host }: DialAddress) =>
     })
   )
 
-interface Attempt extends PeerTrial {
+interface Attempt extends DryRun {
   readonly login: PeerLogin
   readonly habits: PeerHabits
   /** The steps before CONNACK are reported only once. */
