@@ -2,10 +2,9 @@
 // each.
 import type { BridgeSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
-import type { BridgeLanes } from "./BridgeLanes.ts"
+import type { BridgeConnections } from "./BridgeConnections.ts"
 import type { BridgeStatus } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
-import type { Lane } from "./Lane.ts"
 import { QueueAlarm } from "./QueueAlarm.ts"
 import { Rate } from "./Rate.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
@@ -14,7 +13,7 @@ export interface BridgeParts {
   readonly settings: BridgeSettings
   readonly tally: BridgeTally
   readonly loops: LoopWatch
-  readonly connections: BridgeLanes
+  readonly connections: BridgeConnections
   readonly log: EventLog
 }
 
@@ -22,7 +21,7 @@ export class Bridge {
   settings: BridgeSettings
   readonly tally: BridgeTally
   loops: LoopWatch
-  readonly connections: BridgeLanes
+  readonly connections: BridgeConnections
   /** Set if an operator has started or stopped the bridge. Undefined: the settings decide. */
   ordered: "started" | "stopped" | undefined = undefined
   /** The node that runs it. */
@@ -39,12 +38,8 @@ export class Bridge {
     this.alarm = new QueueAlarm(log)
   }
 
-  get lanes(): ReadonlyArray<Lane> {
-    return this.connections.all
-  }
-
   get peerClientId(): string {
-    return this.lanes[0]?.peerClientId ?? ""
+    return this.connections.all[0]?.peerClientId ?? ""
   }
 
   get isWanted(): boolean {
@@ -55,7 +50,7 @@ export class Bridge {
   measure(now: number): void {
     this.out.take(this.tally.messagesOut, now)
     this.in.take(this.tally.messagesIn, now)
-    this.alarm.check(this.settings, this.lanes.map(({ waitingSize }) => waitingSize))
+    this.alarm.check(this.settings, this.connections.all.map(({ waitingSize }) => waitingSize))
   }
 
   status(node: string | undefined): BridgeStatus {
@@ -64,7 +59,7 @@ export class Bridge {
       name: this.settings.name,
       node,
       clientId: this.peerClientId,
-      lanes: this.lanes.map((lane) => lane.status),
+      connections: this.connections.all.map((connection) => connection.status),
       messagesIn,
       messagesOut,
       inPerSecond: this.in.perSecond,

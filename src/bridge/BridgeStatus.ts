@@ -26,7 +26,7 @@ export const bridgeDrops = [
 export type BridgeDrop = (typeof bridgeDrops)[number]
 
 /** One connection of a bridge. Most bridges have one. Times are those of the broker's clock, in ms. */
-export interface BridgeLane {
+export interface ConnectionStatus {
   /** The client id at the peer. */
   readonly clientId: string
   readonly state: BridgeState
@@ -57,7 +57,7 @@ export interface BridgeStatus {
   readonly node: string | undefined
   /** The client id at the peer. */
   readonly clientId: string
-  readonly lanes: ReadonlyArray<BridgeLane>
+  readonly connections: ReadonlyArray<ConnectionStatus>
   readonly messagesOut: number
   readonly messagesIn: number
   /** The average of the last seconds. */

@@ -26,11 +26,11 @@ import { later, type PublishResult } from "../publish/publish.ts"
 import type { Source } from "../publish/Source.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { Bridge } from "./Bridge.ts"
-import { type Bar, BridgeLanes, logNoSession } from "./BridgeLanes.ts"
+import type { ConnectionParts, OnState, RunBeside } from "./BridgeConnection.ts"
+import { type Bar, BridgeConnections, logNoSession } from "./BridgeConnections.ts"
 import type { BridgeStatus } from "./BridgeStatus.ts"
 import { BridgeTally } from "./BridgeTally.ts"
 import { BridgeWatch } from "./BridgeWatch.ts"
-import type { LaneParts, OnState, RunBeside } from "./Lane.ts"
 import { onThisNode, type Placement } from "./Placement.ts"
 import { LoopWatch, stoppedMillis } from "./topics/LoopWatch.ts"
 import { TopicMappings } from "./topics/TopicMappings.ts"
@@ -117,8 +117,8 @@ export class Bridges implements Extension {
 
   /** Completes when `list` knows the ages of all messages that wait, or after a second without an answer of the store. */
   get readWaiting(): Effect.Effect<void> {
-    const lanes = [...this.byName.values()].flatMap(({ lanes }) => lanes)
-    const all = Effect.forEach(lanes, ({ readWaiting }) => readWaiting, { concurrency: "unbounded", discard: true })
+    const own = [...this.byName.values()].flatMap(({ connections }) => connections.all)
+    const all = Effect.forEach(own, ({ readWaiting }) => readWaiting, { concurrency: "unbounded", discard: true })
     return Effect.asVoid(Effect.timeoutOption(all, storePatienceMillis))
   }
 
@@ -170,8 +170,8 @@ export class Bridges implements Extension {
     const { identity } = this
     if (identity !== undefined && sessions.bridges.identity?.name !== identity) {
       this.identity = undefined
-      for (const { lanes, settings } of this.byName.values()) {
-        if (settings.clientId === "") { for (const lane of lanes) lane.reconnect("its client id has changed") }
+      for (const { connections, settings } of this.byName.values()) {
+        if (settings.clientId === "") { for (const one of connections.all) one.reconnect("its client id has changed") }
       }
     }
     for (const [name, bridge] of this.byName) {
@@ -201,8 +201,8 @@ export class Bridges implements Extension {
       const { placement, run, services: { log, zoneDrops }, sessions, supervisor } = this.parts
       const { name } = one
       const tally = new BridgeTally(name, log, zoneDrops.of(bridgeZone(name)))
-      const laneParts = (index: number) => this.laneParts(bridge, index)
-      const connections = new BridgeLanes({ name, sessions, supervisor, run, laneParts })
+      const partsOf = (index: number) => this.partsOf(bridge, index)
+      const connections = new BridgeConnections({ name, sessions, supervisor, run, partsOf })
       const bridge = new Bridge({ settings: one, tally, loops: this.watchLoops(name), connections, log })
       this.byName.set(name, bridge)
       connections.resize(one.connections)
@@ -299,7 +299,7 @@ export class Bridges implements Extension {
     return false
   }
 
-  private laneParts({ loops, settings: one, tally }: Bridge, index: number): LaneParts {
+  private partsOf({ loops, settings: one, tally }: Bridge, index: number): ConnectionParts {
     const { identity, onState, run, services, sessions, supervisor } = this.parts
     const mappings = new TopicMappings(one.topics, peerLimits(one.peer), publishLimitsOf(this.settings))
     const clientIdAtPeer = () => index === 0 ? this.clientIdOf(one) : `${this.clientIdOf(one)}-${index + 1}`

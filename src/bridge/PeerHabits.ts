@@ -1,5 +1,5 @@
 // Remembers what a peer has refused or done wrong, so that the next CONNECT avoids it. A client learns the limits of a
-// server only from CONNACK, and the will is in CONNECT already. Plain state of one Lane, for one address.
+// server only from CONNACK, and the will is in CONNECT already. Plain state of one BridgeConnection, for one address.
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { PeerLogin } from "./peerLogin.ts"
 

@@ -67,7 +67,7 @@ it.each([1, 0] as const)(
     first.drop()
     const second = await peer.accept({ properties: { maximumQoS } })
     await second.acknowledge(await second.receive("publish", { qos: maximumQoS, payload: "1" }))
-    await eventually("the queue is empty", () => peer.status?.lanes[0]?.queuedMessages === 0)
+    await eventually("the queue is empty", () => peer.status?.connections[0]?.queuedMessages === 0)
   }
 )
 
@@ -122,7 +122,7 @@ describe("SUBSCRIBE", () => {
 it("refuses a CONNACK with which it could never send a message", async () => {
   const peer = await PlayedPeer.start({ topics: [{}] })
   ;(await peer.next()).send("20 06 00 00 03 21 00 00")
-  await eventually("the failure", () => peer.status?.lanes[0]?.failure.includes("0 as Receive Maximum") === true)
+  await eventually("the failure", () => peer.status?.connections[0]?.failure.includes("0 as Receive Maximum") === true)
 })
 
 it("drops the messages whose properties or retained payload Azure Event Grid refuses", async () => {

@@ -12,7 +12,7 @@ it("all nodes of a cluster become ready if they start at once, and one of them r
   const cluster = new BrokerCluster((settings) => ({ ...settings, bridges: [bridge] }))
   try {
     const nodes = await cluster.start("a", "b", "c")
-    const states = () => nodes.map(({ broker }) => broker.bridges.current?.list()[0]?.lanes[0]?.state).sort()
+    const states = () => nodes.map(({ broker }) => broker.bridges.current?.list()[0]?.connections[0]?.state).sort()
     await until("one connected bridge", () => states().join() === "connected,elsewhere,elsewhere")
   } finally {
     await cluster.stop()

@@ -67,14 +67,14 @@ class Bridged {
     for (const publisher of this.publishers) await publisher.idle()
   }
 
-  get lanes() {
-    return this.here.broker.bridges.current?.list()[0]?.lanes ?? []
+  get statuses() {
+    return this.here.broker.bridges.current?.list()[0]?.connections ?? []
   }
 
   connected(count: number): Promise<void> {
     return eventually(
       `${count} connections`,
-      () => this.lanes.length === count && this.lanes.every(({ state }) => state === "connected")
+      () => this.statuses.length === count && this.statuses.every(({ state }) => state === "connected")
     )
   }
 
@@ -106,8 +106,8 @@ describe("a bridge with several connections", () => {
     await bridged.connected(4)
     bridged.order("stopped")
     await bridged.publish(5)
-    assert.isTrue(bridged.lanes.every(({ queuedMessages }) => queuedMessages > 0))
-    assert.strictEqual(bridged.lanes.reduce((sum, { queuedMessages }) => sum + queuedMessages, 0), 60)
+    assert.isTrue(bridged.statuses.every(({ queuedMessages }) => queuedMessages > 0))
+    assert.strictEqual(bridged.statuses.reduce((sum, { queuedMessages }) => sum + queuedMessages, 0), 60)
     bridged.order("started")
     await bridged.publish(5)
     await bridged.whole()
@@ -126,7 +126,7 @@ describe("a bridge with several connections", () => {
     for (let count = 0; count < 10; count++) there.one()
     await there.idle()
     assert.isTrue(await here.seen([...there.acknowledged], 20_000))
-    assert.isTrue(bridged.lanes.every(({ queuedMessages }) => queuedMessages === 0))
+    assert.isTrue(bridged.statuses.every(({ queuedMessages }) => queuedMessages === 0))
     await bridged.publish(1)
     await bridged.whole()
     assert.strictEqual(bridged.subscriber.order.filter((payload) => payload.startsWith("there:")).length, 10)
@@ -179,7 +179,7 @@ describe("a bridge with several connections", () => {
       bridged.connections = 1
       await bridged[how]()
       await bridged.publish(10)
-      assert.lengthOf(bridged.lanes, 4)
+      assert.lengthOf(bridged.statuses, 4)
       bridged.order("started")
       await bridged.whole()
       await bridged.connected(1)

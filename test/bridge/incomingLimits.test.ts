@@ -117,7 +117,7 @@ it("leaves messages at the peer while the store is full, and goes on sending", a
   link.send(publishPacket("in", "kept", 1, 9, true))
   await eventually("the warning", () => peer.broker.lines.some((line) => line.includes("those of the peer wait there")))
   link.send({ cmd: "puback", messageId })
-  await eventually("the queue is empty", () => peer.status?.lanes[0]?.queuedMessages === 0)
+  await eventually("the queue is empty", () => peer.status?.connections[0]?.queuedMessages === 0)
   journal.isOverQuota = false
   link.send({ cmd: "pingresp" })
   await link.receive("disconnect")
@@ -132,5 +132,5 @@ it("reports a packet that is not valid as a failure", async () => {
   const link = await peer.subscribed()
   link.send({ cmd: "pingreq" })
   await link.receive("disconnect", { reasonCode: 0x82 })
-  expect(peer.status?.lanes[0]?.failure).toContain("the peer sent a packet that is not valid")
+  expect(peer.status?.connections[0]?.failure).toContain("the peer sent a packet that is not valid")
 })

@@ -25,7 +25,7 @@ describe("two bridges of a cluster", () => {
     assert.isDefined(two)
     const runs = (index: number, name: string) =>
       nodes[index]?.broker.bridges.current?.list().some((bridge) =>
-        bridge.name === name && bridge.lanes.every(({ state }) => state === "connected")
+        bridge.name === name && bridge.connections.every(({ state }) => state === "connected")
       ) === true
     for (const [index, bridges] of [[one], [two], [one, two]].entries()) {
       const broker = nodes[index]?.broker ?? assert.fail("no node")

@@ -20,16 +20,16 @@ const take = async (peer: PlayedPeer, link: TestClient, count: number) => {
     payloads.push(String(packet.payload))
     await link.acknowledge(packet)
   }
-  await eventually("connected", () => peer.status?.lanes[0]?.state === "connected")
+  await eventually("connected", () => peer.status?.connections[0]?.state === "connected")
   await (await peer.broker.connect(5)).publish("end", "", { qos: 1 })
   await link.acknowledge(await link.receive("publish", { topic: "end" }))
-  await eventually("the queue is empty", () => peer.status?.lanes[0]?.queuedMessages === 0)
+  await eventually("the queue is empty", () => peer.status?.connections[0]?.queuedMessages === 0)
   return payloads.sort()
 }
 
 const cut = async (peer: PlayedPeer, link: TestClient) => {
   link.drop()
-  await eventually("not connected", () => peer.status?.lanes[0]?.state !== "connected")
+  await eventually("not connected", () => peer.status?.connections[0]?.state !== "connected")
 }
 
 it.each([4, 5] as const)("sends each one once, and none if the peer has its session (version %i)", async (version) => {

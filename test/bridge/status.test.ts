@@ -33,25 +33,25 @@ const statusOf = async ({ broker: { bridges } }: Pick<InnerBroker, "broker">): P
   return status
 }
 
-const laneOf = async (broker: Pick<InnerBroker, "broker">) => {
-  const { lanes: [lane] } = await statusOf(broker)
-  if (lane === undefined) throw new Error("the bridge has no connection")
-  return lane
+const connectionOf = async (broker: Pick<InnerBroker, "broker">) => {
+  const { connections: [connection] } = await statusOf(broker)
+  if (connection === undefined) throw new Error("the bridge has no connection")
+  return connection
 }
 
 describe("the status of a bridge", () => {
   it("has number, size and age of the messages that wait, also if all of them are on disk", async () => {
     const broker = await new DurableBroker(withBridge({})).start()
     try {
-      assert.deepInclude(await laneOf(broker), { state: "stopped", queuedMessages: 0, oldestMillis: undefined })
+      assert.deepInclude(await connectionOf(broker), { state: "stopped", queuedMessages: 0, oldestMillis: undefined })
       const client = await broker.connect(5, { clientId: "sensor" })
       const begun = performance.now()
       for (let n = 0; n < 20; n++) await client.publish("a", "x".repeat(1_000), { qos: 1 })
-      const before = await laneOf(broker)
+      const before = await connectionOf(broker)
       assert.strictEqual(before.queuedMessages, 20)
       assert.isAtLeast(before.queuedBytes, 20_000)
       await broker.restart()
-      const after = await laneOf(broker)
+      const after = await connectionOf(broker)
       assert.strictEqual(after.queuedMessages, 20)
       assert.approximately(after.queuedBytes, before.queuedBytes, 2_000)
       assert.isAtLeast(after.oldestMillis ?? 0, before.oldestMillis ?? Infinity)
@@ -115,7 +115,7 @@ describe("the status of a bridge", () => {
       ]
     }))
     try {
-      const { clientId } = await laneOf(broker)
+      const { clientId } = await connectionOf(broker)
       await eventually("the bridge has subscribed", () => Boolean(peer.broker.sessions.get(clientId)?.subscriptions))
       const [here, there] = [await broker.connect(5), await peer.connect(5)]
       for (let n = 0; n < 20; n++) {
@@ -130,10 +130,10 @@ describe("the status of a bridge", () => {
         const { messagesIn, messagesOut } = await statusOf(broker)
         return messagesIn >= 20 && messagesOut >= 20
       })
-      const { answers, lanes: [lane], messagesIn, messagesOut } = await statusOf(broker)
+      const { answers, connections: [connection], messagesIn, messagesOut } = await statusOf(broker)
       assert.deepStrictEqual([messagesIn, messagesOut], [20, 20])
       assert.isAtLeast(answers.counts.reduce((sum, count) => sum + count), 1)
-      assert.isNumber(lane?.roundTripMillis)
+      assert.isNumber(connection?.roundTripMillis)
     } finally {
       await broker.stop()
       await peer.stop()
@@ -184,10 +184,10 @@ describe("the status of a bridge", () => {
       await publish()
       await eventually("a drop", async () => (await statusOf(broker)).dropped.queue_full === 1)
       await broker.restart()
-      assert.deepInclude(await laneOf(broker), { state: "stopped", queuedMessages: 3 })
+      assert.deepInclude(await connectionOf(broker), { state: "stopped", queuedMessages: 3 })
       await publish()
       await eventually("drops after the restart", async () => (await statusOf(broker)).dropped.queue_full === 4)
-      assert.strictEqual((await laneOf(broker)).queuedMessages, 3)
+      assert.strictEqual((await connectionOf(broker)).queuedMessages, 3)
       register().unmake(madeBridgeName(made))
       await Effect.runPromise(broker.broker.bridges.renew)
       assert.deepStrictEqual(broker.broker.bridges.current?.list(), [])

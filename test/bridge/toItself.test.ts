@@ -31,7 +31,10 @@ it("renames topics within one broker with MQTT 3.1.1", async () => {
 it("says in its state and in the log that this cannot work with MQTT 5", async () => {
   const { broker, lines } = await toItself({ clientId: "far" })
   const advice = `write protocol = "3.1.1"`
-  await eventually("the failure", () => broker.bridges.current?.list()[0]?.lanes[0]?.failure.includes(advice) === true)
+  await eventually(
+    "the failure",
+    () => broker.bridges.current?.list()[0]?.connections[0]?.failure.includes(advice) === true
+  )
   expect(lines.filter((line) => line.startsWith("bridge not connected")).at(-1)).toContain("its own broker")
   expect(lines.filter((line) => line.startsWith("bridge connected"))).toEqual([])
 })

@@ -87,7 +87,7 @@ describe("messages for a dead node", { timeout: 120_000 }, () => {
       await start({}, { bridges: [bridge] })
       const runner = () =>
         [...cluster.nodes.values()].find(({ broker }) =>
-          broker.bridges.current?.list()[0]?.lanes[0]?.state === "connected"
+          broker.bridges.current?.list()[0]?.connections[0]?.state === "connected"
         )
       await until("a node runs the bridge", () => runner() !== undefined)
       const reader = await far.connect(5)

@@ -34,7 +34,7 @@ class Taker {
 }
 
 describe("Inbox", () => {
-  it("after a crash a lane goes on behind what was being handled, in its order (50 random histories)", () => {
+  it("after a crash delivery goes on behind what was being handled, in its order (50 random histories)", () => {
     for (let seed = 0; seed < 50; seed++) {
       const r = new Random(seed)
       const crashesAt = new Set(Array.from({ length: 4 }, () => r.below(300)))

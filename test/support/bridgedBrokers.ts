@@ -78,7 +78,9 @@ export class BridgedBrokers {
       "all bridges are connected",
       () =>
         this.brokers.every(({ broker }) =>
-          (broker.bridges.current?.list() ?? []).every(({ lanes }) => lanes.every(({ state }) => state === "connected"))
+          (broker.bridges.current?.list() ?? []).every(({ connections }) =>
+            connections.every(({ state }) => state === "connected")
+          )
         )
     )
     await eventually("all bridges have subscribed", () => links.every((link, index) => this.hasSubscribed(link, index)))
@@ -89,7 +91,7 @@ export class BridgedBrokers {
   private hasSubscribed({ from, to, topics }: Link, index: number): boolean {
     if (typeof to === "string") return true
     const bridge = this.at(from).broker.bridges.current?.list().find(({ name }) => name === `link${index}`)
-    const subscriptions = this.at(to).broker.sessions.get(bridge?.lanes[0]?.clientId ?? "")?.subscriptions
+    const subscriptions = this.at(to).broker.sessions.get(bridge?.connections[0]?.clientId ?? "")?.subscriptions
     const { remoteFilters } = new TopicMappings(topics.map(wholeTopic))
     return [...remoteFilters.keys()].every((filter) => subscriptions?.get(filter) !== undefined)
   }

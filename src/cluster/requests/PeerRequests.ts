@@ -73,7 +73,7 @@ interface Unsent {
 }
 
 /** The traffic of one kind on one link. So a long response delays no other kind. */
-interface Lane {
+interface Channel {
   readonly peer: string
   readonly kind: AnyKind
   /** The peer's requests whose responses have not left yet, by their numbers. */
@@ -86,7 +86,7 @@ interface Lane {
 
 interface Server {
   readonly kind: AnyKind
-  readonly start: (lane: Lane, head: Piece, bytes: Buffer) => void
+  readonly start: (channel: Channel, head: Piece, bytes: Buffer) => void
 }
 
 export class PeerRequests implements BusPart {
@@ -115,7 +115,7 @@ export class PeerRequests implements BusPart {
   /** By the name of the kind, and by the frame of its request if it has its own. */
   private readonly servers = new Map<string | FrameKind, Server>()
   /** By peer and name of the kind. */
-  private readonly lanes = new Map<string, Map<string, Lane>>()
+  private readonly channels = new Map<string, Map<string, Channel>>()
   /** False for a peer of a release without named requests. A new link has no entry yet. */
   private readonly takesNames = new Map<string, boolean>()
 
@@ -186,7 +186,7 @@ export class PeerRequests implements BusPart {
     const open = this.remove(id)
     if (open === undefined) return
     const { kind, kind: { frames: { cancel, request } }, peer } = open
-    dropUnsent(this.laneOf(peer, kind), request, id)
+    dropUnsent(this.channelOf(peer, kind), request, id)
     if (cancel !== undefined) this.sendFrame(peer, cancel, { id })
     open.fail({ error, reason })
   }
@@ -200,8 +200,8 @@ export class PeerRequests implements BusPart {
     handler: (request: Request, context: RequestContext) => Response | Promise<Response>
   ): void {
     const { post } = this.options
-    this.addServer(kind, (lane, { id, limitMillis }, bytes) => {
-      const { peer, serving } = lane
+    this.addServer(kind, (channel, { id, limitMillis }, bytes) => {
+      const { peer, serving } = channel
       const request = kind.request.read(bytes)
       const refuse = (error: "busy" | "failed", reason: string) => {
         serving.delete(id)
@@ -220,7 +220,7 @@ export class PeerRequests implements BusPart {
       // The work begins in the next turn. So after a pause, the node first reads a cancellation that has arrived.
       ifAwaited(() =>
         void run().then(
-          (response) => ifAwaited(() => this.respond(lane, id, response)),
+          (response) => ifAwaited(() => this.respond(channel, id, response)),
           (defect: unknown) => ifAwaited(() => refuse("failed", `the request failed: ${String(defect)}`))
         )
       )
@@ -237,13 +237,15 @@ export class PeerRequests implements BusPart {
     kind: RequestKind<Request, Response>,
     handler: (request: Request, respond: (response: Response) => void, peer: string) => void
   ): void {
-    this.addServer(kind, (lane, { id }, bytes) => {
+    this.addServer(kind, (channel, { id }, bytes) => {
       const respond = (response: Response) => {
-        const hasLink = this.lanes.get(lane.peer)?.get(kind.name) === lane
+        const hasLink = this.channels.get(channel.peer)?.get(kind.name) === channel
         // If too many responses wait for a full link, the peer's request times out.
-        if (hasLink && lane.unsent.length < kind.mostForPeer) this.respond(lane, id, kind.response.write(response))
+        if (hasLink && channel.unsent.length < kind.mostForPeer) {
+          this.respond(channel, id, kind.response.write(response))
+        }
       }
-      handler(kind.request.read(bytes), respond, lane.peer)
+      handler(kind.request.read(bytes), respond, channel.peer)
     })
   }
 
@@ -261,11 +263,11 @@ export class PeerRequests implements BusPart {
   }
 
   linkDown({ name }: Peer): void {
-    for (const lane of this.lanesTo(name)) {
-      lane.unsent = []
-      for (const work of lane.serving.values()) work.abort()
+    for (const channel of this.channelsTo(name)) {
+      channel.unsent = []
+      for (const work of channel.serving.values()) work.abort()
     }
-    this.lanes.delete(name)
+    this.channels.delete(name)
     this.takesNames.delete(name)
     for (const [id, { peer }] of this.open) {
       if (peer === name) this.remove(id)?.fail({ error: "link down", reason: "the link to it broke" })
@@ -278,7 +280,9 @@ export class PeerRequests implements BusPart {
     const frames = frame === FrameKind.Request ? namedFrames : this.servers.get(frame)?.kind.frames
     if (frames !== undefined) return this.onRequest(peer, frames, body)
     const id = body.readUInt32BE(0)
-    for (const lane of this.lanesTo(peer)) if (frame === lane.kind.frames.cancel?.kind) stopServing(lane, id)
+    for (const channel of this.channelsTo(peer)) {
+      if (frame === channel.kind.frames.cancel?.kind) stopServing(channel, id)
+    }
     const open = this.open.get(id)
     // The time for this response may be over.
     if (open?.peer !== peer) return
@@ -288,7 +292,7 @@ export class PeerRequests implements BusPart {
   }
 
   writable({ name }: Peer): void {
-    for (const lane of this.lanesTo(name)) this.sendPieces(lane)
+    for (const channel of this.channelsTo(name)) this.sendPieces(channel)
   }
 
   tick(): void {
@@ -314,7 +318,7 @@ export class PeerRequests implements BusPart {
     if (bytes === undefined || bytes.length > (isQueued ? kind.mostBytes : mostRequestBytes)) {
       return notSent("the request is too long to be passed on")
     }
-    if (isQueued) this.enqueue(this.laneOf(peer, kind), { layout, id, limitMillis, bytes })
+    if (isQueued) this.enqueue(this.channelOf(peer, kind), { layout, id, limitMillis, bytes })
     else if (!this.sendFrame(peer, layout, { id, limitMillis, name, bytes })) return notSent("the link to it is full")
     return undefined
   }
@@ -356,18 +360,18 @@ export class PeerRequests implements BusPart {
     const piece = readPiece(layout, body)
     const server = this.servers.get(layout.hasName ? piece.name : layout.kind)
     if (server === undefined) return this.sendError(peer, piece.id, unsupported.error, unsupported.reason)
-    const lane = this.laneOf(peer, server.kind)
+    const channel = this.channelOf(peer, server.kind)
     // The cancellation of an unfinished request is lost if the link is full.
-    if (lane.partial[0]?.id !== piece.id) lane.partial = []
-    if (lane.partial.length * pieceBytes > server.kind.mostBytes) throw new RangeError("a request is too long")
-    lane.partial.push(piece)
-    if (piece.isLast) server.start(lane, piece, Buffer.concat(lane.partial.splice(0).map(({ bytes }) => bytes)))
+    if (channel.partial[0]?.id !== piece.id) channel.partial = []
+    if (channel.partial.length * pieceBytes > server.kind.mostBytes) throw new RangeError("a request is too long")
+    channel.partial.push(piece)
+    if (piece.isLast) server.start(channel, piece, Buffer.concat(channel.partial.splice(0).map(({ bytes }) => bytes)))
   }
 
-  private respond(lane: Lane, id: number, bytes: Uint8Array): void {
-    const { frames: { response: layout }, isUrgent } = lane.kind
-    if (isUrgent && this.sendFrame(lane.peer, layout, { id, bytes })) lane.serving.delete(id)
-    else this.enqueue(lane, { layout, id, bytes })
+  private respond(channel: Channel, id: number, bytes: Uint8Array): void {
+    const { frames: { response: layout }, isUrgent } = channel.kind
+    if (isUrgent && this.sendFrame(channel.peer, layout, { id, bytes })) channel.serving.delete(id)
+    else this.enqueue(channel, { layout, id, bytes })
   }
 
   private sendError(peer: string, id: number, error: RequestError, reason: string): void {
@@ -376,27 +380,28 @@ export class PeerRequests implements BusPart {
 
   // The links.
 
-  private lanesTo(peer: string): Iterable<Lane> {
-    return this.lanes.get(peer)?.values() ?? []
+  private channelsTo(peer: string): Iterable<Channel> {
+    return this.channels.get(peer)?.values() ?? []
   }
 
-  private laneOf(peer: string, kind: AnyKind): Lane {
-    const lanes = this.lanes.get(peer) ?? new Map<string, Lane>()
-    const lane = lanes.get(kind.name) ?? { peer, kind, serving: new Map(), partial: [], unsent: [], isPosted: false }
-    this.lanes.set(peer, lanes.set(kind.name, lane))
-    return lane
+  private channelOf(peer: string, kind: AnyKind): Channel {
+    const channels = this.channels.get(peer) ?? new Map<string, Channel>()
+    const channel = channels.get(kind.name) ??
+      { peer, kind, serving: new Map(), partial: [], unsent: [], isPosted: false }
+    this.channels.set(peer, channels.set(kind.name, channel))
+    return channel
   }
 
-  private enqueue(lane: Lane, unsent: Unsent): void {
-    lane.unsent.push(unsent)
-    this.sendPieces(lane)
+  private enqueue(channel: Channel, unsent: Unsent): void {
+    channel.unsent.push(unsent)
+    this.sendPieces(channel)
   }
 
-  private sendPieces(lane: Lane): void {
+  private sendPieces(channel: Channel): void {
     const { bus, post } = this.options
-    const { kind: { frames, name }, peer } = lane
+    const { kind: { frames, name }, peer } = channel
     for (let left = piecesPerTurn; left > 0; left--) {
-      const [next] = lane.unsent
+      const [next] = channel.unsent
       // `writable` sends the rest later.
       if (next === undefined || bus.isCongested(peer)) return
       const isLast = next.bytes.length <= pieceBytes
@@ -405,12 +410,12 @@ export class PeerRequests implements BusPart {
       }
       next.bytes = next.bytes.subarray(pieceBytes)
       if (!isLast) continue
-      lane.unsent.shift()
-      if (next.layout === frames.response) lane.serving.delete(next.id)
+      channel.unsent.shift()
+      if (next.layout === frames.response) channel.serving.delete(next.id)
     }
-    lane.isPosted ||= post(() => {
-      lane.isPosted = false
-      this.sendPieces(lane)
+    channel.isPosted ||= post(() => {
+      channel.isPosted = false
+      this.sendPieces(channel)
     })
   }
 
@@ -419,13 +424,13 @@ export class PeerRequests implements BusPart {
   }
 }
 
-const stopServing = (lane: Lane, id: number): void => {
-  lane.serving.get(id)?.abort()
-  lane.serving.delete(id)
-  if (lane.partial[0]?.id === id) lane.partial = []
-  dropUnsent(lane, lane.kind.frames.response, id)
+const stopServing = (channel: Channel, id: number): void => {
+  channel.serving.get(id)?.abort()
+  channel.serving.delete(id)
+  if (channel.partial[0]?.id === id) channel.partial = []
+  dropUnsent(channel, channel.kind.frames.response, id)
 }
 
-const dropUnsent = (lane: Lane, layout: Layout, id: number): void => {
-  lane.unsent = lane.unsent.filter((unsent) => unsent.id !== id || unsent.layout !== layout)
+const dropUnsent = (channel: Channel, layout: Layout, id: number): void => {
+  channel.unsent = channel.unsent.filter((unsent) => unsent.id !== id || unsent.layout !== layout)
 }

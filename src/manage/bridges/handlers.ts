@@ -1,6 +1,6 @@
 // Lists, makes, removes, starts and stops bridges. A change applies to the whole cluster.
 import { Effect } from "effect"
-import type { BridgeLane, BridgeState, BridgeStatus } from "../../bridge/BridgeStatus.ts"
+import type { BridgeState, BridgeStatus, ConnectionStatus } from "../../bridge/BridgeStatus.ts"
 import { bridgeFaults } from "../../config/bridgeFaults.ts"
 import { addressRefusal } from "../../config/guard/changeFaults.ts"
 import { brokerLimitsOf } from "../../config/guard/dialLimitsOf.ts"
@@ -106,9 +106,8 @@ const trouble: { readonly [State in BridgeState]: number } = {
 }
 
 const rowOf = (bridge: BridgeStatus, toSystemTime: (at: number) => number): ListedBridge => {
-  const { dropped, inPerSecond, lanes, messagesIn, messagesOut, name, nearlyFull, node, outPerSecond, reconnects } =
-    bridge
-  const connections = lanes.map((lane) => connectionOf(lane, toSystemTime))
+  const { dropped, inPerSecond, messagesIn, messagesOut, name, nearlyFull, node, outPerSecond, reconnects } = bridge
+  const connections = bridge.connections.map((status) => connectionOf(status, toSystemTime))
   const [first, ...others] = connections
   if (first === undefined) throw new Error(`bridge ${name} has no connection`)
   const worst = others.reduce((one, other) => trouble[other.state] > trouble[one.state] ? other : one, first)
@@ -134,7 +133,7 @@ const rowOf = (bridge: BridgeStatus, toSystemTime: (at: number) => number): List
   }
 }
 
-const connectionOf = (lane: BridgeLane, toSystemTime: (at: number) => number): BridgeConnection => {
+const connectionOf = (status: ConnectionStatus, toSystemTime: (at: number) => number): BridgeConnection => {
   const {
     address,
     clientId,
@@ -147,7 +146,7 @@ const connectionOf = (lane: BridgeLane, toSystemTime: (at: number) => number): B
     since,
     state,
     version
-  } = lane
+  } = status
   return {
     state,
     reason,
@@ -157,8 +156,8 @@ const connectionOf = (lane: BridgeLane, toSystemTime: (at: number) => number): B
     last_failure: failedAt === undefined ? null : { at: toSystemTime(failedAt), reason: failure },
     client_id: clientId,
     protocol: version === undefined ? null : version === 5 ? "5" : "3.1.1",
-    queued_messages: lane.queuedMessages,
-    queued_bytes: lane.queuedBytes,
+    queued_messages: status.queuedMessages,
+    queued_bytes: status.queuedBytes,
     oldest_seconds: oldestMillis === undefined ? null : oldestMillis / 1000,
     round_trip_ms: roundTripMillis ?? null
   }

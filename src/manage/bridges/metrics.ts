@@ -56,17 +56,20 @@ export const bridgeFamilies = (bridges: ReadonlyArray<BridgeStatus>): ReadonlyAr
   ]
 }
 
-const isConnected = ({ lanes, node }: BridgeStatus): number | undefined => {
+const isConnected = ({ connections, node }: BridgeStatus): number | undefined => {
   if (node === undefined) return 0
-  const wanted = lanes.filter(({ state }) => state === "connected" || state === "connecting" || state === "waiting")
+  const wanted = connections.filter(({ state }) =>
+    state === "connected" || state === "connecting" || state === "waiting"
+  )
   return wanted.length === 0 ? undefined : wanted.every(({ state }) => state === "connected") ? 1 : 0
 }
 
-const queuedMessages = ({ lanes }: BridgeStatus): number => sum(lanes.map(({ queuedMessages }) => queuedMessages))
+const queuedMessages = ({ connections }: BridgeStatus): number =>
+  sum(connections.map(({ queuedMessages }) => queuedMessages))
 
-const queuedBytes = ({ lanes }: BridgeStatus): number => sum(lanes.map(({ queuedBytes }) => queuedBytes))
+const queuedBytes = ({ connections }: BridgeStatus): number => sum(connections.map(({ queuedBytes }) => queuedBytes))
 
-const oldestSeconds = ({ lanes }: BridgeStatus): number | undefined => {
-  const known = lanes.flatMap(({ oldestMillis }) => oldestMillis ?? [])
+const oldestSeconds = ({ connections }: BridgeStatus): number | undefined => {
+  const known = connections.flatMap(({ oldestMillis }) => oldestMillis ?? [])
   return known.length === 0 ? undefined : Math.max(...known) / 1000
 }

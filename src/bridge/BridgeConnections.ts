@@ -11,15 +11,15 @@ import type { Supervisor } from "../otp/Supervisor.ts"
 import { BridgeSession } from "../session/bridges/BridgeSession.ts"
 import type { BridgeSpread } from "../session/bridges/BridgeSpread.ts"
 import type { Sessions } from "../session/Sessions.ts"
-import { Lane, type LaneParts, type RunBeside, sessionRetryMillis } from "./Lane.ts"
+import { BridgeConnection, type ConnectionParts, type RunBeside, sessionRetryMillis } from "./BridgeConnection.ts"
 
-export interface BridgeLanesParts {
+export interface BridgeConnectionsParts {
   readonly name: string
   readonly sessions: Sessions
   readonly supervisor: Supervisor
   readonly run: RunBeside
   /** Returns the parts that a connection needs, from the current settings. */
-  readonly laneParts: (index: number) => LaneParts
+  readonly partsOf: (index: number) => ConnectionParts
 }
 
 /** The reason why the bridge must not connect. */
@@ -31,12 +31,12 @@ export interface Bar {
 export const logNoSession = ({ clientId, services: { log } }: ConsumerParts, reason: string): void =>
   log.warning("bridge: no session yet", { client_id: clientId, reason })
 
-export class BridgeLanes {
-  readonly all: Array<Lane> = []
+export class BridgeConnections {
+  readonly all: Array<BridgeConnection> = []
   /** The names of the connections at their supervisor. */
-  private readonly ids = new WeakMap<Lane, string>()
+  private readonly ids = new WeakMap<BridgeConnection, string>()
   private serial = 0
-  private readonly parts: BridgeLanesParts
+  private readonly parts: BridgeConnectionsParts
   private readonly spread: BridgeSpread
   private wanted = 0
   /** Says whether the sessions of the bridge are on this node. */
@@ -45,7 +45,7 @@ export class BridgeLanes {
   private readonly awaiting = new Set<() => void>()
   private bar: Bar | undefined = { state: "stopped", reason: "it was not started yet" }
 
-  constructor(parts: BridgeLanesParts) {
+  constructor(parts: BridgeConnectionsParts) {
     this.parts = parts
     this.spread = parts.sessions.bridges.spreadOf(bridgeZone(parts.name))
   }
@@ -92,10 +92,10 @@ export class BridgeLanes {
   steer(bar: Bar | undefined): void {
     this.bar = bar
     const { older = Infinity } = this.parts.sessions.bridges.sizeOf(this.parts.name)
-    for (const [index, lane] of this.all.entries()) {
-      if (bar !== undefined) lane.bar(bar.state, bar.reason)
-      else if (index >= older) lane.bar("idle", "messages from before this connection go first")
-      else lane.allow()
+    for (const [index, connection] of this.all.entries()) {
+      if (bar !== undefined) connection.bar(bar.state, bar.reason)
+      else if (index >= older) connection.bar("idle", "messages from before this connection go first")
+      else connection.allow()
     }
   }
 
@@ -103,16 +103,16 @@ export class BridgeLanes {
     this.place = "elsewhere"
     this.spread.onTurn = null
     this.answer()
-    return Effect.forEach(this.all.splice(0), (lane) => this.endLane(lane), { discard: true })
+    return Effect.forEach(this.all.splice(0), (connection) => this.endConnection(connection), { discard: true })
   }
 
-  private endLane(lane: Lane): Effect.Effect<void> {
-    return this.parts.supervisor.terminateChild(this.ids.get(lane) ?? "")
+  private endConnection(one: BridgeConnection): Effect.Effect<void> {
+    return this.parts.supervisor.terminateChild(this.ids.get(one) ?? "")
   }
 
   /** Other settings have changed, so all connections are made anew. */
   renew(): void {
-    for (const [index, lane] of this.all.entries()) lane.change(this.parts.laneParts(index))
+    for (const [index, connection] of this.all.entries()) connection.change(this.parts.partsOf(index))
   }
 
   // --- how many connections ----------------------------------------------------------------------------------------
@@ -130,41 +130,41 @@ export class BridgeLanes {
   }
 
   private fill(connections: number): void {
-    const { laneParts, supervisor } = this.parts
+    const { partsOf, supervisor } = this.parts
     while (this.all.length < connections) {
-      const lane = new Lane(laneParts(this.all.length))
-      const { clientId } = lane.consumer
+      const connection = new BridgeConnection(partsOf(this.all.length))
+      const { clientId } = connection.consumer
       // A former connection with this number may still be ending.
       const id = supervisor.has(clientId) ? `${clientId} (${++this.serial})` : clientId
-      this.ids.set(lane, id)
-      this.all.push(lane)
-      supervisor.startChild({ id, kind: "worker", restart: "permanent", start: lane })
+      this.ids.set(connection, id)
+      this.all.push(connection)
+      supervisor.startChild({ id, kind: "worker", restart: "permanent", start: connection })
     }
   }
 
   /** Call this only for connections whose sessions are on another node or have ended. */
   private shorten(connections: number): void {
-    for (const lane of this.all.splice(connections)) this.parts.run(this.endLane(lane), () => {})
+    for (const connection of this.all.splice(connections)) this.parts.run(this.endConnection(connection), () => {})
   }
 
   private openFrom(first: number, done: () => void): void {
-    const lanes = this.all.slice(first)
-    let left = lanes.length
+    const added = this.all.slice(first)
+    let left = added.length
     const opened = () => void (--left > 0 || done())
-    for (const lane of lanes) this.openSessionOf(lane, opened)
+    for (const connection of added) this.openSessionOf(connection, opened)
   }
 
-  /** The session may be on a node that is down. Then the lane waits, and this asks again until the session is here. */
-  private openSessionOf(lane: Lane, opened: () => void, formerFailure?: string): void {
+  /** The session may be on a node that is down. Then this asks again until the session is here. */
+  private openSessionOf(one: BridgeConnection, opened: () => void, formerFailure?: string): void {
     const { run, supervisor } = this.parts
-    const isWanted = () => this.place !== "elsewhere" && this.all.includes(lane)
-    openSession(lane.consumer, supervisor, ({ failure }) => {
+    const isWanted = () => this.place !== "elsewhere" && this.all.includes(one)
+    openSession(one.consumer, supervisor, ({ failure }) => {
       if (failure === undefined) return opened()
       if (!isWanted()) return
-      if (failure !== formerFailure) logNoSession(lane.consumer, failure)
-      lane.bar("connecting", failure)
+      if (failure !== formerFailure) logNoSession(one.consumer, failure)
+      one.bar("connecting", failure)
       this.answer()
-      run(Effect.sleep(sessionRetryMillis), () => isWanted() && this.openSessionOf(lane, opened, failure))
+      run(Effect.sleep(sessionRetryMillis), () => isWanted() && this.openSessionOf(one, opened, failure))
     })
   }
 
@@ -200,7 +200,7 @@ export class BridgeLanes {
   /** The last session is empty. The other sessions take the messages of its publishers. */
   private endLast(): void {
     const { name, run, sessions } = this.parts
-    const lane = this.all.pop()
+    const connection = this.all.pop()
     const connections = this.all.length
     this.spread.connections = connections
     const { older } = sessions.bridges.sizeOf(name)
@@ -208,8 +208,8 @@ export class BridgeLanes {
       connections,
       older: older !== undefined && older < connections ? older : undefined
     })
-    if (lane === undefined) return
-    run(this.endLane(lane), () =>
+    if (connection === undefined) return
+    run(this.endConnection(connection), () =>
       sessions.get(bridgeClientId(name, connections))?.command({
         _tag: "End",
         reasonCode: ReasonCode.Success,

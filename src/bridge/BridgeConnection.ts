@@ -21,7 +21,7 @@ import type { TcpHandlers, TcpSocket } from "../platform/Tcp.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { brokerSource } from "../publish/Source.ts"
 import type { Session } from "../session/Session.ts"
-import type { BridgeLane, BridgeState } from "./BridgeStatus.ts"
+import type { BridgeState, ConnectionStatus } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import { BridgeTranslation } from "./BridgeTranslation.ts"
 import { type PeerAccess, peerAccess } from "./peerAccess.ts"
@@ -44,7 +44,7 @@ export type OnState = (peerClientId: string, isConnected: boolean | undefined) =
 
 type BarredState = Exclude<BridgeState, "connected" | "waiting">
 
-export interface LaneParts extends ConsumerParts {
+export interface ConnectionParts extends ConsumerParts {
   readonly settings: BridgeSettings
   /** The client id at the peer. */
   readonly peerClientId: string
@@ -64,15 +64,15 @@ export interface LaneParts extends ConsumerParts {
   readonly onState: OnState
 }
 
-/** The pause after this broker has refused the session of a lane, for example because its node is down. */
+/** The pause after this broker has refused the session of a connection, for example because its node is down. */
 export const sessionRetryMillis = 500
 /** After this time without a failure a connection counts as good, and the next pause is short again. */
 const goodAfterMillis = 10_000
 /** The interval at which a lazy bridge checks for waiting messages. */
 const lookMillis = 1_000
 /**
- * If this many connections in a row end without an acknowledgement, the lane sends one message at a time. If as many
- * connections then end at the same message, the lane drops it.
+ * If this many connections in a row end without an acknowledgement, the bridge sends one message at a time. If as many
+ * connections then end at the same message, the bridge drops it.
  */
 const barrenAllowed = 2
 const strikesAllowed = 3
@@ -81,7 +81,7 @@ const maxRefusedTopics = 1_000
 /** Limit of messages for `local_status_topic` that wait for a plugin. */
 const maxWaitingStatuses = 100
 
-/** While the peer is unreachable, the lane alternates between "connecting" and "waiting". Both count as one phase. */
+/** While the peer is unreachable, the state alternates between "connecting" and "waiting". Both count as one phase. */
 const phaseOf = (state: BridgeState): BridgeState => state === "connecting" ? "waiting" : state
 
 const handlers: Omit<TcpHandlers<PeerConnection>, "open"> = {
@@ -90,10 +90,10 @@ const handlers: Omit<TcpHandlers<PeerConnection>, "open"> = {
   close: (connection) => connection.onSocketClosed()
 }
 
-export class Lane extends Actor implements PeerOwner, Timed {
-  private parts: LaneParts
+export class BridgeConnection extends Actor implements PeerOwner, Timed {
+  private parts: ConnectionParts
   private services: ConnectionServices
-  /** Why the lane must not connect. Undefined: it may. */
+  /** Why it must not connect. Undefined: it may. */
   private barred: { readonly state: BarredState; readonly reason: string } | undefined
   private state: BridgeState = "stopped"
   private reason = ""
@@ -113,7 +113,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private protocolIndex = 0
   /**
    * True if the earlier protocol versions got no answer from the peer, not even a refusal. If the peer accepts this
-   * version, the lane tries the first version once more.
+   * version, the bridge tries the first version once more.
    */
   private isGuess = false
   private isAskedAgain = false
@@ -134,7 +134,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private strikes = 0
   private readonly refusedTopics = new Set<string>()
 
-  constructor(parts: LaneParts) {
+  constructor(parts: ConnectionParts) {
     super(`bridge ${parts.settings.name}`, parts.services.scheduler)
     this.parts = parts
     this.services = parts.services
@@ -146,7 +146,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
 
   // --- what others ask ---------------------------------------------------------------------------------------------
 
-  /** The lane may connect. */
+  /** Allows it to connect. */
   allow(): void {
     if (this.barred === undefined) return
     this.barred = undefined
@@ -160,7 +160,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   }
 
   /** Takes changed settings, and connects anew with them. Waiting messages stay. */
-  change(parts: LaneParts): void {
+  change(parts: ConnectionParts): void {
     this.parts = parts
     this.services = parts.services
     this.address = 0
@@ -180,7 +180,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     this.connection?.disconnect(reason)
   }
 
-  /** The options for opening the session of the lane. */
+  /** The options for opening the session of this connection. */
   get consumer(): ConsumerParts {
     return this.parts
   }
@@ -189,7 +189,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     return this.parts.peerClientId
   }
 
-  get status(): BridgeLane {
+  get status(): ConnectionStatus {
     const { connection, failedAt, failure, reason, retryAt, since, state } = this
     return {
       clientId: this.parts.peerClientId,
@@ -503,8 +503,8 @@ export class Lane extends Actor implements PeerOwner, Timed {
 
   /**
    * A peer with MQTT 3 cannot refuse a message, so some services close the connection whenever they get a message that
-   * they do not accept. A bad link looks similar. So the lane blames a message only if it was alone in flight, and the
-   * peer had just answered a PINGREQ. This has to happen several times.
+   * they do not accept. A bad link looks similar. So the bridge blames a message only if it was alone in flight, and
+   * the peer had just answered a PINGREQ. This has to happen several times.
    */
   private detectPoisonMessage(connection: PeerConnection, { mayBlameMessage, step }: PeerEnding): void {
     if (connection.acknowledged > 0) {
