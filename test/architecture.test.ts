@@ -21,10 +21,10 @@ const files = fs.readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((file) => /\.tsx?$/.test(file))
   .sort()
 const textOf = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")
-/** The verbs of `emqttd ctl` stand in the folders of their resources, and belong to the command line. */
-const isVerb = (file: string): boolean => /^manage\/\w+\/ctl/.test(file)
+/** The subcommands of `emqttd ctl` stand in the folders of their resources, and belong to the command line. */
+const isSubcommand = (file: string): boolean => /^manage\/\w+\/ctl/.test(file)
 const floorOf = (file: string): number => {
-  const folder = isVerb(file) ? "cli" : file.split("/")[0] ?? ""
+  const folder = isSubcommand(file) ? "cli" : file.split("/")[0] ?? ""
   return file === entryPoint ? floors.length : floors.findIndex((folders) => folders.includes(folder))
 }
 
@@ -240,7 +240,7 @@ describe("management", () => {
     assert.isNotEmpty(loaded("web/site.ts", api))
   })
 
-  it("the command line loads the verbs of ctl, but neither the API nor its client", () => {
+  it("the command line loads the subcommands of ctl, but neither the API nor its client", () => {
     const api =
       /^effect\/http|^manage\/(?:Api|\w+\/api|\w+\/handlers)\.ts$|^cli\/ctl\/(?:NodeClient|askWorkers|remoteNode)/
     assert.deepStrictEqual(loaded("cli/Emqttd.ts", api), [])
@@ -248,7 +248,7 @@ describe("management", () => {
   })
 
   it("ctl loads neither the handlers nor the broker", () => {
-    const starts = files.filter((file) => isVerb(file) || file.startsWith("cli/ctl/"))
+    const starts = files.filter((file) => isSubcommand(file) || file.startsWith("cli/ctl/"))
     assert.deepStrictEqual(starts.flatMap((file) => loaded(file, /^app\/|\/handlers\.ts$/)), [])
   })
 

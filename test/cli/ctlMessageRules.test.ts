@@ -9,8 +9,8 @@ it("emqttd ctl message-rules exports, retries and discards all refused results",
   const rule = { ...messageRuleDefaults, name: "r", sql: `FOREACH payload.l FROM "t"`, publishTopic: "${missing}" }
   const inner = await startInnerBroker((settings) => ({ ...settings, message_rules: [rule] }))
   const { messageRules, services: { settings } } = inner.broker
-  const ctl = async (verb: string) =>
-    JSON.parse((await run(["ctl", "message-rules", verb, "r", "--json", "--data", settings.node.dataDir])).stdout)
+  const ctl = async (command: string) =>
+    JSON.parse((await run(["ctl", "message-rules", command, "r", "--json", "--data", settings.node.dataDir])).stdout)
   const l = Array.from({ length: 1_200 }, (_, n) => n)
   const refused = () =>
     eventually("all are dead-lettered", () => messageRules.current?.deadLetters.count("r") === l.length)

@@ -1,5 +1,5 @@
 // The typed client of the management API for one node: a local one on the sockets of its workers, or that of --url,
-// which answers for its whole cluster. The verbs of `emqttd ctl` use it through verb.ts.
+// which answers for its whole cluster. The subcommands of `emqttd ctl` use it through subcommand.ts.
 // Invariant: a request that fails prints its reason and ends the command, with 69 if the node cannot be reached.
 import { Array, Console, Context, Effect } from "effect"
 import { HttpClient, HttpClientError, HttpClientResponse } from "effect/http"
@@ -74,7 +74,7 @@ export class NodeClient {
     return Effect.catchTag(this.run(this.workers, call), "WorkersMissing", (error) => this.unavailable(error))
   }
 
-  /** Returns the answer of each worker that is there, for verbs that show or need them one by one. */
+  /** Returns the answer of each worker that is there, for subcommands that show or need them one by one. */
   askEachWorker<A, E>(call: ApiCall<A, E>, { needsAll = false } = {}) {
     return Effect.gen({ self: this }, function* () {
       const all = yield* Effect.forEach(this.workers, (one) =>

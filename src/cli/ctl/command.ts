@@ -13,6 +13,7 @@ import { clientsCommand } from "../../manage/clients/ctl.ts"
 import { clusterCommand } from "../../manage/cluster/ctl.ts"
 import { configCommand } from "../../manage/config/ctl.ts"
 import { dashboardCommand } from "../../manage/dashboard/ctl.ts"
+import { delayedCommand } from "../../manage/delayed/ctl.ts"
 import { eventsCommand } from "../../manage/events/ctl.ts"
 import { filesCommand } from "../../manage/files/ctl.ts"
 import { keysCommand } from "../../manage/keys/ctl.ts"
@@ -23,7 +24,6 @@ import { countersCommand, reloadCommand, statusCommand, treeCommand } from "../.
 import { attentionCommand, loadCommand } from "../../manage/overview/ctl.ts"
 import { ownersCommand } from "../../manage/owners/ctl.ts"
 import { pluginsCommand } from "../../manage/plugins/ctl.ts"
-import { delayedCommand } from "../../manage/delayed/ctl.ts"
 import { retainedCommand } from "../../manage/retained/ctl.ts"
 import { sessionsCommand } from "../../manage/sessions/ctl.ts"
 import { storeCommand } from "../../manage/store/ctl.ts"
@@ -35,7 +35,7 @@ import { traceCommand } from "../../manage/trace/ctl.ts"
 import { usersCommand } from "../../manage/users/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { switchFlag, textFlag } from "../flags.ts"
-import { Target } from "./verb.ts"
+import { Target } from "./subcommand.ts"
 
 /** The help lists them in this order. */
 const subcommands = [
@@ -113,7 +113,7 @@ export const ctlCommand = <R>(
     return yield* socketsOf((yield* settings).settings)
   })
 
-  /** The node is looked for when a verb first needs it, so wrong usage and help work without one. */
+  /** The node is looked for when a subcommand first needs it, so wrong usage and help work without one. */
   const target = Effect.fnUntraced(function* (flags: Effect.Success<typeof base>) {
     const client = Effect.gen(function* () {
       const node = yield* findNode(flags)

@@ -1,4 +1,4 @@
-// Formats values and tables as text, for the verbs of `emqttd ctl` and other commands. Plain functions.
+// Formats values and tables as text, for the subcommands of `emqttd ctl` and other commands. Plain functions.
 // Invariant: text from clients, such as a client id, cannot control the terminal.
 
 export { bytesText } from "../../platform/bytesText.ts"

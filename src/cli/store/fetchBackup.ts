@@ -8,7 +8,7 @@ import type { BackupStore } from "../../manage/backups/api.ts"
 import { syncFolder } from "../../platform/dataFiles.ts"
 import { beginBundle } from "../../store/backup/backupFile.ts"
 import { plain } from "../ctl/render.ts"
-import { ask } from "../ctl/verb.ts"
+import { ask } from "../ctl/subcommand.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
 

@@ -2,11 +2,11 @@
 import { Effect, Predicate, Record } from "effect"
 import { Argument, Command } from "effect/cli"
 import { hasPerson } from "../../cli/askLine.ts"
-import { numberFlag, switchFlag, textFlag } from "../../cli/flags.ts"
 import { aligned, plain } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
+import { ask, askAndPrint, print } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { enableFlag, enableVerb, offerActivation } from "../activation/ctl.ts"
+import { numberFlag, switchFlag, textFlag } from "../../cli/flags.ts"
+import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
 import type { KeptRule } from "./api.ts"
 
 type Json = KeptRule["rule"][string]
@@ -113,5 +113,5 @@ export const aclCommand = Command.make("acl").pipe(
     `Manage the access rules in the node's store, and reload rule files. The broker checks the stored rules if authorization.sources has { type = "built_in" }.`
   ),
   Command.withShortDescription("Manage the access rules in the node's store, and reload rule files"),
-  Command.withSubcommands([reload, list, add, remove, enableVerb("rules", "Apply the stored access rules")])
+  Command.withSubcommands([reload, list, add, remove, enableCommand("rules", "Apply the stored access rules")])
 )

@@ -1,10 +1,10 @@
-// The verbs `emqttd ctl users enable` and `emqttd ctl acl enable`, and the question that follows their verbs `add`.
+// The subcommands `emqttd ctl users enable` and `emqttd ctl acl enable`, and the question that follows `add`.
 // Invariant: settings change only after a "yes" in a terminal, or with a flag that says so.
 import { Console, Effect, Option } from "effect"
 import { Command } from "effect/cli"
 import { askLine, hasPerson } from "../../cli/askLine.ts"
 import { plain } from "../../cli/ctl/render.ts"
-import { ask, print, printsJson } from "../../cli/ctl/verb.ts"
+import { ask, print, printsJson } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { switchFlag } from "../../cli/flags.ts"
 import { printNotice } from "../../cli/printNotice.ts"
@@ -80,7 +80,7 @@ export const offerActivation = Effect.fnUntraced(function* (subject: Subject, is
   printNotice([`emqttd: ${inactive}`, ...advice].join("\n"))
 })
 
-export const enableVerb = (subject: Subject, description: string) =>
+export const enableCommand = (subject: Subject, description: string) =>
   Command.make("enable", { yes: switchFlag("yes", "Do not ask") }, ({ yes }) =>
     Effect.gen(function* () {
       const { active } = words[subject]

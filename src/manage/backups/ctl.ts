@@ -1,11 +1,11 @@
-// `emqttd ctl cluster backup`. cli/store/fetchBackup.ts does the work, and is loaded only when the verb runs.
+// `emqttd ctl cluster backup`. cli/store/fetchBackup.ts does the work, and is loaded only when the subcommand runs.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { aligned, plain } from "../../cli/ctl/render.ts"
-import { print } from "../../cli/ctl/verb.ts"
+import { print } from "../../cli/ctl/subcommand.ts"
 import { namedArgument } from "../../cli/flags.ts"
 
-export const backupVerb = Command.make("backup", {
+export const backupCommand = Command.make("backup", {
   directory: namedArgument("directory", "The directory to create on this machine. It must not exist yet.")
 }, ({ directory }) =>
   Effect.gen(function* () {

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
 import { timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
+import { ask, askAndPrint, print } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import type { CertificateMade } from "./api.ts"
 

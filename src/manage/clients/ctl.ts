@@ -1,10 +1,10 @@
 // `emqttd ctl clients`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, print, printPage } from "../../cli/ctl/verb.ts"
+import { ask, print, printPage } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/flags.ts"
 import { askEvents, eventLines } from "../events/ctl.ts"
 import type { ClientDetails } from "./api.ts"
 

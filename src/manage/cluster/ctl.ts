@@ -1,15 +1,15 @@
 // `emqttd ctl cluster`. Each worker of a node is a member of its own.
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
-import { namedArgument, switchFlag } from "../../cli/flags.ts"
 import type { ApiCall } from "../../cli/ctl/NodeClient.ts"
 import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
+import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { namedArgument, switchFlag } from "../../cli/flags.ts"
 import { membersCalled } from "../../config/workerSettings.ts"
-import { backupVerb } from "../backups/ctl.ts"
-import { inviteCommand } from "./ctlInvite.ts"
+import { backupCommand } from "../backups/ctl.ts"
 import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
+import { inviteCommand } from "./ctlInvite.ts"
 
 const states: { readonly [State in ClusterStatus["state"]]: string } = {
   member: "a member",
@@ -251,5 +251,5 @@ const remove = Command.make("remove", {
 export const clusterCommand = Command.make("cluster").pipe(
   Command.withDescription("Show and change the cluster of this node"),
   Command.withExamples([{ command: "emqttd ctl cluster status", description: "List the members" }]),
-  Command.withSubcommands([status, inviteCommand, join, leave, remove, backupVerb])
+  Command.withSubcommands([status, inviteCommand, join, leave, remove, backupCommand])
 )

@@ -1,7 +1,7 @@
 // `emqttd ctl cluster invite`. The line for the new machine goes to standard output, and all other text to stderr.
 import { Console, Effect, Schema } from "effect"
 import { Command } from "effect/cli"
-import { nodeClient, print, printsJson } from "../../cli/ctl/verb.ts"
+import { nodeClient, print, printsJson } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { readLifetime, switchFlag, textFlag } from "../../cli/flags.ts"
 import { formatDuration } from "../../config/Quantity.ts"

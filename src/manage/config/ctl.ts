@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
+import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { namedArgument, optionalArgument, requiredFlag, switchFlag, textFlag } from "../../cli/flags.ts"
 import { askPassword } from "../../cli/passwd/askPassword.ts"

@@ -1,7 +1,7 @@
 // `emqttd ctl dashboard`. It prints only the link on stdout, so that another program can open it.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { ask, nodeClient, print, printsJson } from "../../cli/ctl/verb.ts"
+import { ask, nodeClient, print, printsJson } from "../../cli/ctl/subcommand.ts"
 import { printNotice } from "../../cli/printNotice.ts"
 
 export const dashboardCommand = Command.make("dashboard", {}, () =>

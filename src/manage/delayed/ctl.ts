@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print, printPage } from "../../cli/ctl/verb.ts"
+import { ask, askAndPrint, print, printPage } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { listFlags, namedArgument, optionalArgument, sortFlag, textFlag } from "../../cli/flags.ts"
 import { payloadLines } from "../retained/ctl.ts"

@@ -2,9 +2,9 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
-import { listFlags, namedArgument, readLifetime, textFlag } from "../../cli/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
-import { ask, nodeClient, print, printPage } from "../../cli/ctl/verb.ts"
+import { ask, nodeClient, print, printPage } from "../../cli/ctl/subcommand.ts"
+import { listFlags, namedArgument, readLifetime, textFlag } from "../../cli/flags.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import type { ListedKey } from "./api.ts"
 

@@ -1,9 +1,9 @@
 // `emqttd ctl listeners`. `emqttd ctl status` prints the listeners too.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { namedArgument } from "../../cli/flags.ts"
 import { aligned } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
+import { ask, askAndPrint, print } from "../../cli/ctl/subcommand.ts"
+import { namedArgument } from "../../cli/flags.ts"
 import { hostPort } from "../../platform/hostPort.ts"
 import type { ListenerStatus } from "./api.ts"
 

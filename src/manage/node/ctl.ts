@@ -2,10 +2,10 @@
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
 import type { MissingWorker } from "../../cli/ctl/askWorkers.ts"
-import { numberFlag, switchFlag } from "../../cli/flags.ts"
 import { aligned, bytesText, plain, spanText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
+import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { numberFlag, switchFlag } from "../../cli/flags.ts"
 import { listenerLines } from "../listeners/ctl.ts"
 import type { Counts, ReloadPreviews, Status, TreePart } from "./api.ts"
 

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { aligned, bytesText, plain } from "../../cli/ctl/render.ts"
-import { ask, print } from "../../cli/ctl/verb.ts"
+import { ask, print } from "../../cli/ctl/subcommand.ts"
 import { numberFlag, optionalArgument, sortFlag } from "../../cli/flags.ts"
 import { defaultLimit, withinLimit } from "../pages.ts"
 import { amountNames } from "./amounts.ts"

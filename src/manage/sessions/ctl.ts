@@ -1,9 +1,9 @@
 // `emqttd ctl sessions`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { choiceFlag, listFlags, sortFlag } from "../../cli/flags.ts"
 import { plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, print, printPage } from "../../cli/ctl/verb.ts"
+import { ask, print, printPage } from "../../cli/ctl/subcommand.ts"
+import { choiceFlag, listFlags, sortFlag } from "../../cli/flags.ts"
 import { clientId, showClient, userFlag } from "../clients/ctl.ts"
 
 const list = Command.make("list", {

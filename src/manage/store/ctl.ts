@@ -1,7 +1,7 @@
 // `emqttd ctl store`.
 import { Command } from "effect/cli"
 import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
-import { askAndPrint } from "../../cli/ctl/verb.ts"
+import { askAndPrint } from "../../cli/ctl/subcommand.ts"
 import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import type { StoreStatus } from "./api.ts"
 

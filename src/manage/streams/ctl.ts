@@ -2,10 +2,10 @@
 // Invariant: an answer that lacks messages says so on stderr, and an incomplete export ends with exit code 69.
 import { Console, Effect, Stream } from "effect"
 import { Command } from "effect/cli"
-import { choiceFlag, namedArgument, numberFlag, optionalArgument, textFlag } from "../../cli/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
+import { ask, askAndPrint, print } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../cli/Exit.ts"
+import { choiceFlag, namedArgument, numberFlag, optionalArgument, textFlag } from "../../cli/flags.ts"
 import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
 import { lossText } from "../../stream/reading/lossText.ts"
 import type { Missing } from "../combining.ts"

@@ -1,9 +1,9 @@
 // `emqttd ctl subscriptions`.
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
-import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print, printPage } from "../../cli/ctl/verb.ts"
+import { ask, askAndPrint, print, printPage } from "../../cli/ctl/subcommand.ts"
+import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/flags.ts"
 import { clientId } from "../clients/ctl.ts"
 
 const list = Command.make("list", {

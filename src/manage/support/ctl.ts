@@ -2,11 +2,11 @@
 import { Console, Effect, Option } from "effect"
 import { Argument, Command } from "effect/cli"
 import { writeFile } from "node:fs/promises"
-import { switchFlag } from "../../cli/flags.ts"
 import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
+import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { fileErrorReason } from "../../cli/fileErrorReason.ts"
+import { switchFlag } from "../../cli/flags.ts"
 import { logLevels } from "../../config/Settings.ts"
 import type { ListedSetting, LogLines } from "./api.ts"
 

@@ -1,8 +1,8 @@
 // `emqttd ctl topics tree`.
 import { Command } from "effect/cli"
-import { optionalArgument, textFlag } from "../../cli/flags.ts"
 import { aligned, plain } from "../../cli/ctl/render.ts"
-import { askAndPrint } from "../../cli/ctl/verb.ts"
+import { askAndPrint } from "../../cli/ctl/subcommand.ts"
+import { optionalArgument, textFlag } from "../../cli/flags.ts"
 import type { Branches } from "./api.ts"
 
 const branchLines = ({ branches, total }: Branches): ReadonlyArray<string> =>

@@ -2,9 +2,9 @@
 // Invariant: text from clients cannot control the terminal.
 import { Console, Effect, Stream } from "effect"
 import { Command, Flag } from "effect/cli"
-import { namedArgument, numberFlag } from "../../cli/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
-import { ask, printsJson } from "../../cli/ctl/verb.ts"
+import { ask, printsJson } from "../../cli/ctl/subcommand.ts"
+import { namedArgument, numberFlag } from "../../cli/flags.ts"
 import { payloadForms } from "../../trace/PayloadForm.ts"
 import type { TraceSubject } from "../../trace/TraceFilter.ts"
 import type { TraceLine } from "../../trace/TraceQueue.ts"

@@ -2,13 +2,13 @@
 // Invariant: a password is never printed.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { namedArgument, numberFlag, switchFlag, textFlag } from "../../cli/flags.ts"
 import { aligned, plain } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
+import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/subcommand.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { namedArgument, numberFlag, switchFlag, textFlag } from "../../cli/flags.ts"
 import { askPassword } from "../../cli/passwd/askPassword.ts"
 import { isDotName } from "../../platform/isDotName.ts"
-import { enableFlag, enableVerb, offerActivation } from "../activation/ctl.ts"
+import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
 import type { UsersPage } from "./api.ts"
 
 const name = namedArgument("name", "The user name (or the client id, if auth_users.key says so)")
@@ -91,5 +91,5 @@ export const usersCommand = Command.make("users").pipe(
     `Manage the users in the node's store. The broker asks them if authentication.links has "users".`
   ),
   Command.withShortDescription("Manage the users in the node's store"),
-  Command.withSubcommands([list, add, password, remove, enableVerb("users", "Let the stored users log in")])
+  Command.withSubcommands([list, add, password, remove, enableCommand("users", "Let the stored users log in")])
 )
