@@ -396,7 +396,7 @@ export class Broker {
       for (const key of needRestart) log.answer("warning", "setting changed: needs a restart", { key })
       this.services.bans.change(next.bans)
       this.current = withLiveTables(this.settings, next)
-      this.services.detours.change(this.current)
+      this.services.rewriter.change(this.current)
       this.overload.change(this.current)
       this.sessions.changeSettings(this.current)
       changeLimits(this.services, this.clusteredNode, this.current)

@@ -2,8 +2,10 @@
 // actors in the supervision tree. No client and no other node is connected yet.
 import { Effect, type Scope } from "effect"
 import { superuserCheck } from "../access/authentication/superuserCheck.ts"
+import { tickMillis } from "../config/crowding.ts"
 import { type ConnectionServices, publishLimitsOf } from "../connection/ConnectionServices.ts"
 import { OwnerRates } from "../connection/publish/OwnerRates.ts"
+import { ownerOf } from "../ledger/Owner.ts"
 import type { Overload } from "../listener/Overload.ts"
 import { RuleSessions } from "../messageRules/RuleSessions.ts"
 import { Output } from "../mqtt/Output.ts"
@@ -11,24 +13,22 @@ import { Supervisor } from "../otp/Supervisor.ts"
 import { type Timed, TimerWheel } from "../otp/TimerWheel.ts"
 import { BridgeMarks, type BridgeMarksParts } from "../publish/BridgeMarks.ts"
 import { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
-import { Detours } from "../publish/Detours.ts"
 import { makePublish } from "../publish/publish.ts"
 import { SparkplugBirths } from "../publish/SparkplugBirths.ts"
-import { ownerOf } from "../ledger/Owner.ts"
+import { TopicRewriter } from "../publish/TopicRewriter.ts"
 import { Retainer } from "../retain/Retainer.ts"
 import { Router, type RouterOptions } from "../router/Router.ts"
+import { makeBridgeSession } from "../session/bridges/BridgeSession.ts"
 import { GroupQueues } from "../session/groups/GroupQueues.ts"
 import { Arena } from "../session/outgoing/Outlet.ts"
 import { QueuedMemory } from "../session/outgoing/QueuedMemory.ts"
 import { ZoneDrops } from "../session/outgoing/ZoneDrops.ts"
-import { makeBridgeSession } from "../session/bridges/BridgeSession.ts"
 import { PendingEnds } from "../session/PendingEnds.ts"
 import { Sessions } from "../session/Sessions.ts"
 import { SessionTallies } from "../session/SessionTallies.ts"
 import { ClientPresence } from "../sys/clientPresence.ts"
 import { nodePrefix } from "../sys/Sys.ts"
 import type { AccessControl } from "./access/startAccess.ts"
-import { tickMillis } from "../config/crowding.ts"
 import { bridgeIdentity } from "./bridgeIdentity.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import type { Foundation } from "./makeFoundation.ts"
@@ -183,13 +183,13 @@ const makeServices = (
     ledger,
     log
   }, settings.delayed)
-  const detours = new Detours({ direct, delayed, topics, clock: scheduler.clock, counters, log }, settings)
-  const { publish } = detours
+  const rewriter = new TopicRewriter({ direct, delayed, topics, clock: scheduler.clock, counters, log }, settings)
+  const { publish } = rewriter
   const nodeLimits = nodeLimitsOf(settings)
   return {
     ...made,
     publish,
-    detours,
+    rewriter,
     delayed,
     zone: "",
     settings,

@@ -11,7 +11,7 @@ export const startDelayedPublisher = (
 ): void => {
   const start = new DelayedPublisher({
     ...services,
-    publish: services.detours.direct,
+    publish: services.rewriter.direct,
     isClosed: () => shutdown.hasBegun || clusteredNode?.state === "left"
   })
   root.startChild({ id: "delayed messages", kind: "worker", restart: "permanent", start })

@@ -7,12 +7,12 @@ import type { Settings } from "../config/Settings.ts"
 import { zonedSettings } from "../config/zonedSettings.ts"
 import type { PublishLimits } from "../mqtt/PublishDecoder.ts"
 import type { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
-import type { Detours } from "../publish/Detours.ts"
+import type { TopicRewriter } from "../publish/TopicRewriter.ts"
 import { type Arena, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
-import type { ClientHooks } from "./ClientHooks.ts"
 import type { Presence } from "../session/Presence.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
 import type { SpaceBudget } from "../store/SpaceBudget.ts"
+import type { ClientHooks } from "./ClientHooks.ts"
 import type { OwnerRates } from "./publish/OwnerRates.ts"
 
 export interface ConnectionServices extends SessionServices {
@@ -24,7 +24,7 @@ export interface ConnectionServices extends SessionServices {
   readonly arena: Arena
   readonly publishLimits: PublishLimits
   /** Rewrites topics, and finds the messages for `delayed`. */
-  readonly detours: Detours
+  readonly rewriter: TopicRewriter
   readonly delayed: DelayedMessages
   /** Called when clients connect and disconnect. Null: `sys.presence` is off. */
   readonly presence: Presence | null

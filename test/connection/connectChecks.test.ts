@@ -11,14 +11,14 @@ import { defaultListener, defaultSettings, type ListenerSettings, type Settings 
 import { checkConnect, connectChecks } from "../../src/connection/connect/checks.ts"
 import { ConnectAttempt, type Connecting } from "../../src/connection/connect/ConnectAttempt.ts"
 import { Ledger } from "../../src/ledger/Ledger.ts"
-import { Retainer } from "../../src/retain/Retainer.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import type { Connect, Will } from "../../src/mqtt/Packet.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { DelayedMessages } from "../../src/publish/delayed/DelayedMessages.ts"
-import { Detours } from "../../src/publish/Detours.ts"
+import { TopicRewriter } from "../../src/publish/TopicRewriter.ts"
+import { Retainer } from "../../src/retain/Retainer.ts"
 import { noMarks, Router } from "../../src/router/Router.ts"
 import { Journal } from "../../src/store/Journal.ts"
 import { fakePublish } from "../publish/fakes.ts"
@@ -113,7 +113,7 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
     retainer: new Retainer({ scheduler, settings: settings.retain }),
     ledger: new Ledger()
   }, settings.delayed)
-  const detours = new Detours(
+  const rewriter = new TopicRewriter(
     { ...parts, clock: { toSystemTime: (at) => at }, delayed, direct: fakePublish().publish },
     settings
   )
@@ -122,7 +122,7 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
     bans,
     clientHooks,
     counters,
-    detours,
+    rewriter,
     log,
     router,
     scheduler,

@@ -8,7 +8,7 @@ import type { Resource } from "../../src/ledger/Ledger.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { Answer, brokerSource } from "../../src/publish/Source.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
-import { answerTo, logged, passTime, usingBroker } from "../publish/detourBroker.ts"
+import { answerTo, logged, passTime, usingBroker } from "../publish/rewriteBroker.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 

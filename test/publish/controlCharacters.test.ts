@@ -2,7 +2,7 @@ import { assert, describe, it } from "@effect/vitest"
 import type { Settings } from "../../src/config/Settings.ts"
 import { get } from "../settings/calls.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
-import { answerTo, topicsOf, usingBroker, withTopics } from "./detourBroker.ts"
+import { answerTo, topicsOf, usingBroker, withTopics } from "./rewriteBroker.ts"
 
 const refusing = (settings: Settings): Settings => ({
   ...withTopics(`[[rewrite.rules]]\nfilter = "own"\npattern = ""\nto = "of/\${username}"`)(settings),

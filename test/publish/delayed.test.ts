@@ -17,7 +17,7 @@ import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
 import { eventually } from "../support/eventually.ts"
 import { publishJobs, range } from "../support/groupMembers.ts"
-import { answerTo, logged, passTime, topicsOf, usingBroker, withRules, withTopics } from "./detourBroker.ts"
+import { answerTo, logged, passTime, topicsOf, usingBroker, withRules, withTopics } from "./rewriteBroker.ts"
 
 const withDelayed = (own: Partial<Settings["delayed"]>) => (settings: Settings): Settings => ({
   ...settings,

@@ -1,17 +1,17 @@
 // Topic rewrite and subscriptions at connect: their settings, their rules, and a broker that has them.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Result } from "effect"
-import { formatFault } from "../../src/config/decodeSettings.ts"
-import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
-import { RewriteRules } from "../../src/publish/RewriteRules.ts"
-import { storedSubject, subjectText } from "../../src/publish/storedSubject.ts"
 import { parseAclConfig } from "../../src/access/rules/parseAclConfig.ts"
 import { nobodyKnown } from "../../src/access/rules/Rule.ts"
+import { formatFault } from "../../src/config/decodeSettings.ts"
+import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { atOnce } from "../../src/otp/inSlices.ts"
+import { RewriteRules } from "../../src/publish/RewriteRules.ts"
+import { storedSubject, subjectText } from "../../src/publish/storedSubject.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"
-import { answerTo, decodeToml, logged, passTime, topicsOf, usingBroker, withTopics } from "./detourBroker.ts"
+import { answerTo, decodeToml, logged, passTime, topicsOf, usingBroker, withTopics } from "./rewriteBroker.ts"
 
 const rule = (filter: string, pattern: string, to: string, action = "all") =>
   `[[rewrite.rules]]\naction = "${action}"\nfilter = '${filter}'\npattern = '${pattern}'\nto = '${to}'\n`

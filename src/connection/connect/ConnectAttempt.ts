@@ -25,7 +25,7 @@ export interface Connecting {
     | "bans"
     | "clientHooks"
     | "counters"
-    | "detours"
+    | "rewriter"
     | "log"
     | "router"
     | "scheduler"

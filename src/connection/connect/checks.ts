@@ -204,9 +204,9 @@ const badName = "empty, with /, + or #, or with $ in front"
 
 /** A will may be rewritten or delayed. Only now can its client be told that this will not work. */
 function checkWillDestination(attempt: ConnectAttempt): CheckResult {
-  const { connect, connect: { will }, connection: { services: { detours, scheduler } } } = attempt
+  const { connect, connect: { will }, connection: { services: { rewriter, scheduler } } } = attempt
   if (will === undefined) return undefined
-  const destination = detours.destinationOf(will.topic, attempt.subject, scheduler.now)
+  const destination = rewriter.destinationOf(will.topic, attempt.subject, scheduler.now)
   if ("fault" in destination) return refuse(ReasonCode.TopicNameInvalid, `the will topic: ${destination.fault}`)
   const { replaced, topic } = destination
   if (topic === will.topic) return undefined

@@ -88,7 +88,7 @@ export class WaitingPublishes {
     let bytesLeft = this.services.settings.connection.mailboxBytes
     for (let next = this.packets[0]; next !== undefined; next = this.readNext(reader)) {
       const { isPassedOver, message, packetIdentifier, tooFast } = next
-      if (isPassedOver || tooFast || this.services.detours.concern(message, handler) || !isAllowed(message, handler)) {
+      if (isPassedOver || tooFast || this.services.rewriter.concern(message, handler) || !isAllowed(message, handler)) {
         break
       }
       if (message.qos === 2) {

@@ -24,7 +24,7 @@ const unsubscribes = new LongCheck<Unsubscribe, string, string>()
 
 /** Returns undefined if there is more to do. Then call it again with the same packet, in a later turn. */
 export const rewritten = (packet: Request, client: Client, session: SessionHandle): Request | undefined =>
-  client.services.detours.ofFilters.isEmpty ? packet : rewriting(packet, client, session)
+  client.services.rewriter.ofFilters.isEmpty ? packet : rewriting(packet, client, session)
 
 const rewriting = (packet: Request, client: Client, session: SessionHandle): Request | undefined => {
   const { authorization } = client.services.rules
@@ -66,10 +66,10 @@ const innerFilter = (topicFilter: string, { services: { streams } }: Client): st
 
 /** Invalid filters, and those that are refused by name, stay as they are and are refused later. */
 const newFilter = (topicFilter: string, client: Client): string | TopicFault => {
-  const { services: { detours, settings }, subject } = client
+  const { services: { rewriter, settings }, subject } = client
   const inner = innerFilter(topicFilter, client)
   if (!validateTopicFilter(inner) || settings.access.refusedSubscriptions.includes(topicFilter)) return topicFilter
-  const next = detours.ofFilters.apply(inner, subject)
+  const next = rewriter.ofFilters.apply(inner, subject)
   return typeof next === "string" ? topicFilter.slice(0, -inner.length) + next : next
 }
 

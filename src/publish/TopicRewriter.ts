@@ -1,5 +1,5 @@
-// Stands before `publish`, and finds the messages that do not go straight to their topic: `[rewrite]` gives them another
-// one, or `$delayed/SECONDS/` lets them wait. Every entrance passes here, in the publisher's turn.
+// Topic rewrite and delayed publish, before `publish`: `[rewrite]` gives a message another topic, and
+// `$delayed/SECONDS/` lets it wait. Every entrance passes here, in the publisher's turn.
 // Invariants: all steps of `publish` see the real topic. The access rules also check the topic before a rewrite, so a
 // rewrite gives no client a right. Without rewrite rules, other messages cost two comparisons.
 import { awaited } from "../access/rules/AskedRules.ts"
@@ -25,7 +25,7 @@ import { renamedMessage } from "./renamedMessage.ts"
 import { RewriteRules } from "./RewriteRules.ts"
 import type { Source } from "./Source.ts"
 
-export interface DetoursParts {
+export interface TopicRewriterParts {
   /** Takes a message as it is. */
   readonly direct: Publish
   readonly delayed: DelayedMessages
@@ -41,7 +41,7 @@ interface Destination extends DelayedTopic {
   readonly replaced: string | undefined
 }
 
-interface Detour extends Destination {
+interface Rewrite extends Destination {
   /** The message with its real topic. */
   readonly message: Message
 }
@@ -62,16 +62,16 @@ const rulesOf = (settings: Settings): Rules => ({
   limits: messageLimitsOf(settings)
 })
 
-export class Detours {
+export class TopicRewriter {
   /** The publishers of the broker call this one. */
   readonly publish: Publish
   readonly direct: Publish
-  private readonly parts: DetoursParts
+  private readonly parts: TopicRewriterParts
   private rules: Rules
-  /** Hooks recognise a message that has waited by its identity, so its next attempt needs the same detour. */
-  private readonly waiting = new WeakMap<Message, Detour>()
+  /** Hooks recognise a message that has waited by its identity, so its next attempt needs the same rewrite. */
+  private readonly waiting = new WeakMap<Message, Rewrite>()
 
-  constructor(parts: DetoursParts, settings: Settings) {
+  constructor(parts: TopicRewriterParts, settings: Settings) {
     const direct = this.direct = parts.direct
     this.parts = parts
     this.rules = rulesOf(settings)
@@ -132,19 +132,19 @@ export class Detours {
   }
 
   private lead(written: Message, source: Source): PublishResult {
-    const detour = this.waiting.get(written) ?? this.detourOf(written, source)
-    if ("fault" in detour) return this.refuse(written, detour)
+    const rewrite = this.waiting.get(written) ?? this.rewriteOf(written, source)
+    if ("fault" in rewrite) return this.refuse(written, rewrite)
     // Message rules and plugins pass no access rules, and their own checks have seen only the written topic.
-    if (detour.message !== written && detour.message.topicName.isSystem) {
+    if (rewrite.message !== written && rewrite.message.topicName.isSystem) {
       return refusedWith(ReasonCode.NotAuthorized, brokersOwn)
     }
-    const result = this.follow(detour, source)
-    if (result === later) this.waiting.set(written, detour)
-    else if (detour.replaced !== undefined && result.reasonCode < 0x80) this.parts.counters.messages_rewritten_total++
+    const result = this.follow(rewrite, source)
+    if (result === later) this.waiting.set(written, rewrite)
+    else if (rewrite.replaced !== undefined && result.reasonCode < 0x80) this.parts.counters.messages_rewritten_total++
     return result
   }
 
-  private detourOf(written: Message, { mountpoint }: Source): Detour | TopicFault {
+  private rewriteOf(written: Message, { mountpoint }: Source): Rewrite | TopicFault {
     const { address, publisher, receivedAt, userName } = written
     const client = { clientId: shownId(publisher), userName, address }
     const destination = this.destinationOf(unmountedTopic(mountpoint, written.topic), client, receivedAt)
@@ -156,7 +156,7 @@ export class Detours {
       : notRewritten("the new topic is too long for the mount point")
   }
 
-  private follow({ delayMillis, message, replaced, topic }: Detour, source: Source): PublishResult {
+  private follow({ delayMillis, message, replaced, topic }: Rewrite, source: Source): PublishResult {
     const { delayed, direct } = this.parts
     const decision = replaced === undefined
       ? undefined

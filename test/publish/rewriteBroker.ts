@@ -30,7 +30,7 @@ export const usingBroker = async (
   { change = (same) => same, plugin, rules = "{allow, all}." }: Setup,
   run: (at: InnerBroker, files: string) => Promise<void>
 ): Promise<void> => {
-  const files = mkdtempSync(join(tmpdir(), "emqttd-detours-"))
+  const files = mkdtempSync(join(tmpdir(), "emqttd-rewrite-"))
   const [path, directory] = [join(files, "acl.config"), join(files, "plugins")]
   writeFileSync(path, rules)
   mkdirSync(directory)
