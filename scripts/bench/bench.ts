@@ -69,7 +69,7 @@ const environmentGiven = (): string =>
 const programsGiven = (): string =>
   ["MOSQUITTO", "FLASHMQ"].flatMap((name) => process.env[name] === undefined ? [] : [`${name}=… `]).join("")
 
-const facts = (startedAt: Date, chosen: ReadonlyArray<Broker>): Frame["facts"] => {
+const setup = (startedAt: Date, chosen: ReadonlyArray<Broker>): Frame["setup"] => {
   const distribution = fs.existsSync("/etc/os-release")
     ? /^PRETTY_NAME="?([^"\n]+)/m.exec(fs.readFileSync("/etc/os-release", "utf8"))?.[1]
     : undefined
@@ -127,7 +127,7 @@ const main = async (): Promise<number> => {
     }
   }
 
-  const frame: Frame = { brokers: chosen, scenarios: selected, rows, facts: facts(startedAt, chosen) }
+  const frame: Frame = { brokers: chosen, scenarios: selected, rows, setup: setup(startedAt, chosen) }
   console.log(`\n${terminalReport(frame)}\n`)
   const isWhole = !quick && only.length === 0 &&
     ["BROKERS", "EMQTTD", "STORE_URL"].every((name) => process.env[name] === undefined)

@@ -16,7 +16,7 @@ export interface Frame {
   readonly brokers: ReadonlyArray<{ readonly id: string; readonly title: string }>
   readonly scenarios: ReadonlyArray<Scenario>
   readonly rows: ReadonlyArray<Row>
-  readonly facts: ReadonlyArray<readonly [name: string, value: string]>
+  readonly setup: ReadonlyArray<readonly [name: string, value: string]>
 }
 
 export const median = (values: ReadonlyArray<number>): number | undefined => {
@@ -153,7 +153,7 @@ const columns = (frame: Frame): ReadonlyArray<string> => [
 /** Makes the section of docs/benchmarks.md: the conditions of the measurement, and the main figures. */
 export const pageSection = (frame: Frame): string =>
   [
-    ...frame.facts.map(([name, value]) => `- ${name}: ${value}`),
+    ...frame.setup.map(([name, value]) => `- ${name}: ${value}`),
     "",
     tableOf([
       ["load", "figure", ...columns(frame)],

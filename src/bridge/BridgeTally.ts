@@ -52,7 +52,7 @@ export class BridgeTally {
     this.log.warning("bridge: message dropped", { bridge: this.name, topic, reason: why })
   }
 
-  /** For a fact about the peer that each connection finds again. */
+  /** For a property of the peer that each connection finds again. */
   warnOnce(message: string, fields: Record<string, string | number>): void {
     if (this.isNew(message + JSON.stringify(fields))) this.log.warning(message, { bridge: this.name, ...fields })
   }

@@ -4,9 +4,9 @@
 import { Data, Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { processFacts } from "../config/processFacts.ts"
+import { processInfo } from "../config/processInfo.ts"
 import { createDataFolder } from "../platform/dataFiles.ts"
-import { type DirectoryConcern, directoryConcern, directoryFacts } from "../platform/directoryOwner.ts"
+import { type DirectoryConcern, directoryConcern, directoryInfo } from "../platform/directoryOwner.ts"
 import { errorCode } from "../platform/errors.ts"
 import { keepPrivate } from "../platform/windows/accessLists.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
@@ -47,7 +47,7 @@ export interface DataDirectory {
 /** Checks the directory by creating and removing an empty file. A full disk accepts it, so the broker starts there. */
 export const prepareDataDirectory = (
   directory: string,
-  here = processFacts()
+  here = processInfo()
 ): Effect.Effect<DataDirectory, DataDirectoryUnusable> =>
   Effect.try({
     try: () => {
@@ -57,8 +57,8 @@ export const prepareDataDirectory = (
       fs.rmSync(probe, { force: true })
       const handle = fs.openSync(probe, "wx", 0o600)
       try {
-        const facts = directoryFacts(absolute, fs.fstatSync(handle))
-        return { path: absolute, concern: facts === undefined ? undefined : directoryConcern(facts, here) }
+        const info = directoryInfo(absolute, fs.fstatSync(handle))
+        return { path: absolute, concern: info === undefined ? undefined : directoryConcern(info, here) }
       } finally {
         fs.closeSync(handle)
         fs.rmSync(probe, { force: true })
@@ -72,7 +72,7 @@ export const prepareDataDirectory = (
  * it. A worker skips the check of the owner, because its parent has done it.
  */
 export const checkDataDirectory = Effect.fnUntraced(
-  function* (directory: string, isWorker = false, here = processFacts()) {
+  function* (directory: string, isWorker = false, here = processInfo()) {
     // If this fails, prepareDataDirectory reports the reason.
     if (isWorker) yield* Effect.ignore(Effect.try(() => createDataFolder(directory)))
     const { concern, path } = yield* prepareDataDirectory(directory, here).pipe(

@@ -77,9 +77,9 @@ export const FrameKind = {
   LateRefused: 0x51,
   AskFence: 0x52,
   Trouble: 0x53,
-  Facts: 0x54,
-  FactsQuestion: 0x55,
-  FactsAnswer: 0x56,
+  Connections: 0x54,
+  ConnectionsQuestion: 0x55,
+  ConnectionsAnswer: 0x56,
   Wills: 0x57,
   /** A claim that only the holder of the client id answers. */
   Search: 0x58,
@@ -146,7 +146,7 @@ export interface Peer {
   readonly version: number
 }
 
-/** Nodes of protocol 1 do not support facts about clients, copies of wills, or the places of stored messages. */
+/** Nodes of protocol 1 do not support connection records, copies of wills, or the places of stored messages. */
 export const reconciles = (peer: Peer | undefined): boolean => peer !== undefined && peer.version >= 2
 
 export interface Bus {

@@ -1,7 +1,7 @@
 // The log lines and counters of one connection. A line's fields are made only when the line is written, because in a
 // flood most lines are only counted. Invariant: no password and no token gets into the log.
 import { ownerOf } from "../ledger/Owner.ts"
-import type { FollowedClientFacts } from "../metrics/EventFollower.ts"
+import type { FollowedClientInfo } from "../metrics/EventFollower.ts"
 import type { ProtocolVersion } from "../mqtt/Packet.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
 import type { Subject } from "../access/rules/Rule.ts"
@@ -107,7 +107,7 @@ const connected = (
   presence.connected(presentClient(connection), terms)
 }
 
-const followedClient = (connection: Followed): FollowedClientFacts => {
+const followedClient = (connection: Followed): FollowedClientInfo => {
   const { connectedAt, listenerAddress, services: { scheduler: { clock, now } } } = connection
   const systemTime = (at: number) => Math.round(clock.toSystemTime(at))
   return {

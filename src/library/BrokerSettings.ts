@@ -1211,7 +1211,7 @@ export interface BrokerSettings {
     readonly max_send_queue?: string | number | undefined
     /** A publisher gets its acknowledgement for a QoS 1 or 2 message when all nodes with subscribers have the message. If a node does not confirm it within this time, the message is stored for the durable sessions of that node, and the publisher gets its acknowledgement. If the connection to the node is broken, this happens after 0.2 s, and if the node acknowledges nothing, after 0.3 s. "100ms" to "10m". */
     readonly forward_timeout?: string | number | undefined
-    /** While a member is absent, each node keeps one fact about each client that connects anywhere (docs/cluster.md). Above this number it drops the oldest facts, and old wills and ended sessions can come back. 1 to 10,000,000. */
+    /** While a member is absent, each node keeps one connection record for each client that connects anywhere (docs/cluster.md). Above this number it drops the oldest, and old wills and ended sessions can return. 1 to 10,000,000. */
     readonly max_facts?: number | undefined
     /** Blocks of receipts, which record the messages that sessions of this node have received. Above this number the node drops old blocks, and a merge of two sessions can repeat messages. 1 to 10,000,000. */
     readonly max_receipt_blocks?: number | undefined

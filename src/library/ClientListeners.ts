@@ -2,7 +2,7 @@
 // Invariants: the listeners run after the turn of the broker, in the order of the events. A broker without listeners has
 // no follower, so its events cost nothing.
 import { isOfClient, shownId } from "../config/sessionIds.ts"
-import type { EventFollower, FollowedClientFacts } from "../metrics/EventFollower.ts"
+import type { EventFollower, FollowedClientInfo } from "../metrics/EventFollower.ts"
 import type { EventFollowers } from "../metrics/EventFollowers.ts"
 import { shown } from "../plugin/readOutcome.ts"
 import type { Calls } from "./Calls.ts"
@@ -11,7 +11,7 @@ import type { BrokerEvents, ConnectedClient } from "./LibraryApi.ts"
 type EventName = keyof BrokerEvents
 type Listener<Name extends EventName> = (event: BrokerEvents[Name]) => unknown
 
-const clientOf = ({ clientId, peer, userName }: FollowedClientFacts): ConnectedClient => ({
+const clientOf = ({ clientId, peer, userName }: FollowedClientInfo): ConnectedClient => ({
   clientId,
   userName,
   address: peer.slice(0, peer.lastIndexOf(":"))
@@ -47,11 +47,11 @@ export class ClientListeners implements EventFollower {
     }
   }
 
-  connected(client: FollowedClientFacts): void {
+  connected(client: FollowedClientInfo): void {
     this.emit("connected", clientOf(client))
   }
 
-  disconnected(client: FollowedClientFacts, reason: string): void {
+  disconnected(client: FollowedClientInfo, reason: string): void {
     this.emit("disconnected", { ...clientOf(client), reason })
   }
 

@@ -25,7 +25,7 @@ const outcomeOf = (result: unknown, input: MessageInput): Outcome => {
 }
 
 export const functionPlugin = (onMessage: (message: Message) => unknown, calls: Calls): PluginHost => ({
-  facts: { version: "", description: "", topics: [], hooks: [name] },
+  info: { version: "", description: "", topics: [], hooks: [name] },
   takesBatches: false,
   drained: Effect.void,
   cancel: () => {},

@@ -9,7 +9,7 @@ import type { BirthKeeper } from "../publish/MessageHooks.ts"
 import type { Columns } from "./sql/Scope.ts"
 import { newMap, textOrBytes, type Value, type ValueMap } from "./sql/Value.ts"
 
-export interface MessageFacts {
+export interface MessageInfo {
   /** All rules see the same id for a message. No other message has this id. */
   readonly id: string
   readonly node: string
@@ -73,15 +73,15 @@ const propertiesOf = ({ properties }: Message): Value => {
 
 export class MessageColumns implements Columns {
   private readonly message: Message
-  private readonly facts: MessageFacts
+  private readonly info: MessageInfo
   /** The fields that take work to make. Most rules read none of them, or only the payload. */
   private payload: Value | undefined = undefined
   private flags: Value | undefined = undefined
   private properties: Value | undefined = undefined
 
-  constructor(message: Message, facts: MessageFacts) {
+  constructor(message: Message, info: MessageInfo) {
     this.message = message
-    this.facts = facts
+    this.info = info
   }
 
   get names(): ReadonlyArray<string> {
@@ -98,14 +98,14 @@ export class MessageColumns implements Columns {
   }
 
   metricNames(): MetricNames | undefined {
-    return this.facts.births?.of(this.message.topic)?.names
+    return this.info.births?.of(this.message.topic)?.names
   }
 
   get(name: string): Value | undefined {
-    const { facts, message } = this
+    const { info, message } = this
     switch (name) {
       case "id":
-        return facts.id
+        return info.id
       case "clientid":
         return shownId(message.publisher)
       case "username":
@@ -129,11 +129,11 @@ export class MessageColumns implements Columns {
       case "timestamp":
       case "publish_received_at":
       case "message_received_at":
-        return facts.timestamp
+        return info.timestamp
       case "pub_props":
         return this.properties ??= propertiesOf(message)
       case "node":
-        return facts.node
+        return info.node
       default:
         return undefined
     }

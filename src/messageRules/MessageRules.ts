@@ -170,7 +170,7 @@ export class MessageRules implements Extension {
         ofMessage = reading.json
         return reading.columns
       },
-      factsOf: (clientId) => {
+      infoOf: (clientId) => {
         const { client = null, userName = null } = sessions.get(clientId) ?? {}
         return {
           username: client?.subject.userName ?? userName,

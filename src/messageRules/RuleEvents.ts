@@ -1,7 +1,7 @@
 // Gives events to the message rules that select them. Only the sessions of clients have events. Messages that rules
 // have published cause none, because a rule would otherwise feed itself.
 import { isOfClient, kindOf, sessionIdOf, shownId } from "../config/sessionIds.ts"
-import type { EventFollower, FollowedClientFacts } from "../metrics/EventFollower.ts"
+import type { EventFollower, FollowedClientInfo } from "../metrics/EventFollower.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { EventName } from "./eventSources.ts"
 import { connectFields } from "./MessageColumns.ts"
@@ -14,7 +14,7 @@ export interface RuleEventsParts {
   /** The fields of a message, as rules on topics get them. */
   readonly columnsOf: (message: Message) => Columns
   /** `username`, `peerhost` and `connected_at`, as far as the session of this client knows them. */
-  readonly factsOf: (sessionId: string) => ValueMap
+  readonly infoOf: (sessionId: string) => ValueMap
   readonly tell: (event: EventName, columns: Columns) => void
 }
 
@@ -37,7 +37,7 @@ export class RuleEvents implements EventFollower {
         clientid: shownId(sessionId),
         timestamp: Date.now(),
         node,
-        ...this.parts.factsOf(sessionId),
+        ...this.parts.infoOf(sessionId),
         ...fields()
       })
     )
@@ -52,7 +52,7 @@ export class RuleEvents implements EventFollower {
     const own: { readonly [name: string]: Value } = {
       event: event.replace("_", "."),
       clientid: shownId(sessionId),
-      ...(hasReceiver ? this.parts.factsOf(sessionId) : {}),
+      ...(hasReceiver ? this.parts.infoOf(sessionId) : {}),
       from_clientid: shownId(message.publisher),
       from_username: columns.get("username") ?? null,
       timestamp: Date.now(),
@@ -62,9 +62,9 @@ export class RuleEvents implements EventFollower {
     this.parts.tell(event, { names, get: (name) => Object.hasOwn(own, name) ? own[name] : columns.get(name) })
   }
 
-  connected(client: FollowedClientFacts, terms: Parameters<EventFollower["connected"]>[1]): void {
+  connected(client: FollowedClientInfo, terms: Parameters<EventFollower["connected"]>[1]): void {
     this.tell("client_connected", sessionIdOf(client.clientId), () => ({
-      ...factsOf(client),
+      ...infoOf(client),
       is_bridge: terms.connect.bridge,
       mountpoint: terms.mountpoint === "" ? null : terms.mountpoint,
       receive_maximum: terms.connect.receiveMaximum,
@@ -75,9 +75,9 @@ export class RuleEvents implements EventFollower {
     }))
   }
 
-  disconnected(client: FollowedClientFacts, reason: string): void {
+  disconnected(client: FollowedClientInfo, reason: string): void {
     this.tell("client_disconnected", sessionIdOf(client.clientId), () => ({
-      ...factsOf(client),
+      ...infoOf(client),
       reason,
       disconnected_at: client.at
     }))
@@ -108,7 +108,7 @@ export class RuleEvents implements EventFollower {
   }
 }
 
-const factsOf = ({ at, connectedAt, listenerAddress, peer, userName, version }: FollowedClientFacts): ValueMap => ({
+const infoOf = ({ at, connectedAt, listenerAddress, peer, userName, version }: FollowedClientInfo): ValueMap => ({
   timestamp: at,
   connected_at: connectedAt,
   username: userName ?? null,

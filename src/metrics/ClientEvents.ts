@@ -23,7 +23,7 @@ export const eventNames = [
 ] as const
 export type EventName = typeof eventNames[number]
 
-export interface EventFacts {
+export interface EventInfo {
   readonly event: EventName
   /** "address:port" of the client. */
   readonly peer?: string
@@ -46,7 +46,7 @@ export interface EventFacts {
 }
 
 export interface RecordedEvent {
-  readonly facts: EventFacts
+  readonly info: EventInfo
   /** Times of the broker's clock. Equal events that follow each other are merged; `at` is the time of the first. */
   readonly at: number
   until: number
@@ -72,7 +72,7 @@ const addressShare = 0.25
 /** A new event is compared with this many earlier events, because two reasons may alternate. */
 const comparedEvents = 3
 
-const textBytes = ({ by, peer, reason, topic, userName }: EventFacts): number =>
+const textBytes = ({ by, peer, reason, topic, userName }: EventInfo): number =>
   2 * ((by?.length ?? 0) + (peer?.length ?? 0) + (reason?.length ?? 0) + (topic?.length ?? 0) + (userName?.length ?? 0))
 
 /** These events belong to one connection, so each of them keeps its own place. */
@@ -87,7 +87,7 @@ const unmerged: ReadonlySet<EventName> = new Set([
 ])
 
 /** Only events that can occur in floods are merged. */
-const isSame = (one: EventFacts, other: EventFacts): boolean =>
+const isSame = (one: EventInfo, other: EventInfo): boolean =>
   one.event === other.event && one.reason === other.reason && one.by === other.by && one.topic === other.topic &&
   !unmerged.has(one.event)
 
@@ -119,7 +119,7 @@ class Subjects {
     return this.subjects.get(subject)?.list ?? []
   }
 
-  add(subject: string, facts: EventFacts, now: number, times: number): RecordedEvent | undefined {
+  add(subject: string, info: EventInfo, now: number, times: number): RecordedEvent | undefined {
     if (this.limits.clients === 0) return undefined
     const events = this.subjects.get(subject) ?? this.begin(subject)
     if (events !== this.newest) {
@@ -129,19 +129,19 @@ class Subjects {
     const { list } = events
     for (let at = list.length - 1; at >= 0 && at >= list.length - comparedEvents; at--) {
       const earlier = list[at]
-      if (earlier === undefined || !isSame(earlier.facts, facts)) continue
+      if (earlier === undefined || !isSame(earlier.info, info)) continue
       earlier.times += times
       earlier.until = now
       return earlier
     }
-    const recorded = { facts, at: now, until: now, times, isKept: true }
+    const recorded = { info, at: now, until: now, times, isKept: true }
     list.push(recorded)
-    this.grow(events, eventBytes + textBytes(facts))
+    this.grow(events, eventBytes + textBytes(info))
     if (list.length > this.limits.events) {
       const oldest = list.shift()
       if (oldest !== undefined) {
         oldest.isKept = false
-        this.grow(events, -eventBytes - textBytes(oldest.facts))
+        this.grow(events, -eventBytes - textBytes(oldest.info))
       }
     }
     if (this.subjects.size > this.limits.clients || this.bytes > this.limits.maxMemoryBytes) this.makeRoom()
@@ -191,7 +191,7 @@ class Subjects {
 
 /** Follows the events of clients as they come. A live trace implements it. */
 export interface EventFollower {
-  onEvent(clientId: string, address: string, facts: EventFacts): void
+  onEvent(clientId: string, address: string, info: EventInfo): void
 }
 
 export class ClientEvents {
@@ -209,17 +209,17 @@ export class ClientEvents {
   }
 
   /** `times` is how often the event happened. Returns undefined if the settings keep no events. */
-  record(sessionId: string, facts: EventFacts, times = 1): RecordedEvent | undefined {
+  record(sessionId: string, info: EventInfo, times = 1): RecordedEvent | undefined {
     const clientId = shownId(sessionId)
-    this.follower?.onEvent(clientId, "", facts)
-    return isOfClient(sessionId) ? this.clients.add(clientId, facts, this.clock(), times) : undefined
+    this.follower?.onEvent(clientId, "", info)
+    return isOfClient(sessionId) ? this.clients.add(clientId, info, this.clock(), times) : undefined
   }
 
   /** Records an event of a socket that may have sent no client id. Then `clientId` is "". */
-  recordPeer(clientId: string, address: string, facts: EventFacts): void {
-    if (clientId !== "") return void this.record(sessionIdOf(clientId), facts)
-    this.follower?.onEvent("", address, facts)
-    this.addresses.add(address, facts, this.clock(), 1)
+  recordPeer(clientId: string, address: string, info: EventInfo): void {
+    if (clientId !== "") return void this.record(sessionIdOf(clientId), info)
+    this.follower?.onEvent("", address, info)
+    this.addresses.add(address, info, this.clock(), 1)
   }
 
   /** Records that the broker closed a socket before the client could send a CONNECT. */
@@ -241,7 +241,7 @@ export class ClientEvents {
     const clientId = shownId(sessionId)
     this.follower?.onEvent(clientId, "", { event: "messages_dropped", topic, reason, by })
     if (!isOfClient(sessionId)) return undefined
-    if (last?.isKept !== true || last.facts.reason !== reason || last.facts.by !== by) {
+    if (last?.isKept !== true || last.info.reason !== reason || last.info.by !== by) {
       return this.clients.add(clientId, { event: "messages_dropped", reason, by }, this.clock(), 1)
     }
     last.times++
@@ -251,9 +251,9 @@ export class ClientEvents {
 
   /** Records that the broker has acknowledged and dropped a message. A trace also gets those that a bridge brought. */
   droppedFrom(publisher: string, topic: string, reason: string): void {
-    const facts = { event: "messages_dropped", reason, isPublisher: true } as const
-    this.follower?.onEvent(shownId(publisher), "", { ...facts, topic })
-    if (isOfClient(publisher)) this.clients.add(shownId(publisher), facts, this.clock(), 1)
+    const info = { event: "messages_dropped", reason, isPublisher: true } as const
+    this.follower?.onEvent(shownId(publisher), "", { ...info, topic })
+    if (isOfClient(publisher)) this.clients.add(shownId(publisher), info, this.clock(), 1)
   }
 
   /** Returns the events in the order in which they first happened. */

@@ -3,8 +3,8 @@
 import type { Message } from "../mqtt/Message.ts"
 import type { Connect } from "../mqtt/Packet.ts"
 
-/** The facts about a client that connects or disconnects. */
-export interface FollowedClientFacts {
+/** Information about a client that connects or disconnects. */
+export interface FollowedClientInfo {
   readonly clientId: string
   readonly userName: string | undefined
   /** "address:port" */
@@ -19,7 +19,7 @@ export interface FollowedClientFacts {
 
 export interface EventFollower {
   connected(
-    client: FollowedClientFacts,
+    client: FollowedClientInfo,
     terms: {
       readonly cleanStart: boolean
       readonly keepAliveSeconds: number
@@ -29,7 +29,7 @@ export interface EventFollower {
     }
   ): void
   /** `reason` is one word, as in EMQX: normal, closed, keepalive_timeout, conflict, kick and so on. */
-  disconnected(client: FollowedClientFacts, reason: string): void
+  disconnected(client: FollowedClientInfo, reason: string): void
   subscribed(sessionId: string, topicFilter: string, qos: number): void
   unsubscribed(sessionId: string, topicFilter: string): void
   /** The message was written to the client. */

@@ -1,13 +1,13 @@
 // Makes the sentence about an event of a client, for people. Plain functions, called when somebody reads the events.
 import { reasonName } from "../mqtt/ReasonCode.ts"
-import type { EventFacts } from "./ClientEvents.ts"
+import type { EventInfo } from "./ClientEvents.ts"
 
 const protocols: ReadonlyMap<number, string> = new Map([[3, "MQTT 3.1"], [4, "MQTT 3.1.1"], [5, "MQTT 5"]])
 
-const from = ({ peer }: EventFacts): string => peer === undefined ? "" : ` from ${peer}`
-const because = ({ reason }: EventFacts): string => reason === undefined || reason === "" ? "" : `: ${reason}`
-const decidedBy = ({ by }: EventFacts): string => by === undefined ? "" : ` (${by})`
-const code = ({ reasonCode }: EventFacts): string =>
+const from = ({ peer }: EventInfo): string => peer === undefined ? "" : ` from ${peer}`
+const because = ({ reason }: EventInfo): string => reason === undefined || reason === "" ? "" : `: ${reason}`
+const decidedBy = ({ by }: EventInfo): string => by === undefined ? "" : ` (${by})`
+const code = ({ reasonCode }: EventInfo): string =>
   reasonCode === undefined
     ? ""
     : `0x${reasonCode.toString(16).padStart(2, "0")} ${
@@ -15,32 +15,32 @@ const code = ({ reasonCode }: EventFacts): string =>
     }`
 
 /** `times` is how often the same event happened. */
-export const describeEvent = (facts: EventFacts, times = 1): string => {
-  const { event, more = 0, topic = "" } = facts
+export const describeEvent = (info: EventInfo, times = 1): string => {
+  const { event, more = 0, topic = "" } = info
   const others = more > 0 ? ` and ${more} more` : ""
   switch (event) {
     case "connected":
-      return `connected${from(facts)} to listener ${facts.listener} with ${protocols.get(facts.protocol ?? 4)}, ` +
-        (facts.sessionPresent === true ? "and resumed its session" : "with a new session")
+      return `connected${from(info)} to listener ${info.listener} with ${protocols.get(info.protocol ?? 4)}, ` +
+        (info.sessionPresent === true ? "and resumed its session" : "with a new session")
     case "refused":
-      return `refused${from(facts)}${because(facts)}${decidedBy(facts)}`
+      return `refused${from(info)}${because(info)}${decidedBy(info)}`
     case "disconnected":
-      return facts.reason === undefined
-        ? `disconnected${from(facts)}: the client sent DISCONNECT ${code(facts)}`
-        : `disconnected${from(facts)}${because(facts)}`
+      return info.reason === undefined
+        ? `disconnected${from(info)}: the client sent DISCONNECT ${code(info)}`
+        : `disconnected${from(info)}${because(info)}`
     case "subscribed":
       return `subscribed to ${topic}${others}`
     case "unsubscribed":
       return `unsubscribed from ${topic}${others}`
     case "subscription_denied":
-      return `subscription to ${topic} denied${because(facts)}${decidedBy(facts)}`
+      return `subscription to ${topic} denied${because(info)}${decidedBy(info)}`
     case "publish_denied":
-      return `message to ${topic} denied${decidedBy(facts)}`
+      return `message to ${topic} denied${decidedBy(info)}`
     case "messages_dropped":
       return `${times} message${times === 1 ? "" : "s"} ${topic === "" ? "" : `on ${topic} `}` +
-        `${facts.isPublisher === true ? "of" : "for"} the client dropped` + because(facts) + decidedBy(facts)
+        `${info.isPublisher === true ? "of" : "for"} the client dropped` + because(info) + decidedBy(info)
     case "session_ended":
-      return `session ended${because(facts)}${decidedBy(facts)}`
+      return `session ended${because(info)}${decidedBy(info)}`
     case "session_left":
       return "session moved to another node, because the client connected there"
     case "session_arrived":
@@ -48,7 +48,7 @@ export const describeEvent = (facts: EventFacts, times = 1): string => {
     case "will_published":
       return `will published to ${topic}`
     case "will_denied":
-      return `will to ${topic} denied${decidedBy(facts)}`
+      return `will to ${topic} denied${decidedBy(info)}`
     default:
       return event satisfies never
   }

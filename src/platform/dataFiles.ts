@@ -4,7 +4,7 @@
 // its files itself, after `checkDataFile`. SQLite follows no link for its log and its journal.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { processFacts } from "../config/processFacts.ts"
+import { processInfo } from "../config/processInfo.ts"
 import { errorCode } from "./errors.ts"
 
 /** O_NONBLOCK: a pipe must not block the process. O_NOFOLLOW: no link is followed. Windows has neither. */
@@ -34,7 +34,7 @@ export const ownUser = (): number | undefined => {
  * Fails if the path exists and is not a regular file. A link is accepted if it was made by root, by this process's user
  * or by the user who called sudo. An operator may move a large file to another disk.
  */
-export const checkDataFile = (file: string, here = processFacts): void => {
+export const checkDataFile = (file: string, here = processInfo): void => {
   const found = fs.lstatSync(file, { throwIfNoEntry: false })
   if (found === undefined || found.isFile()) return
   if (found.isSymbolicLink() && [0, ownUser(), here().sudoUser].includes(found.uid)) return

@@ -5,7 +5,7 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 
-export interface DirectoryFacts {
+export interface DirectoryInfo {
   /** The user id of the directory's owner. */
   readonly owner: number
   /** The permissions of the directory. */
@@ -19,7 +19,7 @@ export interface DirectoryFacts {
   readonly links: ReadonlyArray<{ readonly path: string; readonly owner: number }>
 }
 
-export interface ProcessFacts {
+export interface ProcessInfo {
   /** The user id of the user who called sudo. */
   readonly sudoUser: number | undefined
   /** True in a container, where the machine's other users have no access. */
@@ -36,7 +36,7 @@ export interface DirectoryConcern {
  * `probe` is a file that this process has just created in the directory with mode 0600. Its owner is this process's
  * user in that file system. Returns undefined if the file system has no owners and permissions.
  */
-export const directoryFacts = (directory: string, probe: fs.Stats): DirectoryFacts | undefined => {
+export const directoryInfo = (directory: string, probe: fs.Stats): DirectoryInfo | undefined => {
   if (process.platform === "win32" || (probe.mode & 0o777) !== 0o600) return undefined
   const { mode, uid: owner } = fs.statSync(directory)
   const names = fs.readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isSymbolicLink())
@@ -48,8 +48,8 @@ export const directoryFacts = (directory: string, probe: fs.Stats): DirectoryFac
 }
 
 export const directoryConcern = (
-  { links, mode, owner, self }: DirectoryFacts,
-  { isContainer, sudoUser }: ProcessFacts
+  { links, mode, owner, self }: DirectoryInfo,
+  { isContainer, sudoUser }: ProcessInfo
 ): DirectoryConcern | undefined => {
   const isOther = (user: number) => user !== self && user !== 0 && user !== sudoUser
   const link = links.find((one) => isOther(one.owner))

@@ -2,7 +2,7 @@
 // runtimes would use a list of their own, which lacks the CAs that the operator has installed.
 import { existsSync, readFileSync } from "node:fs"
 import tls from "node:tls"
-import { extraCaFile } from "../config/processFacts.ts"
+import { extraCaFile } from "../config/processInfo.ts"
 import { pemBlocks } from "./pem.ts"
 
 let known: ReadonlyArray<string> | undefined

@@ -8,8 +8,8 @@ import type { Origin } from "../mqtt/Origin.ts"
 export const pauseMillis = (pausesBefore: number): number => Math.min(60_000, 1_000 * 2 ** pausesBefore)
 
 /**
- * Names the party behind a call of a hook by facts that it cannot choose: its checked user name, or else its network.
- * Undefined for bridges, message rules and the broker, which pass on the input of others.
+ * Names the party behind a call of a hook by attributes that it cannot choose: its checked user name, or else its
+ * network. Undefined for bridges, message rules and the broker, which pass on the input of others.
  */
 export const senderOf = (origin: Origin): string | undefined => {
   if (typeof origin === "string" || origin.address === undefined) return undefined

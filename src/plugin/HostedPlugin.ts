@@ -5,7 +5,7 @@ import type { Effect } from "effect"
 import type { PluginPolicy, PluginsSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Origin } from "../mqtt/Origin.ts"
-import { type Hook, type Outcome, pass, type PluginFacts, type Question } from "./calls.ts"
+import { type Hook, type Outcome, pass, type PluginInfo, type Question } from "./calls.ts"
 import { HookFailures, senderOf } from "./HookFailures.ts"
 import type { PluginHost } from "./PluginHost.ts"
 import type { PluginResult, PluginTally } from "./PluginStatus.ts"
@@ -54,25 +54,25 @@ export class HostedPlugin {
     }
   }
 
-  get facts(): PluginFacts {
-    return this.host.facts
+  get info(): PluginInfo {
+    return this.host.info
   }
 
   /** True while at least one hook is not asked. */
   get isOff(): boolean {
-    return this.goneBecause !== undefined || this.facts.hooks.some((hook) => this.failures[hook].isOff)
+    return this.goneBecause !== undefined || this.info.hooks.some((hook) => this.failures[hook].isOff)
   }
 
   /** Names the hooks that fail again and again. It is "" if there are none. */
   get trouble(): string {
-    return this.goneBecause ?? this.facts.hooks.flatMap((hook) => {
+    return this.goneBecause ?? this.info.hooks.flatMap((hook) => {
       const { isOff, trouble } = this.failures[hook]
       return trouble === undefined ? [] : `${hook}${isOff ? " is off" : ""}: ${trouble}`
     }).join("; ")
   }
 
   has(hook: Hook): boolean {
-    return this.facts.hooks.includes(hook)
+    return this.info.hooks.includes(hook)
   }
 
   /** Calls `done` exactly once, either immediately or later. `origin` is the publisher or the client. */

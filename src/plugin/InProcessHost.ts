@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { copyFile, readFile, rm } from "node:fs/promises"
 import { basename, dirname, extname, join } from "node:path"
 import { withOwnBytes } from "./batch.ts"
-import { failed, type Outcome, type PluginFacts, type PluginStart, type Question } from "./calls.ts"
+import { failed, type Outcome, type PluginInfo, type PluginStart, type Question } from "./calls.ts"
 import { PluginFault } from "./loadPlugin.ts"
 import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import { PluginRunner } from "./PluginRunner.ts"
@@ -42,7 +42,7 @@ const copyOf = (file: string) => {
 }
 
 export class InProcessHost implements PluginHost {
-  readonly facts: PluginFacts
+  readonly info: PluginInfo
   readonly takesBatches = false
   /** The runner answers its calls even after the end of the host. */
   readonly drained = Effect.void
@@ -51,7 +51,7 @@ export class InProcessHost implements PluginHost {
 
   private constructor(runner: PluginRunner) {
     this.runner = runner
-    this.facts = runner.facts
+    this.info = runner.info
   }
 
   static readonly open = Effect.fnUntraced(function* (start: PluginStart, events: HostEvents) {

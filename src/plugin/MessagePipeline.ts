@@ -76,7 +76,7 @@ export class MessagePipeline implements MessageHooks {
   }
 
   get wantsSystem(): boolean {
-    return this.all.some(({ facts }) => facts.topics.some(isSystemTopic))
+    return this.all.some(({ info }) => info.topics.some(isSystemTopic))
   }
 
   wants(topicName: TopicName): boolean {
@@ -124,7 +124,7 @@ export class MessagePipeline implements MessageHooks {
   private hookedBy(topicName: TopicName): Hooked {
     const { hooked } = topicName
     if (hooked instanceof Hooked && hooked.all === this.all) return hooked
-    const plugins = this.all.filter(({ facts }) => isAmong(topicName, facts.topics))
+    const plugins = this.all.filter(({ info }) => isAmong(topicName, info.topics))
     return topicName.hooked = plugins.length === 0 ? this.none : new Hooked(this.all, plugins)
   }
 

@@ -2,10 +2,10 @@
 // with the scope that it was opened in. Its unanswered calls then fail.
 import type { Effect } from "effect"
 import type { Origin } from "../mqtt/Origin.ts"
-import type { Deed, Hook, Outcome, PluginFacts, Question } from "./calls.ts"
+import type { Deed, Hook, Outcome, PluginInfo, Question } from "./calls.ts"
 
 export interface PluginHost {
-  readonly facts: PluginFacts
+  readonly info: PluginInfo
   /** True if many calls at once cost much less than each of them alone. */
   readonly takesBatches: boolean
   /** Calls `done` exactly once, either immediately or later. `origin` is the publisher or the client. */

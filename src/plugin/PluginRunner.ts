@@ -20,14 +20,14 @@ export class PluginRunner {
   /** Gets the id of a call before its hook runs, and 0 when the hook has returned. */
   onRunning: ((id: number) => void) | undefined
   readonly timeLimit: TimeLimit
-  readonly facts: LoadedPlugin["facts"]
+  readonly info: LoadedPlugin["info"]
   private readonly hooks: LoadedPlugin["hooks"]
   private readonly context: Context
   /** By client id: the messages behind one whose hook awaits something. */
   private readonly queues = new Map<string, Array<Call>>()
 
-  private constructor({ facts, hooks }: LoadedPlugin, context: Context, timeLimitMillis: number) {
-    this.facts = facts
+  private constructor({ info, hooks }: LoadedPlugin, context: Context, timeLimitMillis: number) {
+    this.info = info
     this.hooks = hooks
     this.context = context
     this.timeLimit = new TimeLimit(timeLimitMillis)

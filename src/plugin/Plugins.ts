@@ -142,8 +142,8 @@ export class Plugins implements Extension {
     const ofFile = fault === "" || current === undefined ? fault : `the new version has a fault: ${fault}`
     return {
       name,
-      version: current?.facts.version ?? "",
-      description: current?.facts.description ?? "",
+      version: current?.info.version ?? "",
+      description: current?.info.description ?? "",
       state: current === undefined
         ? this.states.isUnloaded(name) ? "unloaded" : "faulty"
         : current.isOff
@@ -151,8 +151,8 @@ export class Plugins implements Extension {
         : "running",
       reason: current?.trouble || ofFile,
       inProcess,
-      topics: current?.facts.topics ?? [],
-      hooks: current?.facts.hooks ?? [],
+      topics: current?.info.topics ?? [],
+      hooks: current?.info.hooks ?? [],
       results: { ...tally }
     }
   }
@@ -175,8 +175,8 @@ export class Plugins implements Extension {
       )
       yield* this.replace(entry, plugin, Effect.andThen(plugin.host.drained, Scope.close(scope, Exit.void)))
       const { log } = this.services
-      log.answer("info", "plugin loaded", { plugin: name, version: plugin.facts.version || undefined })
-      const warning = openGuardWarning(name, plugin.facts, this.settings.plugins)
+      log.answer("info", "plugin loaded", { plugin: name, version: plugin.info.version || undefined })
+      const warning = openGuardWarning(name, plugin.info, this.settings.plugins)
       if (warning !== undefined) {
         log.answer("warning", "plugin lets everybody pass if it fails", { plugin: name, warning })
       }

@@ -15,7 +15,7 @@ import {
   late,
   type Outcome,
   pass,
-  type PluginFacts,
+  type PluginInfo,
   type PluginStart,
   type Question
 } from "./calls.ts"
@@ -67,7 +67,7 @@ const withinLoadTime = (reason: string) =>
   Effect.timeoutOrElse({ duration: loadMillis, orElse: () => Effect.fail(new PluginFault(reason)) })
 
 export class ThreadHost implements PluginHost {
-  facts: PluginFacts = { version: "", description: "", topics: [], hooks: [] }
+  info: PluginInfo = { version: "", description: "", topics: [], hooks: [] }
   readonly takesBatches = true
   private readonly start: () => PluginStart
   private readonly events: Partial<HostEvents>
@@ -177,7 +177,7 @@ export class ThreadHost implements PluginHost {
       this.movedAt = performance.now()
       if (message._tag === "Done") return this.take(message)
       if (message._tag === "Fault") return loaded(Effect.fail(new PluginFault(message.reason)))
-      this.facts = message.facts
+      this.info = message.info
       this.isReady = true
       for (const { id } of this.calls.threadReady()) this.calls.answer(id, tooMany)
       this.send()

@@ -60,7 +60,7 @@ export type Deed =
   | { readonly _tag: "State"; readonly key: string; readonly json: string | null }
 
 /** The description that a plugin exports. */
-export interface PluginFacts {
+export interface PluginInfo {
   readonly version: string
   readonly description: string
   readonly topics: ReadonlyArray<string>

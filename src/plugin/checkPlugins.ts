@@ -2,14 +2,14 @@
 // thread, because only its exports say which hooks it has. No hook is called.
 import { Effect } from "effect"
 import type { PluginsSettings, Settings } from "../config/Settings.ts"
-import { type PluginFacts, startOf } from "./calls.ts"
+import { type PluginInfo, startOf } from "./calls.ts"
 import { findPlugins } from "./pluginFiles.ts"
 import { ThreadHost } from "./ThreadHost.ts"
 
 /** Returns a warning if the plugin checks clients or subscriptions, but all of them pass when it fails. */
 export const openGuardWarning = (
   name: string,
-  { hooks }: PluginFacts,
+  { hooks }: PluginInfo,
   { onFailure }: Pick<PluginsSettings, "onFailure">
 ): string | undefined => {
   const guards = hooks.filter((hook) => hook !== "onMessage")
@@ -25,7 +25,7 @@ export const checkPlugins = Effect.fn("checkPlugins")(function* (settings: Setti
     files,
     ([name, file]) =>
       Effect.match(Effect.scoped(ThreadHost.open(() => startOf(settings, name, file, new Map()))), {
-        onSuccess: ({ facts }) => openGuardWarning(name, facts, settings.plugins) ?? [],
+        onSuccess: ({ info }) => openGuardWarning(name, info, settings.plugins) ?? [],
         onFailure: (fault) => fault.about(name, file).message
       }),
     { concurrency: "unbounded" }

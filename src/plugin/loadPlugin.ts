@@ -3,14 +3,14 @@
 import { access } from "node:fs/promises"
 import { pathToFileURL } from "node:url"
 import { validateTopicFilter } from "../mqtt/Topic.ts"
-import { allHooks, type Hook, type PluginFacts } from "./calls.ts"
+import { allHooks, type Hook, type PluginInfo } from "./calls.ts"
 import { shown } from "./readOutcome.ts"
 
 /** Takes unknown values, because no compiler has checked the exports of the file. */
 export type HookFunction = (input: unknown, context: unknown) => unknown
 
 export interface LoadedPlugin {
-  readonly facts: PluginFacts
+  readonly info: PluginInfo
   readonly hooks: ReadonlyMap<Hook, HookFunction>
 }
 
@@ -93,11 +93,11 @@ const checkPlugin = (plugin: unknown, name: string): LoadedPlugin => {
   if (found.has("onMessage") && filters.length === 0) {
     throw new PluginFault('onMessage needs topics, such as topics: ["sensors/#"]')
   }
-  const facts = {
+  const info = {
     version: typeof version === "string" ? version : "",
     description: typeof description === "string" ? description : "",
     topics: filters,
     hooks: [...found.keys()]
   }
-  return { facts, hooks: found }
+  return { info, hooks: found }
 }

@@ -3,7 +3,7 @@
 import { parentPort, workerData } from "node:worker_threads"
 import { canInterruptThreads, runInterruptibly } from "../platform/busyThreads.ts"
 import { type Batch, unpackCalls } from "./batch.ts"
-import { type Deed, type Outcome, ownBytes, type PluginFacts, type PluginStart } from "./calls.ts"
+import { type Deed, type Outcome, ownBytes, type PluginInfo, type PluginStart } from "./calls.ts"
 import { PluginFault, reasonOf } from "./loadPlugin.ts"
 import { PluginRunner } from "./PluginRunner.ts"
 
@@ -22,7 +22,7 @@ export interface ThreadData {
 }
 
 export type FromThread =
-  | { readonly _tag: "Ready"; readonly facts: PluginFacts }
+  | { readonly _tag: "Ready"; readonly info: PluginInfo }
   | { readonly _tag: "Fault"; readonly reason: string }
   | {
     readonly _tag: "Done"
@@ -111,7 +111,7 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
     isBusy = false
     flush(true)
   })
-  send({ _tag: "Ready", facts: runner.facts })
+  send({ _tag: "Ready", info: runner.info })
 }
 
 void serve(workerData)

@@ -1,6 +1,6 @@
 // A source is a publisher as `publish` sees it: the connection of a client, a will, or the broker itself under `$SYS`.
-// It has the facts about the publisher that the steps need. Invariant: a source has all fields, so no message can get a
-// value of another publisher.
+// It has the attributes of the publisher that the steps need. Invariant: a source has all fields, so no message can get
+// a value of another publisher.
 import type { Permissions } from "../access/rules/Permissions.ts"
 
 /** The ways to tell a publisher that its message was refused. */

@@ -19,12 +19,12 @@ import { connectionTopic, MosquittoTree } from "./mosquittoTree.ts"
 import { datetimeText, type Gauges, metricsOf, Peaks, uptimeText } from "./Report.ts"
 
 /** The version and the description that a node sends to the other nodes. */
-export interface NodeFacts {
+export interface NodeInfo {
   readonly version: string
   readonly description: string
 }
 
-export interface SysOptions extends NodeFacts {
+export interface SysOptions extends NodeInfo {
   readonly scheduler: Scheduler
   readonly wheel: TimerWheel<Timed>
   readonly router: Router
@@ -58,7 +58,7 @@ export class Sys extends Actor implements Timed {
   private readonly mosquitto: MosquittoTree | null
   private readonly names = new Map<string, TopicName>()
   /** New versions and descriptions of other nodes, by node name. They are published in the next turn. */
-  private readonly facts = new Map<string, NodeFacts | undefined>()
+  private readonly nodes = new Map<string, NodeInfo | undefined>()
   /** New states of bridges by their client ids at the peers: "1" = connected, "" = not run by this node any more. */
   private readonly bridges = new Map<string, "0" | "1" | "">()
   private readonly startedAt: number
@@ -111,8 +111,8 @@ export class Sys extends Actor implements Timed {
   }
 
   /** Takes the version and the description of another node. Undefined: the node has left the cluster. */
-  learned(node: string, facts: NodeFacts | undefined): void {
-    this.facts.set(node, facts)
+  learned(node: string, info: NodeInfo | undefined): void {
+    this.nodes.set(node, info)
     this.wake()
   }
 
@@ -125,7 +125,7 @@ export class Sys extends Actor implements Timed {
 
   protected override receive(): void {
     const { now } = this.scheduler
-    if (this.facts.size > 0) this.takeFacts()
+    if (this.nodes.size > 0) this.takeInfo()
     if (this.bridges.size > 0) this.tellBridges()
     if (this.membersDue) this.tellMembers(now)
     if (now >= this.beatAt) this.beat(now)
@@ -179,14 +179,14 @@ export class Sys extends Actor implements Timed {
     if (now > this.startedAt) this.here.push(message)
   }
 
-  private takeFacts(): void {
-    for (const [node, facts] of this.facts) {
+  private takeInfo(): void {
+    for (const [node, info] of this.nodes) {
       if (node === this.options.node) continue
-      for (const [name, text] of [["version", facts?.version], ["sysdescr", facts?.description]] as const) {
+      for (const [name, text] of [["version", info?.version], ["sysdescr", info?.description]] as const) {
         this.keep(this.message(new TopicName(nodePrefix(node) + name, 4), text ?? "", true))
       }
     }
-    this.facts.clear()
+    this.nodes.clear()
   }
 
   /** One node runs a bridge, so subscribers on all nodes get its state. */

@@ -5,7 +5,7 @@
 import { Buffer } from "node:buffer"
 import { admitsCaller, type Holder } from "../http/callerLimits.ts"
 import { Tally } from "../ledger/Tally.ts"
-import type { ClientEvents, EventFacts, EventFollower } from "../metrics/ClientEvents.ts"
+import type { ClientEvents, EventFollower, EventInfo } from "../metrics/ClientEvents.ts"
 import { describeEvent } from "../metrics/describeEvent.ts"
 import { PacketType } from "../mqtt/Packet.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
@@ -186,15 +186,15 @@ export class Tracer implements PacketFollower, EventFollower {
     if (!mayFollow) client.unfollowed = this.serial
   }
 
-  onEvent(clientId: string, address: string, facts: EventFacts): void {
+  onEvent(clientId: string, address: string, info: EventInfo): void {
     for (const { filter, knownIds, now, queue } of this.traces) {
-      const { event, peer = "", topic } = facts
+      const { event, peer = "", topic } = info
       const follows = filter.subject === "topic"
         ? topic !== undefined && filter.followsTopic(topic)
         : filter.followsClient(clientId, address === "" ? addressOf(peer) : address) ||
           (peer === "" && clientId !== "" && knownIds.has(clientId))
       if (!follows || queue.refuses) continue
-      const text = describeEvent(facts)
+      const text = describeEvent(info)
       queue.push({ at: now, kind: "event", name: event, client_id: clientId, peer, text, fields: {} })
     }
   }

@@ -83,8 +83,8 @@ export const site = (parts: SiteParts): HttpHandler => {
 
 /** The paths below /api/v2 to /api/v4 are those of EMQ and EMQX. */
 const notFound = (path: string): Response => {
-  const fact = /^\/api\/v[234]\//.test(path) ? `This broker does not support ${path}.` : `There is nothing at ${path}.`
-  return errorAnswer(404, "NotFound", `${fact} /docs describes the API, which is below /api/v1/.`)
+  const text = /^\/api\/v[234]\//.test(path) ? `This broker does not support ${path}.` : `There is nothing at ${path}.`
+  return errorAnswer(404, "NotFound", `${text} /docs describes the API, which is below /api/v1/.`)
 }
 
 /** The management API, which `emqttd ctl` uses too. In a cluster the answers are those of all nodes. */

@@ -15,7 +15,7 @@ const frameOf = (rows: Frame["rows"]): Frame => ({
   brokers: [{ id: "mosquitto", title: "Mosquitto" }, { id: "emqttd", title: "emqttd" }],
   scenarios: [scenarioNamed("qos0"), scenarioNamed("fanin")],
   rows,
-  facts: [["date", "today"]]
+  setup: [["date", "today"]]
 })
 
 describe("the report of make bench", () => {
@@ -30,7 +30,7 @@ describe("the report of make bench", () => {
       brokers: brokers.map((id) => ({ id, title: id })),
       scenarios: [scenarioNamed("qos0"), scenarioNamed("storm")],
       rows: brokers.flatMap((id, at) => [run("qos0", id, 100 << at), run("storm", id, 0, { served_ms: 100 << at })]),
-      facts: []
+      setup: []
     })
     assert.include(page, "| 100 | 200 | 400 | 0.50 × |")
     assert.include(page, "| 100 ms | 200 ms | 400 ms | 0.50 × |")

@@ -292,7 +292,7 @@ describe("who is connected and would not be let in any more", () => {
       'client disconnected: not allowed any more {"client_id":"five","reason":"anonymous does not allow it any more"}'
     )
     assert.strictEqual(
-      broker.broker.services.log.history.ofClient("five").at(-1)?.facts.reason,
+      broker.broker.services.log.history.ofClient("five").at(-1)?.info.reason,
       "not allowed any more: anonymous does not allow it any more"
     )
   })

@@ -117,7 +117,7 @@ describe.skipIf(missingPostgres)('cluster.ownership = "database"', { timeout: 60
     await first.expectConnectRefused(0x88)
   })
 
-  it("[MQTT5-3.1.2-4] a clean start ends a session on a dead node, even if all nodes forget their facts", async () => {
+  it("[MQTT5-3.1.2-4] a clean start ends a session on a dead node, even if all nodes lose their records", async () => {
     const [a, b] = await start()
     await sleepOn(a)
     await cluster.kill("a")

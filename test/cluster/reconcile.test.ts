@@ -1,7 +1,8 @@
-// The limits and times of facts, receipts and copied wills, which the runs of the simulator are too small to reach.
+// The limits and times of connection records, receipts and copied wills, which the runs of the simulator are too small
+// to reach.
 import { describe, expect, it } from "vitest"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
-import { ReplicatedFacts } from "../../src/cluster/sessions/reconcile/ReplicatedFacts.ts"
+import { ConnectionRecords } from "../../src/cluster/sessions/reconcile/ConnectionRecords.ts"
 import { WillCopies } from "../../src/cluster/sessions/reconcile/WillCopies.ts"
 import { WillExecutor } from "../../src/cluster/sessions/reconcile/WillExecutor.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
@@ -20,22 +21,22 @@ const journalOf = (rows: Map<string, Uint8Array>) => ({
   deleteRecordLazily: (_, key) => rows.delete(key)
 })
 
-describe("ReplicatedFacts", () => {
-  const nodeOf = (network: MemoryNetwork, name: string, mostFacts = 100_000) => {
+describe("ConnectionRecords", () => {
+  const nodeOf = (network: MemoryNetwork, name: string, mostRecords = 100_000) => {
     const [bus, rows, counts] = [busOf(network, name), new Map(), new Counters()]
     const clock = new HybridClock(() => network.now)
     const quiet = { post: () => {}, onNews: () => {} }
-    const facts = new ReplicatedFacts({
+    const records = new ConnectionRecords({
       bus,
       clock,
       counts,
       journal: journalOf(rows),
-      mostFacts,
+      mostRecords,
       rememberMillis: 60_000,
       ...quiet
     })
-    bus.add(facts)
-    return { facts, rows, counts }
+    bus.add(records)
+    return { records, rows, counts }
   }
 
   it("reach a new peer in many frames after their author has died", () => {
@@ -43,22 +44,22 @@ describe("ReplicatedFacts", () => {
     const [a, , c] = ["a", "b", "c"].map((name) => nodeOf(network, name))
     network.connect("a", "b")
     const clientIds = Array.from({ length: 12_000 }, (_, index) => `client-${index}`)
-    for (const clientId of clientIds) a.facts.record(clientId, { node: "a", token: 7 })
+    for (const clientId of clientIds) a.records.record(clientId, { node: "a", token: 7 })
     network.advance(300)
     network.kill("a")
     network.connect("b", "c")
     network.advance(500)
-    expect(clientIds.filter((clientId) => c.facts.get(clientId).token !== 7)).toEqual([])
+    expect(clientIds.filter((clientId) => c.records.get(clientId).token !== 7)).toEqual([])
   })
 
   it("are limited in number and age, also in the store", () => {
     const network = new MemoryNetwork({ delayMillis: 1 })
-    const { counts, facts, rows } = nodeOf(network, "a", 2)
-    for (const clientId of ["x", "y", "z"]) facts.record(clientId, { endedBefore: 5 })
+    const { counts, records, rows } = nodeOf(network, "a", 2)
+    for (const clientId of ["x", "y", "z"]) records.record(clientId, { endedBefore: 5 })
     network.advance(59_000)
     expect([[...rows.keys()], counts.cluster_facts_dropped_total]).toEqual([["y", "z"], 1])
     network.advance(2_000)
-    expect([rows.size, facts.get("z").endedBefore]).toEqual([0, 0])
+    expect([rows.size, records.get("z").endedBefore]).toEqual([0, 0])
   })
 })
 

@@ -48,7 +48,7 @@ const connect = async (url: string, options: object) => {
   return client
 }
 
-/** The facts that a client needs after the jobs. */
+/** The information that a client needs after the jobs. */
 interface Result {
   readonly listener: string
   readonly ca: string

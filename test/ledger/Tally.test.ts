@@ -52,6 +52,6 @@ it.each([
   [noOwner, { address: undefined }]
 ])(
   "the owner is %j for %j",
-  (owner, facts) =>
-    assert.strictEqual(ownerOf({ clientId: "user bob", userName: undefined, address: "10.0.0.1", ...facts }), owner)
+  (owner, fields) =>
+    assert.strictEqual(ownerOf({ clientId: "user bob", userName: undefined, address: "10.0.0.1", ...fields }), owner)
 )

@@ -9,7 +9,7 @@ const setUp = (limits = {}) => {
     { clients: 100, events: 5, maxMemoryBytes: 1024 * 1024, ...limits },
     () => clock.now++
   )
-  const texts = (id: string) => events.ofClient(id).map(({ facts, times }) => describeEvent(facts, times))
+  const texts = (id: string) => events.ofClient(id).map(({ info, times }) => describeEvent(info, times))
   return { clock, events, texts }
 }
 
@@ -74,7 +74,7 @@ describe("ClientEvents", () => {
     const { events, texts } = setUp()
     events.turnedAway("10.0.0.1", "its address is banned")
     assert.deepStrictEqual(texts("10.0.0.1"), [])
-    assert.deepStrictEqual(events.ofAddress("10.0.0.1").map(({ facts }) => facts.reason), ["its address is banned"])
+    assert.deepStrictEqual(events.ofAddress("10.0.0.1").map(({ info }) => info.reason), ["its address is banned"])
     const off = setUp({ clients: 0 })
     off.events.record("a", disconnected("1"))
     assert.deepStrictEqual(off.texts("a"), [])

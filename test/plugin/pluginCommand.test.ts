@@ -77,8 +77,8 @@ describe("emqttd ctl plugins", () => {
       const port = Number((await broker.told(/tcp:\/\/127\.0\.0\.1:(\d+)/))[1])
       await broker.told(/is ready/)
       const list = async () => (await emqttd("ctl", "plugins", "list")).stdout
-      const facts = "Plugin(humidity, version=1.0.0, description=Drops readings that no sensor can have, active=true)\n"
-      assert.strictEqual(await list(), facts)
+      const info = "Plugin(humidity, version=1.0.0, description=Drops readings that no sensor can have, active=true)\n"
+      assert.strictEqual(await list(), info)
       const client = await (await TestClient.open(port, 5)).connect()
       await client.subscribe("#")
       await client.publish("sensors/a", `{"humidity":120}`, { qos: 1 })

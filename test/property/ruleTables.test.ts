@@ -1,8 +1,8 @@
 import { describe, it } from "@effect/vitest"
-import { ClientFacts } from "../../src/access/rules/ClientFacts.ts"
+import { ClientMatcher } from "../../src/access/rules/ClientMatcher.ts"
 import { type Entry, packetsOf, publishBit, subscribeBit } from "../../src/access/rules/Entry.ts"
-import { anyQoS, type Subject } from "../../src/access/rules/Rule.ts"
 import type { Permissions } from "../../src/access/rules/Permissions.ts"
+import { anyQoS, type Subject } from "../../src/access/rules/Rule.ts"
 import { RuleSet } from "../../src/access/rules/RuleSet.ts"
 import { isPersonal } from "../../src/access/rules/substitute.ts"
 import { TopicIndex } from "../../src/access/rules/TopicIndex.ts"
@@ -60,7 +60,7 @@ describe("rules that are found by topic", () => {
         index.add(entry)
       }
       const subject = subjectBy(random)
-      const facts = new ClientFacts(subject)
+      const client = new ClientMatcher(subject)
       const same = (found: Entry | undefined, expected: Entry | undefined, what: () => string) => {
         if (expected !== undefined) decided++
         holds(
@@ -78,8 +78,8 @@ describe("rules that are found by topic", () => {
         const packet = publishBit(random(3), random(2) === 0)
         if (topic !== "") {
           same(
-            index.publish(topic, packet, facts, undefined),
-            list.publish(topic, packet, facts, undefined),
+            index.publish(topic, packet, client, undefined),
+            list.publish(topic, packet, client, undefined),
             () => topic
           )
         }
@@ -87,8 +87,8 @@ describe("rules that are found by topic", () => {
         const asked = subscribeBit(random(3))
         for (const denyCovers of [true, false]) {
           same(
-            index.subscribe(filter, asked, denyCovers, facts, undefined),
-            list.subscribe(filter, asked, denyCovers, facts, undefined),
+            index.subscribe(filter, asked, denyCovers, client, undefined),
+            list.subscribe(filter, asked, denyCovers, client, undefined),
             () => `SUBSCRIBE ${filter} ${denyCovers}`
           )
         }

@@ -70,6 +70,6 @@ export const randomOf = (seed: number): (n: number) => number => {
 }
 
 /** For the inner loop of a property test, where an assertion of the library and its message cost more than what is tested. */
-export const holds = (fact: boolean, label: () => string): void => {
-  if (!fact) assert.fail(label())
+export const holds = (condition: boolean, label: () => string): void => {
+  if (!condition) assert.fail(label())
 }

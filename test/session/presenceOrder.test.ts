@@ -87,7 +87,7 @@ describe.each([true, false])("a client that connects again, with clean session %
       second.drop()
       await at.connect(4, { clientId: "plug", clean, will })
       const once = ["connected", "disconnected", "will_published"]
-      expect(at.broker.services.log.history.ofClient("plug").map(({ facts }) => facts.event))
+      expect(at.broker.services.log.history.ofClient("plug").map(({ info }) => info.event))
         .toEqual([...once, ...once, "connected"])
     } finally {
       await at.stop()

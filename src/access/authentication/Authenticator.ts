@@ -4,7 +4,7 @@ import type { Effect } from "effect"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { RuleFile } from "../rules/Rule.ts"
 
-/** The claims of a client in its CONNECT, and the facts that the listener knows about it. */
+/** The claims of a client in its CONNECT, and what the listener knows about it. */
 export interface Credentials {
   readonly clientId: string
   /** True if the client gave no client id and the server chose `clientId`. */

@@ -1,6 +1,6 @@
 // The access rules of one file for one client: the few tables of a RuleSet that can concern it.
 // Invariant: the first matching rule in the file's order decides. A decision allocates nothing that stays.
-import type { ClientFacts } from "./ClientFacts.ts"
+import type { ClientMatcher } from "./ClientMatcher.ts"
 import { type Entry, publishBit, subscribeBit } from "./Entry.ts"
 import type { Decision } from "./Rule.ts"
 import type { RuleTable } from "./TopicList.ts"
@@ -9,7 +9,7 @@ export class ClientRules {
   /** True if the answer depends on QoS or RETAIN, so it holds only for packets with the same ones. */
   readonly conditional: boolean
   private readonly tables: ReadonlyArray<RuleTable>
-  private readonly facts: ClientFacts
+  private readonly client: ClientMatcher
   /** Decides if no earlier entry does. */
   private readonly last: Entry | undefined
   /**
@@ -20,22 +20,22 @@ export class ClientRules {
 
   constructor(
     tables: ReadonlyArray<RuleTable>,
-    facts: ClientFacts,
+    client: ClientMatcher,
     last: Entry | undefined,
     wider: Decision | undefined
   ) {
     this.tables = tables
-    this.facts = facts
+    this.client = client
     this.last = last
     this.wider = wider
-    this.conditional = tables.some((table) => table.conditional(facts))
+    this.conditional = tables.some((table) => table.conditional(client))
   }
 
   /** Returns undefined if no rule of the file matches. */
   publish(topic: string, qos: number, retain: boolean): Decision | undefined {
     const packet = publishBit(qos, retain)
     let best = this.last
-    for (const table of this.tables) best = table.publish(topic, packet, this.facts, best)
+    for (const table of this.tables) best = table.publish(topic, packet, this.client, best)
     return best?.decision
   }
 
@@ -44,7 +44,7 @@ export class ClientRules {
     const packet = subscribeBit(qos)
     const covers = denyCovers || this.wider !== undefined
     let best = this.last
-    for (const table of this.tables) best = table.subscribe(filter, packet, covers, this.facts, best)
+    for (const table of this.tables) best = table.subscribe(filter, packet, covers, this.client, best)
     return best?.decision
   }
 }

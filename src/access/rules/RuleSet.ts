@@ -4,7 +4,7 @@
 // replaces %u or %c only if it is one level without a wildcard. Such a name never grants access to a topic that begins
 // with "$".
 import { atOnce } from "../../otp/inSlices.ts"
-import { ClientFacts } from "./ClientFacts.ts"
+import { ClientMatcher } from "./ClientMatcher.ts"
 import { ClientRules } from "./ClientRules.ts"
 import { type Entry, everyPacket, packetsOf } from "./Entry.ts"
 import { NamedTables, tableNamesOf } from "./NamedTables.ts"
@@ -48,11 +48,11 @@ export class RuleSet {
     const own = tables[1] ?? this.common
     if (isWild || tables.length > 2 || own.differs || this.common.differs) {
       const last = isWild ? this.denial("a wildcard in a name", this.patternsAt) : this.last
-      return new ClientRules(tables, new ClientFacts(subject), last, this.wider)
+      return new ClientRules(tables, new ClientMatcher(subject), last, this.wider)
     }
     let rules = this.shared.get(own)
     if (rules === undefined) {
-      this.shared.set(own, rules = new ClientRules(tables, new ClientFacts(nobodyKnown("")), this.last, this.wider))
+      this.shared.set(own, rules = new ClientRules(tables, new ClientMatcher(nobodyKnown("")), this.last, this.wider))
     }
     return rules
   }

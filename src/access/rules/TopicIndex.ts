@@ -2,7 +2,7 @@
 // with %u or %c is compared with the names of the client in question.
 // Invariants: with the same entries, it finds the same rule as TopicList (test/property/accessRules.test.ts). It skips
 // branches that cannot have an earlier rule than the best match so far.
-import type { ClientFacts } from "./ClientFacts.ts"
+import type { ClientMatcher } from "./ClientMatcher.ts"
 import { type Entry, isConditional } from "./Entry.ts"
 import type { TopicSpec } from "./Rule.ts"
 import { isPersonal, isPersonalLevel } from "./substitute.ts"
@@ -57,7 +57,7 @@ export class TopicIndex implements RuleTable {
   private readonly answers = new TopicAnswers()
 
   // The state of the current search.
-  private facts: ClientFacts | undefined = undefined
+  private client: ClientMatcher | undefined = undefined
   private packet = 0
   private asked: ReadonlyArray<string> = []
   private best: Entry | undefined = undefined
@@ -100,9 +100,9 @@ export class TopicIndex implements RuleTable {
     }
   }
 
-  publish(topic: string, packet: number, facts: ClientFacts, best: Entry | undefined): Entry | undefined {
-    if (this.differs || this.conditions.length > 0) return this.findPublish(topic, packet, facts, best)
-    const found = this.answers.get(topic, () => this.findPublish(topic, packet, facts, undefined))
+  publish(topic: string, packet: number, client: ClientMatcher, best: Entry | undefined): Entry | undefined {
+    if (this.differs || this.conditions.length > 0) return this.findPublish(topic, packet, client, best)
+    const found = this.answers.get(topic, () => this.findPublish(topic, packet, client, undefined))
     return found !== undefined && (best === undefined || found.order < best.order) ? found : best
   }
 
@@ -110,23 +110,28 @@ export class TopicIndex implements RuleTable {
     filter: string,
     packet: number,
     denyCovers: boolean,
-    facts: ClientFacts,
+    client: ClientMatcher,
     best: Entry | undefined
   ): Entry | undefined {
-    this.ask(filter, packet, facts, best)
+    this.ask(filter, packet, client, best)
     this.filter(this.root, 0, denyCovers ? allows | denials : allows)
     if (!denyCovers) this.name(this.root, 0, denials)
-    return facts.hasPlainNames ? this.best : this.stretching.subscribe(filter, packet, denyCovers, facts, this.best)
+    return client.hasPlainNames ? this.best : this.stretching.subscribe(filter, packet, denyCovers, client, this.best)
   }
 
-  conditional(facts: ClientFacts): boolean {
-    return this.conditions.some((entry) => facts.meets(entry))
+  conditional(client: ClientMatcher): boolean {
+    return this.conditions.some((entry) => client.meets(entry))
   }
 
-  private findPublish(topic: string, packet: number, facts: ClientFacts, best: Entry | undefined): Entry | undefined {
-    this.ask(topic, packet, facts, best)
+  private findPublish(
+    topic: string,
+    packet: number,
+    client: ClientMatcher,
+    best: Entry | undefined
+  ): Entry | undefined {
+    this.ask(topic, packet, client, best)
     this.name(this.root, 0, allows | denials)
-    return facts.hasPlainNames ? this.best : this.stretching.publish(topic, packet, facts, this.best)
+    return client.hasPlainNames ? this.best : this.stretching.publish(topic, packet, client, this.best)
   }
 
   /** Returns the levels of a filter from the root, without a last "#". Missing levels are made. */
@@ -142,10 +147,10 @@ export class TopicIndex implements RuleTable {
     return path
   }
 
-  private ask(topic: string, packet: number, facts: ClientFacts, best: Entry | undefined): void {
+  private ask(topic: string, packet: number, client: ClientMatcher, best: Entry | undefined): void {
     this.asked = topic.split("/")
     this.packet = packet
-    this.facts = facts
+    this.client = client
     this.best = best
     this.before = best?.order ?? Infinity
     this.take(this.everywhere, allows | denials)
@@ -157,7 +162,7 @@ export class TopicIndex implements RuleTable {
     for (const entry of entries) {
       if (entry.order >= this.before) return
       if ((entry.packets & this.packet) === 0 || (kinds & (entry.decision.allowed ? allows : denials)) === 0) continue
-      if (this.facts?.meets(entry) !== true) continue
+      if (this.client?.meets(entry) !== true) continue
       this.best = entry
       this.before = entry.order
       return
@@ -179,7 +184,7 @@ export class TopicIndex implements RuleTable {
     if (same !== undefined) this.name(same, depth + 1, kinds)
     if (at.plus !== undefined && !isHidden) this.name(at.plus, depth + 1, kinds)
     for (const [template, next] of at.personal ?? noLevels) {
-      if (!beginsAlike(template, text) || this.facts?.level(template) !== text) continue
+      if (!beginsAlike(template, text) || this.client?.level(template) !== text) continue
       this.name(next, depth + 1, isHidden && !template.startsWith("$") ? kinds & denials : kinds)
     }
   }
@@ -199,7 +204,7 @@ export class TopicIndex implements RuleTable {
     if (at.plus !== undefined && !isHidden) this.filter(at.plus, depth + 1, kinds)
     if (text === "+") return this.anyLevel(at, depth, kinds & denials)
     for (const [template, next] of at.personal ?? noLevels) {
-      if (!beginsAlike(template, text) || this.facts?.level(template) !== text) continue
+      if (!beginsAlike(template, text) || this.client?.level(template) !== text) continue
       this.filter(next, depth + 1, isHidden && !template.startsWith("$") ? kinds & denials : kinds)
     }
   }
@@ -245,7 +250,7 @@ export class TopicIndex implements RuleTable {
       if (!this.isDone(next, kinds) && (depth > 0 || !text.startsWith("$"))) visit(text, next)
     })
     at.personal?.forEach((next, template) => {
-      const text = this.facts?.level(template) ?? null
+      const text = this.client?.level(template) ?? null
       if (text !== null && (depth > 0 || !text.startsWith("$"))) visit(text, next)
     })
   }

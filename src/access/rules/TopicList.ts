@@ -1,9 +1,9 @@
 // Finds access rules by topic in a short list, by checking each rule in turn.
 // Invariant: with the same entries, it finds the same rule as TopicIndex.
-import type { ClientFacts } from "./ClientFacts.ts"
+import { covers, matchesName, overlaps } from "../../mqtt/topicRelations.ts"
+import type { ClientMatcher } from "./ClientMatcher.ts"
 import { type Entry, isConditional } from "./Entry.ts"
 import type { TopicSpec } from "./Rule.ts"
-import { covers, matchesName, overlaps } from "../../mqtt/topicRelations.ts"
 
 /** Entries that are evaluated in their order. */
 export interface RuleTable {
@@ -14,17 +14,17 @@ export interface RuleTable {
   /** Removes the entry with this order. `topic` must be the topic of that entry. */
   remove(topic: TopicSpec | undefined, order: number): void
   /** Returns the first matching entry, or `best` if that comes earlier. For `packet` see Entry.packets. */
-  publish(topic: string, packet: number, facts: ClientFacts, best: Entry | undefined): Entry | undefined
+  publish(topic: string, packet: number, client: ClientMatcher, best: Entry | undefined): Entry | undefined
   /** `filter` comes without `$share/…` and the like. */
   subscribe(
     filter: string,
     packet: number,
     denyCovers: boolean,
-    facts: ClientFacts,
+    client: ClientMatcher,
     best: Entry | undefined
   ): Entry | undefined
   /** Says whether QoS or RETAIN of a PUBLISH matter for this client. */
-  conditional(facts: ClientFacts): boolean
+  conditional(client: ClientMatcher): boolean
 }
 
 /** Keeps the entries in ascending order. */
@@ -55,14 +55,14 @@ export class TopicList implements RuleTable {
     takeOut(this.entries, order)
   }
 
-  publish(topic: string, packet: number, facts: ClientFacts, best: Entry | undefined): Entry | undefined {
+  publish(topic: string, packet: number, client: ClientMatcher, best: Entry | undefined): Entry | undefined {
     for (const entry of this.entries) {
       if (best !== undefined && best.order < entry.order) break
-      const own = filterOf(entry, packet, facts)
+      const own = filterOf(entry, packet, client)
       if (own === null) continue
       // A text with wildcards matches nothing, because nobody can publish to it.
       const matches = own === undefined || (entry.topic?.exact === true ? own === topic : matchesName(own, topic))
-      if (matches && facts.meets(entry)) return entry
+      if (matches && client.meets(entry)) return entry
     }
     return best
   }
@@ -71,28 +71,28 @@ export class TopicList implements RuleTable {
     filter: string,
     packet: number,
     denyCovers: boolean,
-    facts: ClientFacts,
+    client: ClientMatcher,
     best: Entry | undefined
   ): Entry | undefined {
     for (const entry of this.entries) {
       if (best !== undefined && best.order < entry.order) break
-      const own = filterOf(entry, packet, facts)
+      const own = filterOf(entry, packet, client)
       if (own === null) continue
-      if ((own === undefined || concernsFilter(entry, own, filter, denyCovers)) && facts.meets(entry)) return entry
+      if ((own === undefined || concernsFilter(entry, own, filter, denyCovers)) && client.meets(entry)) return entry
     }
     return best
   }
 
-  conditional(facts: ClientFacts): boolean {
-    return this.entries.some((entry) => isConditional(entry) && facts.meets(entry))
+  conditional(client: ClientMatcher): boolean {
+    return this.entries.some((entry) => isConditional(entry) && client.meets(entry))
   }
 }
 
 /** The filter of the entry for this client. Undefined: every topic. Null: the entry is not about this packet. */
-const filterOf = (entry: Entry, packet: number, facts: ClientFacts): string | null | undefined => {
+const filterOf = (entry: Entry, packet: number, client: ClientMatcher): string | null | undefined => {
   const { decision, isPersonal, packets, topic } = entry
   if ((packets & packet) === 0) return null
-  return isPersonal && topic !== undefined ? facts.filter(topic, decision.allowed) : topic?.filter
+  return isPersonal && topic !== undefined ? client.filter(topic, decision.allowed) : topic?.filter
 }
 
 /**

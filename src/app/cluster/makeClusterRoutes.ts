@@ -119,10 +119,10 @@ export const makeClusterRoutes = (
 /** Answers the questions of the routes about sessions. */
 export const sessionKnowledge = ({ services: { cluster }, sessions }: Core): SessionKnowledge => ({
   hasEnded: ({ clientId, token }, node) => {
-    const fact = cluster.reconciler?.factOf(clientId)
-    return fact !== undefined && token < fact.endedBefore && fact.node !== node
+    const record = cluster.reconciler?.recordOf(clientId)
+    return record !== undefined && token < record.endedBefore && record.node !== node
   },
-  pinFact: (clientId) => cluster.reconciler?.pinFact(clientId),
+  pinRecord: (clientId) => cluster.reconciler?.pinRecord(clientId),
   mayLack: (clientId, place, isAgain) => {
     const session = sessions.get(clientId)
     // A session with receipts skips by itself what it has had.

@@ -10,19 +10,19 @@ import { userKind } from "../../access/users/User.ts"
 import { RecordReplica, recordStampKind } from "../../cluster/replicas/RecordReplica.ts"
 import type { Replica } from "../../cluster/replicas/Replica.ts"
 import { RetainedReplica, retainedStampKind } from "../../cluster/replicas/RetainedReplica.ts"
+import { awaitedKind } from "../../cluster/sessions/reconcile/AwaitedMembers.ts"
+import { connectionRecordKind } from "../../cluster/sessions/reconcile/ConnectionRecords.ts"
+import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { revisionKind } from "../../config/stored/Revision.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import { bridgeRecords, type BridgeRegister } from "../../session/bridges/BridgeRegister.ts"
+import { receiptsKind, StoredReceipts } from "../../session/move/Receipts.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
-import { uploadKind } from "../../config/guard/filesFolder.ts"
-import type { ClusteredNode } from "./ClusteredNode.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
 import type { Revisions } from "../settings/Revisions.ts"
-import { awaitedKind } from "../../cluster/sessions/reconcile/AwaitedMembers.ts"
-import { factKind } from "../../cluster/sessions/reconcile/ReplicatedFacts.ts"
-import { receiptsKind, StoredReceipts } from "../../session/move/Receipts.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
 
 const digestMillis = 10_000
 
@@ -76,7 +76,7 @@ export const startReplication = Effect.fnUntraced(function* (
     yield* restore(recordStampKind, records)
     if (later.reconciler !== undefined) {
       const receipts = new StoredReceipts()
-      yield* restore(factKind, later.reconciler.facts)
+      yield* restore(connectionRecordKind, later.reconciler.records)
       yield* restore(awaitedKind, later.reconciler.awaited)
       yield* restore(receiptsKind, receipts)
       later.reconciler.restored(receipts)

@@ -67,9 +67,9 @@ export const testPlugin = Effect.fnUntraced(function* ({ settings }: LoadedSetti
     ThreadHost.open(() => start, { deed: (deed) => console.log(deedLine(deed)) }),
     (fault) => exitWith(ExitCode.Configuration, [`emqttd: ${file}: ${fault.message}`])
   )
-  const { facts } = host
-  if (!facts.hooks.includes("onMessage") || !facts.topics.some((filter) => matches(filter, topic))) {
-    const wanted = facts.topics.length === 0 ? "it has no onMessage" : `its topics are ${facts.topics.join(", ")}`
+  const { info } = host
+  if (!info.hooks.includes("onMessage") || !info.topics.some((filter) => matches(filter, topic))) {
+    const wanted = info.topics.length === 0 ? "it has no onMessage" : `its topics are ${info.topics.join(", ")}`
     return yield* exitWith(ExitCode.Refused, [`emqttd: the plugin does not get this message: ${wanted}`])
   }
   const outcome = yield* Effect.promise(() =>

@@ -21,7 +21,7 @@ import {
   withMarks
 } from "./Provenance.ts"
 
-/** The facts about this node. */
+/** Information about this node. */
 export interface OwnData {
   readonly provenance: Provenance
   /** True if the node belongs to the cluster of its settings, whatever its marks say. */

@@ -104,8 +104,8 @@ export class PeerRequests implements BusPart {
     FrameKind.StreamCancel,
     FrameKind.RollCall,
     FrameKind.RollCallAnswer,
-    FrameKind.FactsQuestion,
-    FrameKind.FactsAnswer
+    FrameKind.ConnectionsQuestion,
+    FrameKind.ConnectionsAnswer
   ]
   private readonly options: PeerRequestsOptions
   private readonly open = new Map<number, Open>()

@@ -21,8 +21,8 @@ export interface AbsentSubscribersOptions {
   readonly routesHere: (topicName: TopicName) => ReadonlyArray<Route>
   /** True if the cluster knows that this session has ended, and that its client has not returned to `node`. */
   readonly hasEnded: (holder: Holder, node: string) => boolean
-  /** Makes this node send the client's fact on each new link, also after a restart. */
-  readonly pinFact: (clientId: string) => void
+  /** Makes this node send the client's connection record on each new link, also after a restart. */
+  readonly pinRecord: (clientId: string) => void
 }
 
 const checkMillis = 300
@@ -98,7 +98,7 @@ export class AbsentSubscribers implements BusPart, MembersListener {
   }
 
   private unneededOf(peer: string, list: HolderList): ReadonlySet<string> {
-    const { hasEnded, lists, pinFact } = this.options
+    const { hasEnded, lists, pinRecord } = this.options
     const unneeded = new Set<string>()
     for (const [filter, holders] of list) {
       const here = lists.ownHolders(filter) ?? []
@@ -108,8 +108,9 @@ export class AbsentSubscribers implements BusPart, MembersListener {
       const isOver = (holder: Holder) => hasMoved(holder, living) || hasEnded(holder, peer)
       if (holders.length === 0 || !holders.every(isOver)) continue
       unneeded.add(filter)
-      // The peer may reach only this node. Without the facts, its sessions would count skipped messages as received.
-      for (const { clientId } of holders) pinFact(clientId)
+      // The peer may reach only this node. Without the connection records, its sessions would count skipped messages as
+      // received.
+      for (const { clientId } of holders) pinRecord(clientId)
     }
     return unneeded
   }
@@ -145,7 +146,7 @@ export class AbsentSubscribers implements BusPart, MembersListener {
 
 /**
  * The two sessions of a client are merged when they meet. So the later one takes the messages for both. This does not
- * hold for a bridge: no fact outdates its old session, which would then count the skipped messages as received.
+ * hold for a bridge: no connection record outdates its old session, which would count skipped messages as received.
  */
 const hasMoved = ({ clientId, token }: Holder, others: ReadonlyArray<Holder>): boolean =>
   isOfClient(clientId) && others.some((other) => other.clientId === clientId && other.token > token)

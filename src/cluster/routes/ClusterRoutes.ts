@@ -62,7 +62,7 @@ export interface LocalRouter {
 }
 
 /** The knowledge of the registry about sessions. */
-export interface SessionKnowledge extends Pick<AbsentSubscribersOptions, "hasEnded" | "pinFact"> {
+export interface SessionKnowledge extends Pick<AbsentSubscribersOptions, "hasEnded" | "pinRecord"> {
   /** False if the session is known to have had the message. `isAgain`: this node has had it. */
   readonly mayLack: (clientId: string, place: Place, isAgain: boolean) => boolean
 }
@@ -142,7 +142,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   readonly otherMembers: QueueRelay
   readonly loads: GroupLoads
   /** Set before the first link is up. */
-  sessions: SessionKnowledge = { hasEnded: () => false, pinFact: () => {}, mayLack: () => true }
+  sessions: SessionKnowledge = { hasEnded: () => false, pinRecord: () => {}, mayLack: () => true }
   /** The result of `publish`, used again for each message. */
   private readonly result = { receivers: 0, forward: null as Forward | null }
   private readonly options: ClusterRoutesOptions
@@ -256,7 +256,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       lists: this.holders,
       routesHere: (topicName) => this.router.match(topicName).forwardedRoutes,
       hasEnded: (holder, node) => this.sessions.hasEnded(holder, node),
-      pinFact: (clientId) => this.sessions.pinFact(clientId)
+      pinRecord: (clientId) => this.sessions.pinRecord(clientId)
     })
     this.loads = new GroupLoads(bus, post)
     this.otherMembers = new QueueRelay({

@@ -217,7 +217,7 @@ export class Arrivals {
 
   /** True if the client has ended the session that had this token. */
   private hasEnded(clientId: string, token: number): boolean {
-    return token < (this.options.reconciler?.facts.get(clientId).endedBefore ?? 0)
+    return token < (this.options.reconciler?.records.get(clientId).endedBefore ?? 0)
   }
 
   private expect(name: MoveName): Arrival {
@@ -314,7 +314,7 @@ export class Arrivals {
 
   /** The former holder has to take its session back. */
   private refuse(move: MoveName): void {
-    this.options.reconciler?.facts.remind(move.peer, move.clientId)
+    this.options.reconciler?.records.remind(move.peer, move.clientId)
     this.options.signal(FrameKind.LateRefused, move)
   }
 

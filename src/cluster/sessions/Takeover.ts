@@ -100,7 +100,7 @@ export class Takeover implements BusPart {
     this.options.sessions.claiming.authorizeUser(clientId, mark, (may) => this.post(() => reply(may)))
   }
 
-  /** True if this node has a session of the client, and still waits for its peers' facts about that client. */
+  /** True if this node has a session of the client, and still waits for its peers' records of that client. */
   mustConsult(clientId: string): boolean {
     const { reconciler, sessions } = this.options
     return reconciler?.consultation.isOpen === true && sessions.get(clientId)?.isOfClient === true
@@ -149,14 +149,14 @@ export class Takeover implements BusPart {
   }
 
   /**
-   * The former node may have failed before it marked its copy as outdated. This fact marks the copy when that node
-   * returns.
+   * The former node may have failed before it marked its copy as outdated. This record marks the copy when
+   * that node returns.
    */
   private outdateCopies(clientId: string): void {
     const { bus, reconciler, sessions } = this.options
     const session = sessions.get(clientId)
     if (session?.isOfClient !== true || session.move.isOutdated) return
-    reconciler?.facts.record(clientId, { node: bus.self.name, token: session.move.token })
+    reconciler?.records.record(clientId, { node: bus.self.name, token: session.move.token })
   }
 
   /** True while a part of the session is on its way, or an order for it waits. */

@@ -135,8 +135,8 @@ export const cluster = section({
       publisher gets its acknowledgement. If the connection to the node is broken, this happens after 0.2 s, and if the
       node acknowledges nothing, after 0.3 s. {range}.`,
     maxFacts: setting("max_facts", integer(1, 10_000_000), 100_000)`
-      While a member is absent, each node keeps one fact about each client that connects anywhere (docs/cluster.md).
-      Above this number it drops the oldest facts, and old wills and ended sessions can come back. {range}.`,
+      While a member is absent, each node keeps one connection record for each client that connects anywhere
+      (docs/cluster.md). Above this number it drops the oldest, and old wills and ended sessions can return. {range}.`,
     maxReceiptBlocks: setting("max_receipt_blocks", integer(1, 10_000_000), 100_000)`
       Blocks of receipts, which record the messages that sessions of this node have received. Above this number the node
       drops old blocks, and a merge of two sessions can repeat messages. {range}.`,

@@ -8,7 +8,7 @@ import { inPath } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { TopicLink } from "../topics/TopicLink.tsx"
-import { Facts } from "../widgets/Card.tsx"
+import { Properties } from "../widgets/Card.tsx"
 import { CopyCommand, ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
 import { Badge, Fault, type Tone } from "../widgets/notices.tsx"
@@ -94,7 +94,7 @@ export const ClientDetails = ({ id }: { readonly id: string }) => {
 const Connection = (
   { client: { connection, in_flight, queue, session, user_name, will } }: { readonly client: Details }
 ) => (
-  <Facts
+  <Properties
     of={[
       [c.user, user_name],
       [c.address, connection?.peer],

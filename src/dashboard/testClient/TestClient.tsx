@@ -5,7 +5,7 @@ import { mayChange } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
-import { Card, Facts } from "../widgets/Card.tsx"
+import { Card, Properties } from "../widgets/Card.tsx"
 import { Check, Field, type Fields, Form } from "../widgets/Form.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { Name } from "../widgets/Text.tsx"
@@ -60,7 +60,7 @@ export const TestClient = () => {
         >
           {connection === undefined ? <Connect last={identity} /> : (
             <div class="row bar">
-              <Facts
+              <Properties
                 of={[[c.user, identity?.userName || t.anonymous], [c.client, identity?.clientId], [
                   c.listener,
                   identity?.listener

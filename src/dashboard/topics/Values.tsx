@@ -6,7 +6,7 @@ import { firstError } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { type Content, differences, toBase64 } from "../format/payload.ts"
 import { go } from "../state/route.ts"
 import { texts } from "../texts.ts"
-import { Facts } from "../widgets/Card.tsx"
+import { Properties } from "../widgets/Card.tsx"
 import { Fault, tell } from "../widgets/notices.tsx"
 import { Json, Payload, save, type ShowField } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
@@ -60,7 +60,7 @@ export const Values = ({ followed: { answer, values }, stream, topic }: Props) =
         showField={showField}
       />
       <SparkplugNotes of={value.content} />
-      <Facts
+      <Properties
         of={[
           [c.time, <Time at={value.at} />],
           [

@@ -58,7 +58,9 @@ export const Details = ({ children, close = () => go(route.value.part), name }: 
 }
 
 /** Leaves out the pairs without a value. */
-export const Facts = ({ of }: { readonly of: ReadonlyArray<readonly [name: string, value: ComponentChildren]> }) => (
+export const Properties = (
+  { of }: { readonly of: ReadonlyArray<readonly [name: string, value: ComponentChildren]> }
+) => (
   <dl>
     {of.filter(([, value]) => value || value === 0).map(([name, value]) => (
       <div key={name}>

@@ -24,14 +24,14 @@ export const addressEvents = (
   address: string
 ): ReadonlyArray<ClientEvent> => log.history.ofAddress(address).map((recorded) => rowOf(recorded, scheduler.clock))
 
-const rowOf = ({ at, facts, times, until }: RecordedEvent, clock: SteadyClock): ClientEvent => {
-  const { by, event, peer, reason, reasonCode, topic } = facts
+const rowOf = ({ at, info, times, until }: RecordedEvent, clock: SteadyClock): ClientEvent => {
+  const { by, event, peer, reason, reasonCode, topic } = info
   return {
     at: clock.toSystemTime(at),
     until: clock.toSystemTime(until),
     times,
     event,
-    message: describeEvent(facts, times),
+    message: describeEvent(info, times),
     ...(peer === undefined ? {} : { peer }),
     ...(reason === undefined ? {} : { reason }),
     ...(reasonCode === undefined ? {} : { reason_code: reasonCode }),

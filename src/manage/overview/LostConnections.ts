@@ -1,15 +1,15 @@
 // The last connections that were refused or have ended without DISCONNECT. They show who keeps reconnecting, and which
 // addresses are not let in.
 // Invariant: the ring has a fixed size and stores no long client id.
-import type { EventFacts } from "../../metrics/ClientEvents.ts"
+import type { EventInfo } from "../../metrics/ClientEvents.ts"
 
 export interface LostConnection {
   readonly at: number
   /** "" if the client has sent none, or a very long one. */
   readonly clientId: string
-  /** This is "" if the address is only in `facts.peer`. */
+  /** This is "" if the address is only in `info.peer`. */
   readonly address: string
-  readonly facts: EventFacts
+  readonly info: EventInfo
 }
 
 const capacity = 1_000
@@ -19,10 +19,10 @@ export class LostConnections {
   private readonly ring: Array<LostConnection> = []
   private next = 0
 
-  add(clientId: string, address: string, facts: EventFacts, at: number): void {
-    const isLost = facts.event === "disconnected" && facts.reason !== undefined && clientId !== ""
-    if (!isLost && facts.event !== "refused") return
-    this.ring[this.next] = { at, clientId: clientId.length > longestClientId ? "" : clientId, address, facts }
+  add(clientId: string, address: string, info: EventInfo, at: number): void {
+    const isLost = info.event === "disconnected" && info.reason !== undefined && clientId !== ""
+    if (!isLost && info.event !== "refused") return
+    this.ring[this.next] = { at, clientId: clientId.length > longestClientId ? "" : clientId, address, info }
     this.next = (this.next + 1) % capacity
   }
 

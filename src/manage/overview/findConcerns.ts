@@ -236,11 +236,11 @@ function* ofControlCharacters({ currentSettings, services }: ManagedNode): Itera
   }
 }
 
-const addressOf = ({ address, facts: { peer = "" } }: LostConnection): string =>
+const addressOf = ({ address, info: { peer = "" } }: LostConnection): string =>
   address || peer.slice(0, peer.lastIndexOf(":"))
 
 const reasonOf = (lost: LostConnection | undefined): string => {
-  const { reason = "", userName } = lost?.facts ?? {}
+  const { reason = "", userName } = lost?.info ?? {}
   return userName === undefined ? reason : `${reason} (user "${userName}")`
 }
 
@@ -248,7 +248,7 @@ function* ofConnections(node: ManagedNode): Iterable<Found> {
   const { clock, now } = node.services.scheduler
   const recent = recordersOf(node).lost.since(now - recentMillis)
   const mostFrequent = (event: string, subjectOf: (one: LostConnection) => string) =>
-    [...Map.groupBy(recent.filter(({ facts }) => facts.event === event), subjectOf)]
+    [...Map.groupBy(recent.filter(({ info }) => info.event === event), subjectOf)]
       .sort(([, one], [, other]) => other.length - one.length).slice(0, mostOfKind)
   const described = (all: ReadonlyArray<LostConnection>, what: string) => ({
     message: `${counted(all.length, "connection")} ${what}. Last reason: ${reasonOf(all.at(-1))}`,

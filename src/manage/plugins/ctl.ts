@@ -10,9 +10,9 @@ const name = namedArgument("name", "The name of the plugin: its file in plugins.
 
 const lineOf = ({ description, name, reason, state, version }: ListedPlugin): string => {
   const isActive = state === "running"
-  const facts = `version=${plain(version)}, description=${plain(description)}, active=${isActive}`
+  const info = `version=${plain(version)}, description=${plain(description)}, active=${isActive}`
   const trouble = isActive ? "" : ` ${state}`
-  return `Plugin(${name}, ${facts})${trouble}${reason === "" ? "" : `: ${plain(reason)}`}`
+  return `Plugin(${name}, ${info})${trouble}${reason === "" ? "" : `: ${plain(reason)}`}`
 }
 
 const listLines = ({ plugins }: PluginsList): ReadonlyArray<string> =>

@@ -12,9 +12,9 @@ export const recordersOf = oncePerNode((node) => {
   // A history can have only one follower. So traces follow a second history, which keeps no events.
   const traced = new ClientEvents({ ...settings.history, clients: 0 }, scheduler.clock.now)
   log.history.follower = {
-    onEvent: (clientId, address, facts) => {
-      lost.add(clientId, address, facts, scheduler.now)
-      traced.follower?.onEvent(clientId, address, facts)
+    onEvent: (clientId, address, info) => {
+      lost.add(clientId, address, info, scheduler.now)
+      traced.follower?.onEvent(clientId, address, info)
     }
   }
   const startedAt = scheduler.refresh()

@@ -6,7 +6,7 @@ import { numericOf } from "./numbers.ts"
 import type { Comparison } from "./Syntax.ts"
 import { areEqual, jsonOf, type Value } from "./Value.ts"
 
-/** The facts about one side of a comparison that are known without a message. */
+/** What is known about one side of a comparison without a message. */
 export interface Side {
   readonly kind: Kind
   readonly field: string | undefined

@@ -147,9 +147,9 @@ class Typing {
   }
 
   private template(wire: WireTemplate): NonNullable<Metric["template"]> {
-    const { metrics: _, parameters, ...facts } = wire
+    const { metrics: _, parameters, ...fields } = wire
     const pairs = parameters.map((one) => [one.name ?? "", this.value(one, one.type)] as const)
-    return { ...facts, parameters: Object.fromEntries(pairs) }
+    return { ...fields, parameters: Object.fromEntries(pairs) }
   }
 }
 

@@ -6,11 +6,11 @@ import type { Place } from "../../router/RemoteRoutes.ts"
 import type { ReceiptKeepers } from "./ReceiptKeepers.ts"
 
 /** The cluster's knowledge about a client id. A token of 0 means unknown. */
-export interface ClientFact {
+export interface ConnectionRecord {
   /** The node and the token of the client's latest connection. */
   readonly node: string
   readonly token: number
-  /** Sessions with a smaller token have ended. */
+  /** A tombstone: sessions with a smaller token have ended. */
   readonly endedBefore: number
   /** The wills of connections with a smaller token have been published. */
   readonly willsBefore: number
@@ -42,7 +42,7 @@ export interface Reconciler {
   readonly node: string
   /** True while a member is absent, and for a while afterwards. */
   readonly isUnsettled: boolean
-  /** True while this node may have missed facts. */
+  /** True while this node may have missed connection records. */
   readonly isConsulting: boolean
   /** True if the database decides which session is the current one. */
   readonly hasDatabase: boolean
@@ -55,10 +55,10 @@ export interface Reconciler {
   hasWaitedLong(token: number): boolean
   /** True if a node that did not know of the connection with this token has published an older will during it. */
   hasWillOvertaken(clientId: string, token: number): boolean
-  factOf(clientId: string): ClientFact
-  /** This node stores the client's fact, and sends it on each new link. */
-  pinFact(clientId: string): void
-  /** `connected` and `ended` each record a fact for all nodes. */
+  recordOf(clientId: string): ConnectionRecord
+  /** This node stores the client's connection record, and sends it on each new link. */
+  pinRecord(clientId: string): void
+  /** `connected` and `ended` each write a connection record for all nodes. */
   connected(clientId: string, token: number, cleanStart: boolean): void
   ended(clientId: string, token: number): void
   willChanged(clientId: string): void

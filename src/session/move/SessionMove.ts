@@ -1,6 +1,6 @@
 // The cluster's state of one session: its token, whether it is outdated or leaving, and the doubts about its will. The
 // session reports the events of its life here. Without a cluster, no session has this part. The methods run in the
-// session's turn, but the registry calls `outdate` and `applyFact` in its own.
+// session's turn, but the registry calls `outdate` and `applyRecord` in its own.
 // Invariant: no client resumes an outdated session, and its will is published only to replace its own retained status.
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Place } from "../../router/RemoteRoutes.ts"
@@ -9,7 +9,7 @@ import type { SessionCommand } from "../ClientConnection.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { LastWill } from "../will/LastWill.ts"
 import { MovedMessages, type ReceivingSession } from "./MovedMessages.ts"
-import type { ClientFact, Reconciler, WillCopy, WillOrigin } from "./Reconciler.ts"
+import type { ConnectionRecord, Reconciler, WillCopy, WillOrigin } from "./Reconciler.ts"
 import { takenOverElsewhere } from "./RemoteSessions.ts"
 
 /** The session, as its move sees it. */
@@ -65,11 +65,11 @@ export class SessionMove {
     return (this.session.movedMessages?.receipts ?? null) !== null
   }
 
-  /** True if the client has a later session. With a database, a fact can say so before the row outdates this one. */
+  /** True if the client has a later session. With a database, its connection record can say so before the row does. */
   get isSuperseded(): boolean {
     const { reconciler } = this
-    const fact = reconciler?.factOf(this.session.clientId)
-    return this.isOutdated || (fact !== undefined && this.token < fact.token && fact.node !== reconciler?.node)
+    const record = reconciler?.recordOf(this.session.clientId)
+    return this.isOutdated || (record !== undefined && this.token < record.token && record.node !== reconciler?.node)
   }
 
   get columns(): ClusterColumns {
@@ -153,7 +153,7 @@ export class SessionMove {
     // Other nodes have kept no messages for it since the client left. So later positions say nothing about what it has.
     this.messages.keepReceipts()
     this.willChanges()
-    const { node, token, willsBefore } = this.reconciler.factOf(session.clientId)
+    const { node, token, willsBefore } = this.reconciler.recordOf(session.clientId)
     const hasLaterEnded = token > this.token && willsBefore > token && node !== this.reconciler.node
     // The reconciler lets this will pass only if the status of its connection is still in force.
     if (hasLaterEnded && !this.isLeaving) session.lastWill?.publish(session.services, session.clientId)
@@ -162,22 +162,22 @@ export class SessionMove {
     session.save()
   }
 
-  /** The session or its will may be outdated. The fact `given` comes from the database. Otherwise the reconciler has it. */
-  applyFact(given?: ClientFact): void {
+  /** The session or its will may be outdated. `given` comes from the database, other records from the reconciler. */
+  applyRecord(given?: ConnectionRecord): void {
     const { reconciler, session, session: { clientId }, token } = this
     if (reconciler === null || session.isFinished || !session.isOfClient) return
-    const fact = given ?? reconciler.factOf(clientId)
+    const record = given ?? reconciler.recordOf(clientId)
     const dismiss = (reasonCode: number, reason: string) =>
       session.command({ _tag: "Step", run: () => session.dismiss(reasonCode, reason) })
-    if (token < fact.endedBefore) {
-      if (token < fact.token) this.outdate()
+    if (token < record.endedBefore) {
+      if (token < record.token) this.outdate()
       this.isOutdated = true
       session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
-    } else if (token < fact.token && fact.node !== reconciler.node) {
+    } else if (token < record.token && record.node !== reconciler.node) {
       // A crash can lose the token of the last connection. So with a database, only the row outdates a stored session.
       if (given !== undefined || session.connected || !reconciler.hasDatabase) this.outdate()
       dismiss(ReasonCode.SessionTakenOver, takenOverElsewhere)
-    } else if (token < fact.willsBefore || reconciler.hasWillOvertaken(clientId, token)) {
+    } else if (token < record.willsBefore || reconciler.hasWillOvertaken(clientId, token)) {
       dismiss(ReasonCode.UnspecifiedError, "another node has published its will while this node was out of reach")
     }
   }

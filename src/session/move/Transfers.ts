@@ -14,7 +14,7 @@ import type { SessionServices } from "../SessionServices.ts"
 import { LastWill } from "../will/LastWill.ts"
 import { mergeInto } from "./mergeInto.ts"
 import type { MovedMessages } from "./MovedMessages.ts"
-import type { ClientFact } from "./Reconciler.ts"
+import type { ConnectionRecord } from "./Reconciler.ts"
 import { type RemoteSessions, type SessionState, takenOverElsewhere } from "./RemoteSessions.ts"
 import { beginReadout, type SessionReadout } from "./SessionReadout.ts"
 import { decodeTaken, takenKind } from "./TakenDeliveries.ts"
@@ -89,10 +89,10 @@ export class Transfers {
     })
   }
 
-  /** The cluster has a new fact about this client id. Without `fact`, the reconciler has it. */
-  reconcile(clientId: string, fact?: ClientFact): void {
+  /** The cluster has a new connection record of this client id. Without `record`, the reconciler has it. */
+  reconcile(clientId: string, record?: ConnectionRecord): void {
     const { registry } = this
-    if (registry.get(clientId) !== undefined) registry.inTurn(() => registry.get(clientId)?.move.applyFact(fact))
+    if (registry.get(clientId) !== undefined) registry.inTurn(() => registry.get(clientId)?.move.applyRecord(record))
   }
 
   // --- a session comes ---------------------------------------------------------------------------------------------
@@ -103,7 +103,7 @@ export class Transfers {
     const { clientId, outdated, token } = state.row
     const present = this.living(clientId)
     if (present !== undefined) {
-      present.move.applyFact()
+      present.move.applyRecord()
       const isNewer = present.move.isOutdated ||
         (present.isOfClient && outdated !== true && (token ?? 0) > present.move.token)
       if (!isNewer) return this.merge(present, state, done)
@@ -114,7 +114,7 @@ export class Transfers {
     const session = registry.create(clientId, zone)
     session.move.token = (session.isOfClient ? token : undefined) ?? registry.remote?.tokenOf(clientId) ?? 0
     recreate(session, state, done)
-    session.move.applyFact()
+    session.move.applyRecord()
     if (present !== undefined) this.mergeAtHome(present)
   }
 
@@ -164,7 +164,7 @@ export class Transfers {
   /** The session could not leave. If its client has come back meanwhile, the new session gets its messages. */
   private stayed(session: Session): void {
     if (!this.delete(session) || session.isFinished) return
-    session.move.applyFact()
+    session.move.applyRecord()
     const present = this.living(session.clientId)
     if (present === undefined) return this.registry.enter(session)
     if (!present.move.isOutdated || session.move.isOutdated) return this.mergeAtHome(session)
@@ -226,7 +226,7 @@ export class Transfers {
     else this.registry.services.journal.deleteRecordLazily(takenKind, number)
   }
 
-  /** Begins the merges that the end of the former process has interrupted. Called once the facts are restored. */
+  /** Begins the merges that the end of the former process has interrupted. Called once the records are restored. */
   mergeRestored(): void {
     for (const session of [...this.all()]) if (!session.isLeaving) this.stayed(session)
   }

@@ -214,7 +214,7 @@ export class WaitingConnects {
     const { registry, registry: { remote, services: { cluster: { reconciler } }, transfers } } = this
     const { clientId, connect } = request
     const present = registry.get(clientId)
-    if (granted.isFinal !== true) present?.move.applyFact()
+    if (granted.isFinal !== true) present?.move.applyRecord()
     const outdated = transfers.takeOutdated(clientId)
     const session = registry.open(request, owner)
     if (session !== present) transfers.outdate(clientId)

@@ -198,11 +198,11 @@ export class StreamReaders {
     return this.notice(reader, reason, { node, cause })
   }
 
-  private notice({ place, subscription }: Reader, event: string, facts: object): Message {
+  private notice({ place, subscription }: Reader, event: string, fields: object): Message {
     const filter = unmountedFilter(this.connection.mountpoint, subscription.topicFilter)
     return Message.make({
       topic: noticeTopic(place.name, event),
-      payload: JSON.stringify({ event, stream: place.name, subscription: filter, ...facts }),
+      payload: JSON.stringify({ event, stream: place.name, subscription: filter, ...fields }),
       qos: 1,
       retain: false,
       publisher: "",

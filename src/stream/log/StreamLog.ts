@@ -199,8 +199,8 @@ export class StreamLog {
     this.appended()
   }
 
-  private putGap(end: number, facts: Pick<Segment, "firstTime" | "lastTime" | "gap"> & Timing): void {
-    this.putSegment({ ...facts, first: end - 1, end, blocks: 0, bytes: blockOverhead, previousEnd: this.segmentsEnd })
+  private putGap(end: number, fields: Pick<Segment, "firstTime" | "lastTime" | "gap"> & Timing): void {
+    this.putSegment({ ...fields, first: end - 1, end, blocks: 0, bytes: blockOverhead, previousEnd: this.segmentsEnd })
   }
 
   /** Turns the runs of an earlier head into a segment. */

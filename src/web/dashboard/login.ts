@@ -18,7 +18,7 @@ interface LoginParts {
   readonly settings: () => Settings
 }
 
-/** The facts that the page needs before it asks the API. */
+/** The information that the page needs before it asks the API. */
 export interface Login {
   readonly name: string
   readonly role: CallerRole

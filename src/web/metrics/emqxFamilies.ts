@@ -121,7 +121,7 @@ const gauges: ReadonlyArray<readonly [name: string, source: Source]> = [
   ["cluster_nodes_stopped", ["cluster_nodes", { state: "stopped" }]]
 ]
 
-export interface StatsFacts {
+export interface StatsInfo {
   /** Gives the type of a listener. */
   readonly listeners: ReadonlyArray<Pick<ListenerSettings, "name" | "type">>
   /** True if the families include all nodes of the cluster. */
@@ -132,7 +132,7 @@ export interface StatsFacts {
 
 export const emqxStats = (
   families: ReadonlyArray<Family>,
-  { highest, isWholeCluster, listeners }: StatsFacts
+  { highest, isWholeCluster, listeners }: StatsInfo
 ): ReadonlyArray<Family> => {
   const total = totalsOf(families)
   const started = samplesOf(families, "start_time_seconds")[0]?.value ?? 0
@@ -154,7 +154,7 @@ export const emqxStats = (
   ]
 }
 
-const certificateExpiries = (families: ReadonlyArray<Family>, listeners: StatsFacts["listeners"]): Family => ({
+const certificateExpiries = (families: ReadonlyArray<Family>, listeners: StatsInfo["listeners"]): Family => ({
   ...family("gauge", "cert_expiry_at", 0),
   samples: listeners.flatMap(({ name, type }) =>
     samplesOf(families, "certificate_expiry_timestamp_seconds")

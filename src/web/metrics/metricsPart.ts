@@ -13,12 +13,12 @@ import { choiceParameter, refuseNamespace } from "../emqx/parameters.ts"
 import { isKnownHost } from "../pageGuard.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"
 import { clusterMetrics, sumOfNodes } from "./clusterMetrics.ts"
-import { emqxAuth, emqxDataIntegration, emqxStats, type StatsFacts } from "./emqxFamilies.ts"
+import { emqxAuth, emqxDataIntegration, emqxStats, type StatsInfo } from "./emqxFamilies.ts"
 import { nodeMetrics } from "./nodeMetrics.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 /** Shows the metrics under other names. */
-type Form = (families: ReadonlyArray<Family>, facts: StatsFacts) => ReadonlyArray<Family>
+type Form = (families: ReadonlyArray<Family>, info: StatsInfo) => ReadonlyArray<Family>
 
 const emqxForms: ReadonlyMap<string, Form> = new Map([
   ["/api/v5/prometheus/stats", emqxStats],

@@ -27,7 +27,7 @@ export const checkNode = (
   }
   const { blocks, keepers } = reconciler.receipts
   same(blocks, sum([...keepers.keys()], ({ receipts }) => receipts.blocks.size), "the number of blocks of receipts")
-  checkFacts(reconciler.facts)
+  checkRecords(reconciler.records)
 }
 
 const checkStream = ({ entries, first, next, outbox: { bytes, messages }, secured }): void => {
@@ -46,14 +46,17 @@ const checkMoves = (moves): void => {
   for (const { phase } of moves.all) rule(phase !== "done", "a move is removed when it is done")
 }
 
-const formerFacts = new WeakMap()
+const formerRecords = new WeakMap()
 
-const checkFacts = (facts): void => {
-  for (const [clientId, former] of formerFacts.get(facts) ?? []) {
-    const fact = facts.get(clientId)
-    rule(["token", "endedBefore", "willsBefore"].every((key) => fact[key] >= former[key]), "tokens of a fact only grow")
+const checkRecords = (records): void => {
+  for (const [clientId, former] of formerRecords.get(records) ?? []) {
+    const record = records.get(clientId)
+    rule(
+      ["token", "endedBefore", "willsBefore"].every((key) => record[key] >= former[key]),
+      "tokens of a connection record only grow"
+    )
   }
-  formerFacts.set(facts, new Map(facts.facts))
+  formerRecords.set(records, new Map(records.records))
 }
 
 /** These rules hold when all faults are over and the cluster is at rest. */

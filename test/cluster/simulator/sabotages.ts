@@ -8,10 +8,10 @@ export interface Sabotage {
 
 export const sabotages: Record<string, Sabotage> = {
   // A node that returns does not hear what became of its clients.
-  "no-facts": {
+  "no-records": {
     file: "src/cluster/sessions/reconcile/ClusterReconciler.ts",
-    text: "const fact = { node: this.node",
-    replacement: "this.facts.record = () => {}; const fact = { node: this.node"
+    text: "const record = { node: this.node",
+    replacement: "this.records.record = () => {}; const record = { node: this.node"
   },
   // No node publishes the wills of a lost node.
   "no-executor": {

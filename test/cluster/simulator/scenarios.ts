@@ -95,7 +95,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.ok(!clients.some(({ isConnected }) => isConnected))
   },
 
-  "an executor that misses the facts keeps an old will from a later status": async (stage) => {
+  "an executor that misses the records keeps an old will from a later status": async (stage) => {
     const { a } = stage
     const [executor, other] = stage.executorFirst(a)
     const device = stage.device()
@@ -111,7 +111,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const { a, network, world } = stage
     const [executor, other] = stage.executorFirst(a)
     const device = stage.device()
-    // The start of the cluster has to be so long ago that the nodes record no facts.
+    // The start of the cluster has to be so long ago that the nodes keep no connection records.
     await world.advance(40_000)
     await stage.visit(device, a)
     // The executor misses the new will, but gets the new status.
@@ -163,7 +163,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual([client.isConnected, client.visit.sessionPresent, b.broker.sessions.size], [true, true, 0])
   },
 
-  "a will that waits for the facts survives a crash": async (stage) => {
+  "a will that waits for the records survives a crash": async (stage) => {
     const { a, world } = stage
     const device = stage.device()
     device.terms = { ...device.terms, cleanStart: true, isDurable: false }
@@ -190,7 +190,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     await stage.restart(a)
     a.kill()
     await world.advance(5_000)
-    // Without links, the node waits in vain for the facts.
+    // Without links, the node waits in vain for the connection records.
     const heal = network.cut([b, c].flatMap(({ name }) => [[a.name, name], [name, a.name]]))
     await stage.restart(a)
     heal()
@@ -293,7 +293,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const { a, b, world } = stage
     const device = stage.device()
     device.terms = { ...device.terms, cleanStart: true, isDurable: false }
-    // The start of the cluster has to be so long ago that the nodes record no facts.
+    // The start of the cluster has to be so long ago that the nodes keep no connection records.
     await world.advance(40_000)
     await stage.visit(device, a, 50)
     a.disk.slowness = 5_000

@@ -25,8 +25,8 @@ describe("a simulated cluster", suiteOptions, () => {
     for (const fault of modes[MODE].faults) expect(text).not.toContain(` 0  fault: ${fault}\n`)
   })
 
-  it("breaks them with the deliberate fault no-facts", () =>
-    isFound("no-facts", "gossip", "crash", /: (revived|status) /))
+  it("breaks them with the deliberate fault no-records", () =>
+    isFound("no-records", "gossip", "crash", /: (revived|status) /))
 
   it.each([
     ["no-executor", "gossip", "lost machine", /: status .* wrongly online/],

@@ -104,8 +104,8 @@ it("the expiry of a certificate has the labels of EMQX", () => {
     [{ setting: "listeners.safe.certificate", of: "" }, 1_900_000_000],
     [{ setting: "listeners.safe.crl", of: "ca" }, 1_800_000_000]
   ])
-  const facts = { listeners: [{ name: "safe", type: "tls" }], isWholeCluster: true, highest: new Map() } as const
-  assert.deepStrictEqual(emqxStats([expiries], facts).find(({ name }) => name === "emqx_cert_expiry_at")?.samples, [
+  const info = { listeners: [{ name: "safe", type: "tls" }], isWholeCluster: true, highest: new Map() } as const
+  assert.deepStrictEqual(emqxStats([expiries], info).find(({ name }) => name === "emqx_cert_expiry_at")?.samples, [
     { labels: { listener_type: "ssl", listener_name: "safe" }, value: 1_900_000_000 }
   ])
 })

@@ -1,4 +1,4 @@
-// The meaning of mosquitto.conf depends on these facts too, besides its lines. readMosquitto.ts finds them out.
+// The meaning of mosquitto.conf depends on these properties too, besides its lines. readMosquitto.ts finds them out.
 import type { DynamicSecurity } from "../../../access/dynamicSecurity/parseDynamicSecurity.ts"
 
 export interface Machine {

@@ -1,5 +1,5 @@
 // Reads what mosquitto.conf refers to, and converts the whole: the files of `include_dir`, the file of the plugin
-// "dynamic security", and facts about this machine.
+// "dynamic security", and properties of this machine.
 import { Effect, FileSystem, Result } from "effect"
 import { hostname, networkInterfaces } from "node:os"
 import { join } from "node:path"

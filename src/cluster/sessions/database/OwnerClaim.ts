@@ -150,7 +150,7 @@ export class OwnerClaim {
       // The owner has released the row, or has left the cluster.
       if (row === undefined) return this.ask("Claim")
       if (row.token !== this.token) return this.finish({ _tag: "Superseded" })
-      // The row shows a later clean start before its node has recorded the fact.
+      // The row shows a later clean start before its node has recorded the connection record.
       const { askedAt } = cause.request
       const hasLaterSession = row.node !== bus.self.name && row.began > askedAt
       if (hasLaterSession && reconciler.hasWaitedLong(askedAt)) return this.finish({ _tag: "Superseded" })
@@ -173,7 +173,7 @@ export class OwnerClaim {
       this.phase = "ending"
       this.nextStepAt = now() + endMillis
       this.order(Wanted.End, (outcome) => {
-        // The client may still have a connection on the other node, so the nodes have to keep facts.
+        // The client may still have a connection on the other node, so the nodes have to keep connection records.
         if (outcome === "failed") reconciler.absences.trouble()
         if (this.phase === "ending") this.grant()
       })
@@ -283,7 +283,8 @@ export class OwnerClaim {
 
   tick(now: number): void {
     const { clientId, connect, parts: { reconciler, takeover }, phase } = this
-    // The client may give up, and end its session on another node. That leaves no row, so it has to leave a fact.
+    // The client may give up, and end its session on another node. That leaves no row, so it has to leave a connection
+    // record.
     if (this.isStalled) reconciler.absences.trouble()
     if (phase === "ending") {
       if (now < this.nextStepAt) return
@@ -298,7 +299,7 @@ export class OwnerClaim {
     else if (phase === "waiting" && now >= this.nextStepAt) this.readAgain()
   }
 
-  /** A claim that only queues behind a burst of others does not count, because facts would add to the load. */
+  /** A claim that only queues behind a burst of others does not count, because its records would add to the load. */
   private get isStalled(): boolean {
     const { cause, owner, parts: { batches, reconciler, slowdown } } = this
     if (cause._tag !== "Connect" || (owner === "" && batches.silentMillis < responseMillis * slowdown)) return false

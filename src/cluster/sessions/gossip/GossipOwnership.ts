@@ -213,7 +213,7 @@ export class GossipOwnership implements Ownership {
   private hasSuccessor({ askedAt, clientId }: Search, { from, row }: SessionState): boolean {
     const { bus, reconciler } = this.options
     if (reconciler === undefined) return false
-    const { node, token } = reconciler.facts.get(clientId)
+    const { node, token } = reconciler.records.get(clientId)
     return (row.token ?? Infinity) < token && token <= askedAt && node !== from.node && bus.peers.has(node)
   }
 
@@ -221,7 +221,7 @@ export class GossipOwnership implements Ownership {
   private mayBeElsewhere(clientId: string, from: string): boolean {
     const { bus, reconciler } = this.options
     if (reconciler?.absences.isUnsettled !== true) return false
-    const { endedBefore, node, token } = reconciler.facts.get(clientId)
+    const { endedBefore, node, token } = reconciler.records.get(clientId)
     return token >= endedBefore && (bus.peers.has(node) || bus.peers.has(from) || !this.directory.view.isShared)
   }
 

@@ -15,7 +15,7 @@ import type { Directory } from "./Directory.ts"
 export interface OrdersOptions extends ClusterContext {
   readonly directory: Pick<Directory, "gaveUp" | "raise" | "tokenOf">
   readonly takeover: Pick<Takeover, "departures" | "isOffering">
-  readonly reconciler?: Pick<ClusterReconciler, "absences" | "facts"> | undefined
+  readonly reconciler?: Pick<ClusterReconciler, "absences" | "records"> | undefined
 }
 
 export class Orders {
@@ -97,13 +97,13 @@ export class Orders {
     const { bus, reconciler } = this.options
     const session = this.connected(clientId)
     if (session === undefined) return
-    reconciler?.facts.record(clientId, { node: bus.self.name, token: session.move.token })
-    reconciler?.facts.remind(peer, clientId)
+    reconciler?.records.record(clientId, { node: bus.self.name, token: session.move.token })
+    reconciler?.records.remind(peer, clientId)
   }
 
   /**
    * Another node has a newer session of this client. A crash can bring back a session that had just ended. If the client
-   * moved before the crash, no fact marks its will as outdated. A durable session loses its will in the merge.
+   * moved before the crash, no connection record outdates its will. A durable session loses its will in the merge.
    */
   private cancelOutdatedWill(clientId: string): void {
     const session = this.options.sessions.get(clientId)

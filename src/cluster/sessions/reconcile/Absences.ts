@@ -1,5 +1,5 @@
 // Knows whether the cluster is unsettled: a node misses a member, or did so a short time ago. A client can have
-// sessions on two nodes only in this state. So nodes record facts about clients and received messages only then.
+// sessions on two nodes only in this state. So nodes record connections and received messages only then.
 // Invariant: each peer knows whether this node has trouble, even if the peer itself sees all members.
 import { type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"

@@ -4,10 +4,10 @@
 // stop, a node expects any session on each member, until it meets that member or a peer that knows better.
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
-import { FrameQueue } from "../gossip/FrameQueue.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
+import { FrameQueue } from "../gossip/FrameQueue.ts"
 import { type Absence, absenceFrames, AbsenceReader, causes, isListed, sessionListOf } from "./absenceFrames.ts"
-import type { ReplicatedFacts } from "./ReplicatedFacts.ts"
+import type { ConnectionRecords } from "./ConnectionRecords.ts"
 
 /** The kind of the records that name the members for which the next start has to wait. */
 export const awaitedKind = "cluster_awaited"
@@ -18,7 +18,7 @@ const settleMillis = 30_000
 const empty = new Uint8Array(0)
 
 export interface AwaitedMembersOptions extends ClusterContext {
-  readonly facts: Pick<ReplicatedFacts, "get">
+  readonly records: Pick<ConnectionRecords, "get">
   readonly services: Pick<SessionServices, "counters" | "journal" | "settings">
 }
 
@@ -101,7 +101,7 @@ export class AwaitedMembers implements BusPart, MembersListener {
 
   /** A clean start during the absence has ended the session there. */
   private mayHave({ cause, sessions, token }: Absence, clientId: string): boolean {
-    return this.options.facts.get(clientId).endedBefore <= token &&
+    return this.options.records.get(clientId).endedBefore <= token &&
       (cause !== "stopped" || isListed(sessions, clientId))
   }
 

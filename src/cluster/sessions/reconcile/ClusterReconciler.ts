@@ -4,7 +4,8 @@
 import type { Message } from "../../../mqtt/Message.ts"
 import type { Place } from "../../../router/RemoteRoutes.ts"
 import { ReceiptKeepers } from "../../../session/move/ReceiptKeepers.ts"
-import type { ClientFact, Reconciler, WillCopy, WillOrigin } from "../../../session/move/Reconciler.ts"
+import { Receipts, type StoredReceipts } from "../../../session/move/Receipts.ts"
+import type { ConnectionRecord, Reconciler, WillCopy, WillOrigin } from "../../../session/move/Reconciler.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { LastWill } from "../../../session/will/LastWill.ts"
 import { type BusPart, reconciles } from "../../Bus.ts"
@@ -13,11 +14,10 @@ import type { Stamp } from "../../replicas/ReplicaStamps.ts"
 import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
 import { AwaitedMembers } from "./AwaitedMembers.ts"
-import { ReplicatedFacts } from "./ReplicatedFacts.ts"
+import { ConnectionRecords } from "./ConnectionRecords.ts"
 import { Consultation } from "./Consultation.ts"
 import { WillCopies } from "./WillCopies.ts"
 import { WillExecutor, type WillExecutorOptions } from "./WillExecutor.ts"
-import { Receipts, type StoredReceipts } from "../../../session/move/Receipts.ts"
 
 export interface ClusterReconcilerOptions extends AbsencesOptions, Pick<WillExecutorOptions, "hasLease"> {
   readonly services: SessionServices
@@ -36,7 +36,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
   /** The cluster has to run these, before the directory. */
   readonly parts: ReadonlyArray<BusPart>
   readonly absences: Absences
-  readonly facts: ReplicatedFacts
+  readonly records: ConnectionRecords
   readonly awaited: AwaitedMembers
   readonly consultation: Consultation
   readonly receipts: ReceiptKeepers
@@ -49,15 +49,15 @@ export class ClusterReconciler implements Reconciler, BusPart {
     this.placeOf = options.placeOf
     const { services: { counters, settings: { cluster } }, sessions } = options
     const absences = this.absences = new Absences(options)
-    const facts = this.facts = new ReplicatedFacts({
+    const records = this.records = new ConnectionRecords({
       ...options,
       counts: counters,
       rememberMillis: cluster.forgetAfterMillis,
-      mostFacts: cluster.maxFacts,
+      mostRecords: cluster.maxFacts,
       onNews: (clientId) => sessions.transfers.reconcile(clientId)
     })
-    this.awaited = new AwaitedMembers({ ...options, facts })
-    this.consultation = new Consultation({ ...options, absences, facts })
+    this.awaited = new AwaitedMembers({ ...options, records })
+    this.consultation = new Consultation({ ...options, absences, records })
     this.receipts = new ReceiptKeepers(options.now, cluster.maxReceiptBlocks, counters)
     this.copies = new WillCopies({
       ...options,
@@ -69,7 +69,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
       absences,
       publish: (node, clientId, will) => this.execute(node, clientId, will)
     })
-    this.parts = [absences, facts, this.awaited, this.consultation, this.copies, executor, this]
+    this.parts = [absences, records, this.awaited, this.consultation, this.copies, executor, this]
   }
 
   /** Called when the store has been read, before the first link is up. */
@@ -109,27 +109,28 @@ export class ClusterReconciler implements Reconciler, BusPart {
   }
 
   hasWillOvertaken(clientId: string, token: number): boolean {
-    const { facts } = this
-    return facts.get(clientId).token < token && facts.willStampOf(clientId) > token + stampsIn(takeoverMillis)
+    const { records } = this
+    return records.get(clientId).token < token && records.willStampOf(clientId) > token + stampsIn(takeoverMillis)
   }
 
-  factOf(clientId: string): ClientFact {
-    return this.facts.get(clientId)
+  recordOf(clientId: string): ConnectionRecord {
+    return this.records.get(clientId)
   }
 
-  pinFact(clientId: string): void {
-    this.facts.pin(clientId)
+  pinRecord(clientId: string): void {
+    this.records.pin(clientId)
   }
 
   connected(clientId: string, token: number, cleanStart: boolean): void {
-    const fact = { node: this.node, token, endedBefore: cleanStart ? token : 0 }
-    // If a crash undid the connection, this fact would make the client's only session count as outdated.
-    if (this.options.services.settings.cluster.waitAfterCrash && !cleanStart) this.facts.recordSafely(clientId, fact)
-    else this.facts.record(clientId, fact)
+    const record = { node: this.node, token, endedBefore: cleanStart ? token : 0 }
+    // If a crash undid the connection, this connection record would make the client's only session count as outdated.
+    if (this.options.services.settings.cluster.waitAfterCrash && !cleanStart) {
+      this.records.recordSafely(clientId, record)
+    } else this.records.record(clientId, record)
   }
 
   ended(clientId: string, token: number): void {
-    this.facts.record(clientId, { endedBefore: token + 1 })
+    this.records.record(clientId, { endedBefore: token + 1 })
   }
 
   willChanged(clientId: string): void {
@@ -145,7 +146,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
       if (this.isUnsettled) {
         // A retained will outranks the status that it replaces, and so each status with an earlier stamp.
         const countsAt = node === this.node ? this.statusBefore(will)?.stamp ?? 0 : clock.next()
-        this.facts.recordWill(will.publisher, token, countsAt)
+        this.records.recordWill(will.publisher, token, countsAt)
       }
       if (will.retain) retained()?.backdate(will, token)
       publish()
@@ -161,20 +162,20 @@ export class ClusterReconciler implements Reconciler, BusPart {
   }
 
   private isOutdated(will: Message, { isRestored, node = this.node, token }: WillOrigin, hasWaited: boolean): boolean {
-    const fact = this.facts.get(will.publisher)
+    const record = this.records.get(will.publisher)
     const status = this.statusBefore(will)
     // A take-over on this node publishes the former will at once, before the new connection can publish anything.
-    if (fact.token > token && (hasWaited || fact.node !== this.node)) {
+    if (record.token > token && (hasWaited || record.node !== this.node)) {
       // The will of the latest connection may have lost against the status of this one. No other will replaces that.
-      return fact.willsBefore <= fact.token || status?.node !== node
+      return record.willsBefore <= record.token || status?.node !== node
     }
-    if (status === undefined) return fact.willsBefore > token
+    if (status === undefined) return record.willsBefore > token
     // The client's own retained message is still in force. An executor may have missed it. The message may also be from
     // a later connection on an unreachable node, because third nodes pass retained messages on.
     if (status.node === node || status.stamp <= token + stampsIn(takeoverMillis)) return false
     // A linked node would have reported a later connection. So it has only been late with the status of an earlier one.
     const peer = this.options.bus.peers.get(status.node)
-    return isRestored === true || fact.token !== token || peer === undefined || !reconciles(peer)
+    return isRestored === true || record.token !== token || peer === undefined || !reconciles(peer)
   }
 
   /** The stamp of the client's own retained message, if its will would replace that. */
@@ -188,8 +189,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
   /** Publishes the will of a client whose node is lost. */
   private execute(node: string, clientId: string, { by, packet, token }: WillCopy): void {
     const { services } = this.options
-    const fact = this.facts.get(clientId)
-    if (fact.token > token || fact.willsBefore > token) return
+    const record = this.records.get(clientId)
+    if (record.token > token || record.willsBefore > token) return
     this.absences.trouble()
     const will = LastWill.restore({ packet, by, delaySeconds: 0, dueAt: 0 }, { clientId, token }, services, node)
     will?.publish(services, clientId)

@@ -1,5 +1,5 @@
-// After its start and after a pause of its process, a node asks its peers for the facts that it has missed. Until they
-// have answered, it publishes no will, and neither resumes a session nor gives one away.
+// After its start and after a pause of its process, a node asks its peers for the connection records that it has
+// missed. Until they have answered, it publishes no will, and neither resumes a session nor gives one away.
 // Invariant: a consultation ends after `longestMillis`, so a node without peers still serves its clients.
 import { tickMillisAt } from "../../../config/crowding.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
@@ -7,7 +7,7 @@ import { shortFrames } from "../../requests/requestFrames.ts"
 import { requestKind } from "../../requests/RequestKind.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import type { Absences } from "./Absences.ts"
-import type { ReplicatedFacts } from "./ReplicatedFacts.ts"
+import type { ConnectionRecords } from "./ConnectionRecords.ts"
 
 const longestMillis = 3_000
 /** Without a tick for this long, the process was paused, and its clients may have gone to other nodes. In ms. */
@@ -15,9 +15,9 @@ const pauseMillis = 1_500
 /** After a pause, the sockets are read within this time, in ms. */
 const rereadMillis = 200
 
-/** The response follows all facts of the peer. */
-const factsRequest = requestKind<void, void>("facts", {
-  frames: shortFrames(FrameKind.FactsQuestion, FrameKind.FactsAnswer),
+/** The response follows all connection records of the peer. */
+const recordsRequest = requestKind<void, void>("facts", {
+  frames: shortFrames(FrameKind.ConnectionsQuestion, FrameKind.ConnectionsAnswer),
   // The consultation ends first.
   limitMillis: 2 * longestMillis,
   isUrgent: true
@@ -25,7 +25,7 @@ const factsRequest = requestKind<void, void>("facts", {
 
 export interface ConsultationOptions extends ClusterContext {
   readonly absences: Pick<Absences, "absent" | "missesMembers">
-  readonly facts: Pick<ReplicatedFacts, "hasSentAll">
+  readonly records: Pick<ConnectionRecords, "hasSentAll">
 }
 
 export class Consultation implements BusPart {
@@ -38,13 +38,13 @@ export class Consultation implements BusPart {
   private tickedAt = Infinity
   private pause = { from: 0, until: -Infinity }
   private readonly answered = new Set<string>()
-  /** The responses that wait until their peers have all facts. */
+  /** The responses that wait until their peers have all connection records. */
   private readonly owed = new Map<string, () => void>()
   private waiting: Array<() => void> = []
 
   constructor(options: ConsultationOptions) {
     this.options = options
-    options.requests.serveAtOnce(factsRequest, (_, respond, peer) => this.answer(peer, respond))
+    options.requests.serveAtOnce(recordsRequest, (_, respond, peer) => this.answer(peer, respond))
   }
 
   get isOpen(): boolean {
@@ -115,7 +115,7 @@ export class Consultation implements BusPart {
   private ask(peer: Peer): void {
     if (!reconciles(peer)) return void this.answered.add(peer.name)
     const { round } = this
-    this.options.requests.send(factsRequest, peer.name, undefined, (result) => {
+    this.options.requests.send(recordsRequest, peer.name, undefined, (result) => {
       if ("response" in result) this.onResponse(peer.name, round)
     })
   }
@@ -127,7 +127,7 @@ export class Consultation implements BusPart {
   }
 
   private answer(peer: string, respond: () => void): void {
-    if (!this.options.facts.hasSentAll(peer)) return void this.owed.set(peer, respond)
+    if (!this.options.records.hasSentAll(peer)) return void this.owed.set(peer, respond)
     this.owed.delete(peer)
     respond()
   }

@@ -13,7 +13,7 @@ export interface WillExecutorOptions extends ClusterContext {
   readonly absences: Pick<Absences, "absent">
   /** True if the member renews its lease in the shared database. Then it is only cut off, and still has its clients. */
   readonly hasLease?: (name: string) => boolean
-  /** The caller drops the will if the facts say that its client has connected again. */
+  /** The caller drops the will if the connection records say that its client has connected again. */
   readonly publish: (node: string, clientId: string, will: WillCopy) => void
 }
 

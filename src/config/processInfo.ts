@@ -1,11 +1,11 @@
-// Facts about this process and its user from the environment, to validate a data directory and its links. The threads
-// of the store also load this file, so it has few imports.
+// Information about this process and its user from the environment, to validate a data directory and its links. The
+// threads of the store also load this file, so it has few imports.
 import { existsSync } from "node:fs"
-import type { ProcessFacts } from "../platform/directoryOwner.ts"
+import type { ProcessInfo } from "../platform/directoryOwner.ts"
 import type { Environment } from "./environment.ts"
 
 /** Used by platform/directoryOwner.ts to decide whether a data directory is safe. */
-export const processFacts = (environment: Environment = process.env): ProcessFacts => {
+export const processInfo = (environment: Environment = process.env): ProcessInfo => {
   const sudoUser = Number(environment["SUDO_UID"] || NaN)
   const containerFiles = ["/.dockerenv", "/run/.containerenv"]
   return {

@@ -1,25 +1,25 @@
-// The replicated facts about client ids: where a client has connected last, and which of its sessions and wills are
+// The replicated connection records: where a client has connected last, and which of its sessions and wills are
 // over. The node that sees a change stores it and sends it to all peers, with one frame for all changes of a turn. On a
-// new link a node sends its own facts, and also sends facts on behalf of some other nodes.
-// Invariant: the tokens of a fact only grow, so facts can arrive twice and in any order.
-import type { ClientFact } from "../../../session/move/Reconciler.ts"
+// new link a node sends its own records, and also sends records on behalf of some other nodes.
+// Invariant: the tokens of a record only grow, so records can arrive twice and in any order.
+import type { ConnectionRecord } from "../../../session/move/Reconciler.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import { millisOfStamp } from "../../HybridClock.ts"
-import { rendezvous } from "../rendezvous.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
+import { rendezvous } from "../rendezvous.ts"
 
-export const factKind = "cluster_client"
+export const connectionRecordKind = "cluster_client"
 
-interface KeptFact extends ClientFact {
+interface KeptRecord extends ConnectionRecord {
   /** The node that has made the last change, and the stamp of that change. */
   readonly author: string
   readonly stamp: number
-  /** True if this node has made a change, or has pinned the fact. Then the fact is in its store. */
+  /** True if this node has made a change, or has pinned the record. Then the record is in its store. */
   readonly isOwn: boolean
-  /** True if `pin` has stored this version of the fact. */
+  /** True if `pin` has stored this version of the record. */
   readonly isPinned?: true
   /** The stamp of the change that has raised `willsBefore` last. It is not sent. */
   readonly willStamp?: number
@@ -27,17 +27,17 @@ interface KeptFact extends ClientFact {
   readonly executedAt?: number
 }
 
-/** Facts that a peer still has to get. */
+/** Records that a peer still has to get. */
 interface Backlog {
   readonly clientIds: Iterator<string>
-  /** Says for each author whether this node sends that author's facts on its behalf. */
+  /** Says for each author whether this node sends that author's records on its behalf. */
   readonly standsIn: Map<string, boolean>
 }
 
-export interface ReplicatedFactsOptions extends ClusterContext {
+export interface ConnectionRecordsOptions extends ClusterContext {
   readonly rememberMillis: number
-  /** Above this number, the oldest fact is dropped. */
-  readonly mostFacts: number
+  /** Above this number, the oldest record is dropped. */
+  readonly mostRecords: number
   readonly counts: { cluster_facts_dropped_total: number }
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
@@ -46,64 +46,64 @@ export interface ReplicatedFactsOptions extends ClusterContext {
 }
 
 const frameBytes = 32 * 1024
-/** How many facts one tick handles: this many for each peer, and this many in the check for old facts. */
-const factsPerTick = 10_000
+/** How many records one tick handles: this many for each peer, and this many in the check for old records. */
+const recordsPerTick = 10_000
 
-const nothing: ClientFact = { node: "", token: 0, endedBefore: 0, willsBefore: 0 }
+const nothing: ConnectionRecord = { node: "", token: 0, endedBefore: 0, willsBefore: 0 }
 
-export class ReplicatedFacts implements BusPart {
-  readonly kinds = [FrameKind.Facts]
-  private readonly options: ReplicatedFactsOptions
+export class ConnectionRecords implements BusPart {
+  readonly kinds = [FrameKind.Connections]
+  private readonly options: ConnectionRecordsOptions
   /** In the order of their last changes here. */
-  private readonly facts = new Map<string, KeptFact>()
+  private readonly records = new Map<string, KeptRecord>()
   private readonly unsent = new Set<string>()
   private readonly backlogs = new Map<string, Backlog>()
   private readonly body = new BodyWriter()
 
-  constructor(options: ReplicatedFactsOptions) {
+  constructor(options: ConnectionRecordsOptions) {
     this.options = options
   }
 
-  get(clientId: string): ClientFact {
-    return this.facts.get(clientId) ?? nothing
+  get(clientId: string): ConnectionRecord {
+    return this.records.get(clientId) ?? nothing
   }
 
-  /** Returns about when a will of this client was last published, as a stamp. 0: there is no such fact. */
+  /** Returns about when a will of this client was last published, as a stamp. 0: there is no such record. */
   willStampOf(clientId: string): number {
-    return this.facts.get(clientId)?.willStamp ?? 0
+    return this.records.get(clientId)?.willStamp ?? 0
   }
 
   /** The change is stored with the next batch, so it is on disk with the session that it is about. */
-  record(clientId: string, change: Partial<KeptFact>): void {
+  record(clientId: string, change: Partial<KeptRecord>): void {
     if (this.store(clientId, change)) this.spread(clientId)
   }
 
   /** Like `record`, but the peers learn of the change only when a crash cannot undo it. */
-  recordSafely(clientId: string, change: Partial<ClientFact>): void {
+  recordSafely(clientId: string, change: Partial<ConnectionRecord>): void {
     const { journal } = this.options
     if (this.store(clientId, change)) whenCommitted(journal, journal.barrier(), () => this.spread(clientId))
   }
 
-  /** Treats the present fact like an own one: this node stores it, and sends it on each new link. */
+  /** Treats the present record like an own one: this node stores it, and sends it on each new link. */
   pin(clientId: string): void {
-    const fact = this.facts.get(clientId)
-    if (fact === undefined || fact.isPinned === true) return
-    this.facts.set(clientId, { ...fact, isOwn: true, isPinned: true })
+    const record = this.records.get(clientId)
+    if (record === undefined || record.isPinned === true) return
+    this.records.set(clientId, { ...record, isOwn: true, isPinned: true })
     this.save(clientId)
   }
 
   /** Returns true if the change is new. */
-  private store(clientId: string, change: Partial<KeptFact>): boolean {
+  private store(clientId: string, change: Partial<KeptRecord>): boolean {
     const { bus, clock } = this.options
-    const fact = { ...nothing, ...change, author: bus.self.name, stamp: clock.next(), isOwn: true }
-    if (!this.join(clientId, fact)) return false
+    const record = { ...nothing, ...change, author: bus.self.name, stamp: clock.next(), isOwn: true }
+    if (!this.join(clientId, record)) return false
     this.save(clientId)
     return true
   }
 
   private save(clientId: string): void {
-    const record = this.write(this.body.reset(), clientId).uint64(this.facts.get(clientId)?.executedAt ?? 0)
-    this.options.journal.putRecordLazily(factKind, clientId, record.written().slice())
+    const body = this.write(this.body.reset(), clientId).uint64(this.records.get(clientId)?.executedAt ?? 0)
+    this.options.journal.putRecordLazily(connectionRecordKind, clientId, body.written().slice())
   }
 
   private spread(clientId: string): void {
@@ -120,21 +120,21 @@ export class ReplicatedFacts implements BusPart {
   restore(_: string, value: Uint8Array): boolean {
     try {
       const reader = new BodyReader(Buffer.from(value))
-      this.join(reader.text(), { ...readFact(reader, true), executedAt: reader.atEnd ? 0 : reader.uint64() })
+      this.join(reader.text(), { ...readRecord(reader, true), executedAt: reader.atEnd ? 0 : reader.uint64() })
       return true
     } catch {
       return false
     }
   }
 
-  /** Sends one fact to a peer that does not seem to know it. */
+  /** Sends one record to a peer that does not seem to know it. */
   remind(peer: string, clientId: string): void {
-    if (this.facts.has(clientId)) {
-      this.options.bus.send(peer, FrameKind.Facts, this.write(this.body.reset(), clientId).written())
+    if (this.records.has(clientId)) {
+      this.options.bus.send(peer, FrameKind.Connections, this.write(this.body.reset(), clientId).written())
     }
   }
 
-  /** True if all facts for this peer have been sent. */
+  /** True if all records for this peer have been sent. */
   hasSentAll(peer: string): boolean {
     this.flush()
     return !this.backlogs.has(peer)
@@ -151,7 +151,7 @@ export class ReplicatedFacts implements BusPart {
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
     for (const reader = new BodyReader(body); !reader.atEnd;) {
       const clientId = reader.text()
-      if (this.join(clientId, readFact(reader, false))) this.options.onNews(clientId)
+      if (this.join(clientId, readRecord(reader, false))) this.options.onNews(clientId)
       this.checkExecutedWill(clientId, name)
     }
   }
@@ -161,56 +161,55 @@ export class ReplicatedFacts implements BusPart {
    * connection. Then that connection's will counts as published too, and the peer makes the client connect again.
    */
   private checkExecutedWill(clientId: string, peer: string): void {
-    const fact = this.facts.get(clientId)
-    if (fact?.node !== peer || fact.token >= (fact.executedAt ?? 0)) return
-    this.record(clientId, { willsBefore: fact.token + 1 })
+    const record = this.records.get(clientId)
+    if (record?.node !== peer || record.token >= (record.executedAt ?? 0)) return
+    this.record(clientId, { willsBefore: record.token + 1 })
   }
 
   tick(): void {
     this.flush()
     for (const [peer, backlog] of this.backlogs) this.sendBacklog(peer, backlog)
-    let left = factsPerTick
-    for (const [clientId, fact] of this.facts) {
-      if (left-- === 0 || !this.isOld(fact)) return
-      this.forget(clientId, fact)
+    let left = recordsPerTick
+    for (const [clientId, record] of this.records) {
+      if (left-- === 0 || !this.isOld(record)) return
+      this.forget(clientId, record)
     }
   }
 
-  private isOld({ stamp }: KeptFact): boolean {
+  private isOld({ stamp }: KeptRecord): boolean {
     return millisOfStamp(stamp) + this.options.rememberMillis < this.options.clock.millis
   }
 
-  /** Returns true if the fact says something new. */
-  private join(clientId: string, news: KeptFact): boolean {
-    const { clock, counts, mostFacts } = this.options
+  /** Returns true if the record says something new. */
+  private join(clientId: string, news: KeptRecord): boolean {
+    const { clock, counts, mostRecords } = this.options
     const known = this.get(clientId)
-    const executedBefore = this.facts.get(clientId)?.executedAt ?? 0
+    const executedBefore = this.records.get(clientId)?.executedAt ?? 0
     const executedAt = Math.max(news.executedAt ?? 0, executedBefore)
     const isNew = news.token > known.token || news.endedBefore > known.endedBefore ||
       news.willsBefore > known.willsBefore || executedAt > executedBefore
     if (!isNew || !clock.observe(news.stamp)) return false
-    const isOwn = news.isOwn || this.facts.get(clientId)?.isOwn === true
+    const isOwn = news.isOwn || this.records.get(clientId)?.isOwn === true
     const { node, token } = news.token > known.token ? news : known
     const endedBefore = Math.max(news.endedBefore, known.endedBefore)
     const willsBefore = Math.max(news.willsBefore, known.willsBefore)
     const { author, stamp } = news
     const willStamp = willsBefore > known.willsBefore ? stamp : this.willStampOf(clientId)
-    this.facts.delete(clientId)
-    this.facts.set(clientId, { node, token, endedBefore, willsBefore, author, stamp, isOwn, willStamp, executedAt })
-    if (this.facts.size <= mostFacts) return true
-    // One percent of the facts is dropped at once, because finding the start of a large map is slow after many
-    // deletions.
-    for (const [oldest, fact] of this.facts) {
-      if (this.facts.size <= Math.ceil(mostFacts * 0.99)) break
+    this.records.delete(clientId)
+    this.records.set(clientId, { node, token, endedBefore, willsBefore, author, stamp, isOwn, willStamp, executedAt })
+    if (this.records.size <= mostRecords) return true
+    // One percent is dropped at once, because finding the start of a large map is slow after many deletions.
+    for (const [oldest, record] of this.records) {
+      if (this.records.size <= Math.ceil(mostRecords * 0.99)) break
       counts.cluster_facts_dropped_total++
-      this.forget(oldest, fact)
+      this.forget(oldest, record)
     }
     return true
   }
 
-  private forget(clientId: string, { isOwn }: KeptFact): void {
-    this.facts.delete(clientId)
-    if (isOwn) this.options.journal.deleteRecordLazily(factKind, clientId)
+  private forget(clientId: string, { isOwn }: KeptRecord): void {
+    this.records.delete(clientId)
+    if (isOwn) this.options.journal.deleteRecordLazily(connectionRecordKind, clientId)
   }
 
   private flush(): void {
@@ -224,20 +223,20 @@ export class ReplicatedFacts implements BusPart {
     }
   }
 
-  /** If the link has no room, the peer gets all facts again later. */
+  /** If the link has no room, the peer gets all records again later. */
   private send(peer: string): void {
-    if (!this.options.bus.send(peer, FrameKind.Facts, this.body.written())) this.beginBacklog(peer)
+    if (!this.options.bus.send(peer, FrameKind.Connections, this.body.written())) this.beginBacklog(peer)
   }
 
   private beginBacklog(peer: string): Backlog {
-    const backlog = { clientIds: this.facts.keys(), standsIn: new Map() }
+    const backlog = { clientIds: this.records.keys(), standsIn: new Map() }
     this.backlogs.set(peer, backlog)
     return backlog
   }
 
   private sendBacklog(peer: string, backlog: Backlog): void {
     const { body, options: { bus } } = this
-    for (let left = factsPerTick; left > 0 && this.backlogs.get(peer) === backlog && !bus.isCongested(peer);) {
+    for (let left = recordsPerTick; left > 0 && this.backlogs.get(peer) === backlog && !bus.isCongested(peer);) {
       for (body.reset(); left > 0 && body.length < frameBytes; left--) {
         const { done, value } = backlog.clientIds.next()
         if (done === true) {
@@ -251,12 +250,12 @@ export class ReplicatedFacts implements BusPart {
   }
 
   /**
-   * One other node sends each author's facts on its behalf, because the author may be down or have no link to the peer.
+   * One other node sends each author's records, because the author may be down or have no link to the peer.
    */
   private isFor(peer: string, { standsIn }: Backlog, clientId: string): boolean {
-    const fact = this.facts.get(clientId)
-    if (fact === undefined || fact.isOwn) return true
-    const { author } = fact
+    const record = this.records.get(clientId)
+    if (record === undefined || record.isOwn) return true
+    const { author } = record
     if (!standsIn.has(author)) {
       const { peers, self } = this.options.bus
       const able = [self, ...peers.values()].filter((one) =>
@@ -268,14 +267,14 @@ export class ReplicatedFacts implements BusPart {
   }
 
   private write(to: BodyWriter, clientId: string): BodyWriter {
-    const fact = this.facts.get(clientId)
-    if (fact === undefined) return to
-    to.text(clientId).text(fact.node).uint64(fact.token).uint64(fact.endedBefore).uint64(fact.willsBefore)
-    return to.text(fact.author).uint64(fact.stamp)
+    const record = this.records.get(clientId)
+    if (record === undefined) return to
+    to.text(clientId).text(record.node).uint64(record.token).uint64(record.endedBefore).uint64(record.willsBefore)
+    return to.text(record.author).uint64(record.stamp)
   }
 }
 
-const readFact = (from: BodyReader, isOwn: boolean): KeptFact => ({
+const readRecord = (from: BodyReader, isOwn: boolean): KeptRecord => ({
   node: from.text(),
   token: from.uint64(),
   endedBefore: from.uint64(),

@@ -7,7 +7,7 @@ import { hasPlainNames, putLevel, substitute } from "./substitute.ts"
 
 const rememberedAtMost = 1_024
 
-export class ClientFacts {
+export class ClientMatcher {
   readonly hasPlainNames: boolean
   private readonly subject: Subject
   private readonly conditions = new Bounded<Who, boolean>()
