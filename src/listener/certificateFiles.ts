@@ -64,7 +64,7 @@ export const readCertificates = Effect.fnUntraced(function* (
  * A text that changes whenever one of the files was written or replaced. It is cheap enough to compute every few
  * seconds.
  */
-export const stampOf = (settings: ListenerSettings): string => {
+export const versionOf = (settings: ListenerSettings): string => {
   const { ca, certificate, crl, key, sniCertificates } = settings
   const pairs = sniCertificates.map(namedPair).flatMap((pair) => [pair.certificate, pair.key])
   return [certificate, key, ca, crl, ...pairs].filter((file) => file !== "").map((file) => {

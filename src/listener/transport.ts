@@ -7,7 +7,7 @@ import { tcp } from "../platform/runtimeTcp.ts"
 import type { Tcp } from "../platform/Tcp.ts"
 import { makeTls } from "../platform/Tls.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
-import { readCertificates, stampOf } from "./certificateFiles.ts"
+import { readCertificates, versionOf } from "./certificateFiles.ts"
 import { expiriesOf, expiring, type Expiry } from "./expiring.ts"
 import type { Overload } from "./Overload.ts"
 import { overWebSocket, type WebSocketServices } from "./webSocketTransport.ts"
@@ -90,7 +90,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
   const { counters, log } = services
   const failed = ({ message }: { readonly message: string }) =>
     new ListenerFailed({ listener: name, detail: message, exitCode: 78 })
-  let stamp = stampOf(settings)
+  let version = versionOf(settings)
   let inForce = yield* Effect.mapError(readCertificates(settings), failed)
   const tls = yield* Effect.mapError(
     makeTls({
@@ -133,7 +133,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
   yield* tellExpiring
   let looks = 0
   const reload = Effect.gen(function* () {
-    stamp = stampOf(settings)
+    version = versionOf(settings)
     const next = yield* Effect.mapError(readCertificates(settings), failed)
     if (JSON.stringify(next) === JSON.stringify(inForce)) return false
     yield* Effect.mapError(tls.exchange(next), failed)
@@ -148,7 +148,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
     expiries: () => expiries,
     reload,
     reloadChanged: Effect.suspend(() => {
-      if (stampOf(settings) !== stamp) return reload
+      if (versionOf(settings) !== version) return reload
       return ++looks % looksPerDay === 0 ? Effect.as(tellExpiring, false) : Effect.succeed(false)
     })
   }

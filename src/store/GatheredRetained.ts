@@ -1,13 +1,13 @@
 // Retained messages with QoS 0 that wait for `store.gather` to pass. Only the last value of each topic is written, which
 // spares a memory card. Plain state of the Journal.
-// Invariant: the stamp by which a cluster orders a retained message goes into the same batch as the message.
+// Invariant: the timestamp by which a cluster orders a retained message goes into the same batch as the message.
 import type { Message } from "../mqtt/Message.ts"
 import type { RecordRow } from "./Engine.ts"
 import { type FormingBatch, retainedBytes } from "./FormingBatch.ts"
 
 interface Gathered {
   readonly message: Message | null
-  stamp?: RecordRow
+  timestamp?: RecordRow
 }
 
 export class GatheredRetained {
@@ -26,9 +26,9 @@ export class GatheredRetained {
   }
 
   /** Returns false if no message of this topic waits. */
-  stamp(stamp: RecordRow): boolean {
-    const gathered = this.topics.get(stamp.key)
-    if (gathered !== undefined) gathered.stamp = stamp
+  timestamp(timestamp: RecordRow): boolean {
+    const gathered = this.topics.get(timestamp.key)
+    if (gathered !== undefined) gathered.timestamp = timestamp
     return gathered !== undefined
   }
 
@@ -36,11 +36,11 @@ export class GatheredRetained {
   release(topic: string, batch: FormingBatch): void {
     const gathered = this.topics.get(topic)
     if (gathered === undefined) return
-    const { message, stamp } = gathered
+    const { message, timestamp } = gathered
     this.topics.delete(topic)
     this.bytes -= retainedBytes(topic, message)
     batch.retain(topic, message)
-    if (stamp !== undefined) batch.record(stamp.kind, stamp.key, stamp.value)
+    if (timestamp !== undefined) batch.record(timestamp.kind, timestamp.key, timestamp.value)
   }
 
   releaseAll(batch: FormingBatch): void {

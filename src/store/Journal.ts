@@ -313,7 +313,7 @@ export class Journal implements Task {
 
   /** Stores a record that must be committed together with the last change of this retained topic. */
   putRecordOfRetained(kind: string, topic: string, value: Uint8Array): void {
-    if (!this.gathered.stamp({ kind, key: topic, value })) this.putRecord(kind, topic, value)
+    if (!this.gathered.timestamp({ kind, key: topic, value })) this.putRecord(kind, topic, value)
   }
 
   /** `value` belongs to the store from now on: the caller must not write to it. */

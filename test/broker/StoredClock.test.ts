@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { afterEach, beforeEach, expect, it, vi } from "vitest"
 import { buildDate } from "../../scripts/release/buildDate.ts"
 import { AdoptedAt, restoreClock } from "../../src/app/store/StoredClock.ts"
-import { HybridClock, stampsIn } from "../../src/cluster/HybridClock.ts"
+import { fromMillis, HybridClock } from "../../src/cluster/HybridClock.ts"
 import { ClusterTime } from "../../src/cluster/replicas/ClusterTime.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
@@ -145,15 +145,18 @@ it("the log has each step once, and what expired in a start", () => {
   expect(clock.lastStep).toEqual({ at: today + hour, millis: -hour })
 })
 
-it.each([true, false])("with a bound (%s) or without, the time of a cluster meets a stamp far ahead", (isBounded) => {
-  error = errors.behind
-  const time = new ClusterTime(undefined as never, Date.now, () => elapsed, () => isBounded)
-  time.onRejected = vi.fn()
-  const stamps = new HybridClock(time.now, (millis) => time.follow(millis))
-  expect(stamps.observe(stampsIn(today))).toBe(!isBounded)
-  expect(time.onRejected).toHaveBeenCalledTimes(Number(isBounded))
-  expect(stamps.next() > stampsIn(today)).toBe(!isBounded)
-})
+it.each([true, false])(
+  "with a bound (%s) or without, the time of a cluster meets a timestamp far ahead",
+  (isBounded) => {
+    error = errors.behind
+    const time = new ClusterTime(undefined as never, Date.now, () => elapsed, () => isBounded)
+    time.onRejected = vi.fn()
+    const hybrid = new HybridClock(time.now, (millis) => time.follow(millis))
+    expect(hybrid.observe(fromMillis(today))).toBe(!isBounded)
+    expect(time.onRejected).toHaveBeenCalledTimes(Number(isBounded))
+    expect(hybrid.next() > fromMillis(today)).toBe(!isBounded)
+  }
+)
 
 it.each([[0, today - 24 * hour], [48, 0]])("the build date is past if the commit is %i hours ahead", (hours, date) => {
   vi.stubEnv("SOURCE_DATE_EPOCH", String((today + hours * hour) / 1000))

@@ -2,17 +2,17 @@
 import { assert, describe, it } from "@effect/vitest"
 import { DirectoryTable } from "../../src/cluster/sessions/gossip/DirectoryTable.ts"
 import { Wanted } from "../../src/cluster/sessions/orderFrames.ts"
-import { HybridClock, millisOfStamp } from "../../src/cluster/HybridClock.ts"
+import { HybridClock, millisOf } from "../../src/cluster/HybridClock.ts"
 import { rendezvous } from "../../src/cluster/sessions/rendezvous.ts"
 
 const tokenOf = (table: DirectoryTable, clientId: string): number => table["entryOf"](clientId)?.token ?? 0
 
 describe("HybridClock", () => {
-  it("never goes back, follows the stamps of others, but ignores one that is a day ahead", () => {
+  it("never goes back, follows the timestamps of others, but ignores one that is a day ahead", () => {
     let now = 1_000_000_000_000
     const clock = new HybridClock(() => now)
     const first = clock.next()
-    assert.strictEqual(millisOfStamp(first), now)
+    assert.strictEqual(millisOf(first), now)
     now -= 600_000
     assert.isAbove(clock.next(), first)
     const ahead = (now + 1_200_000) * 1024

@@ -1,7 +1,7 @@
 // Retained messages on every node: the latest one wins, despite faults of the network and the clocks.
 import { assert, describe, it } from "@effect/vitest"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
-import { type LocalRetainer, RetainedReplica, retainedStampKind } from "../../src/cluster/replicas/RetainedReplica.ts"
+import { type LocalRetainer, RetainedReplica, retainedTimeKind } from "../../src/cluster/replicas/RetainedReplica.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
@@ -100,11 +100,11 @@ class Node {
 const alike = (nodes: ReadonlyArray<Node>): void => {
   for (const node of nodes) {
     assert.strictEqual(String(node.kept), String(nodes[0]?.kept), node.name)
-    assert.deepStrictEqual(node.replica.stamps.digest, nodes[0]?.replica.stamps.digest)
+    assert.deepStrictEqual(node.replica.timestamps.digest, nodes[0]?.replica.timestamps.digest)
   }
 }
 
-const keysOf = ({ stamps }): number => stamps.byKey.reduce((sum, bucket) => sum + bucket.size, 0)
+const keysOf = ({ timestamps }): number => timestamps.byKey.reduce((sum, bucket) => sum + bucket.size, 0)
 
 describe("RetainedReplica", () => {
   it("a message retained on one node is on all, and a deletion too", () => {
@@ -186,7 +186,7 @@ describe("RetainedReplica", () => {
       node.flushJournal()
       assert.strictEqual(node.records.size, 0)
     }
-    assert.strictEqual(retainedStampKind, "cluster_retained")
+    assert.strictEqual(retainedTimeKind, "cluster_retained")
   })
 
   it.each([1, 2, 3, 4, 5])("all nodes are equal in the end, after random events (%i)", (seed) => {

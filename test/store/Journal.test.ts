@@ -382,12 +382,12 @@ it("after a busy commit, the next batch waits for as many changes, but not for e
   assert.deepStrictEqual(sizes, [64, 100, 1, 1])
 })
 
-it("the stamp of a gathered retained message is in the batch of that message", async () => {
+it("the timestamp of a gathered retained message is in the batch of that message", async () => {
   const scheduler = new Scheduler({ clock: () => 1 })
   const journal = new Journal({ scheduler, counters: new Counters(), enabled: true, gatherMillis: 1_000 })
   const batches: Array<Changes> = []
   journal.retainLazily("t", messageOn("t"))
-  journal.putRecordOfRetained("stamp", "t", Uint8Array.of(1))
+  journal.putRecordOfRetained("timestamp", "t", Uint8Array.of(1))
   for (const change of [() => journal.session(rowOf(1)), () => journal.barrier()]) {
     journal.park((changes) => batches.push(changes))
     change()

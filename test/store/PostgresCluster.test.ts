@@ -171,10 +171,10 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
   test("a node whose clock is two days ahead gets no token", () =>
     Effect.gen(function* () {
       const { owners } = yield* start("clocks", "a")
-      const stampIn = (hours: number) => (Date.now() + hours * 3_600_000) * 1024
-      const { message } = yield* Effect.flip(owners.change([claim("meter")], stampIn(48)))
+      const timestampIn = (hours: number) => (Date.now() + hours * 3_600_000) * 1024
+      const { message } = yield* Effect.flip(owners.change([claim("meter")], timestampIn(48)))
       assert.include(message, "more than a day ahead")
-      const least = stampIn(20)
+      const least = timestampIn(20)
       assert.deepStrictEqual(yield* owners.change([claim("meter")], least), [{ node: "a", token: least, began: least }])
     }))
 

@@ -49,7 +49,7 @@ export const recordsContract = (
       record("odd", `${"a".repeat(65_534)}b`),
       record("odd", "binary", everyByte),
       record("odd", "empty", new Uint8Array(0)),
-      // As the stamps of replicated records have them.
+      // As the timestamps of replicated records have them.
       record("odd", "user\0ann"),
       record("odd", "user\0bob")
     ]

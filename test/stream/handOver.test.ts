@@ -137,19 +137,19 @@ it("a worker uses the part of max_bytes that the others leave", async () => {
   assert.strictEqual(held(two), 40)
 })
 
-it("the cluster's time stamps messages, and older ones keep their age", async () => {
+it("messages get the cluster's time, and older ones keep their age", async () => {
   const [a, b] = await start("a b")
   await publish(a, 1)
   b.broker.clusteredNode.time.follow(Date.now() + 120_000)
   await until("a follows", () => streams(a).parts.now() > Date.now() + 60_000)
   await publish(b, 1)
-  const stampedBy = streams(b).parts.now()
-  await until("a is past the timestamp", () => streams(a).parts.now() > stampedBy)
+  const timestamp = streams(b).parts.now()
+  await until("a is past the timestamp", () => streams(a).parts.now() > timestamp)
   const reader = await a.connect(4)
   await reader.subscribe("$s/1m..now/t/#", 1)
   assert.deepStrictEqual(await payloads(reader, 2), ["a0", "b0"])
   await cluster.kill("a")
-  assert.isAbove(streams(await restart(b)).parts.now(), stampedBy - 60_000)
+  assert.isAbove(streams(await restart(b)).parts.now(), timestamp - 60_000)
 })
 
 describe("readers learn", () => {

@@ -77,7 +77,7 @@ export interface ClusteredNode {
   readonly introductions: Introductions
   /** Which node runs a bridge. */
   readonly bridges: BridgePlaces
-  /** Makes the tokens under which nodes hold sessions and bridges, and the stamps of replicated changes. */
+  /** Makes the tokens under which nodes hold sessions and bridges, and the timestamps of replicated changes. */
   readonly tokens: HybridClock
   readonly time: ClusterTime
   /** Nodes ask each other through this. */

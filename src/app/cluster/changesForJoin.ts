@@ -8,9 +8,9 @@ import { rankedLast, ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { scramKind } from "../../access/scram/Scram.ts"
 import { userKind } from "../../access/users/User.ts"
 import { noProvenance, provenanceRecord } from "../../cluster/membership/Provenance.ts"
-import { losingStampOf, recordStampKind } from "../../cluster/replicas/RecordReplica.ts"
-import { stampOf } from "../../cluster/replicas/ReplicaStamps.ts"
-import { retainedStampKind } from "../../cluster/replicas/RetainedReplica.ts"
+import { losingTimestampOf, recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
+import { retainedTimeKind } from "../../cluster/replicas/RetainedReplica.ts"
+import { timestampOf } from "../../cluster/replicas/Timestamps.ts"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { noRevision, recordOf, revisionAfter, revisionKind, withLineage } from "../../config/stored/Revision.ts"
 import { isCaName } from "../../listener/certificates/issueCertificate.ts"
@@ -21,7 +21,7 @@ import { provenanceKind } from "../../store/workers/storedMember.ts"
 import { readLatestRevision } from "../settings/Revisions.ts"
 
 const mergedByKey = [userKind, keyKind, scramKind, uploadKind, banRecords]
-export const archivedKinds = [...mergedByKey, ruleKind, revisionKind, bridgeRecords, recordStampKind, provenanceKind]
+export const archivedKinds = [...mergedByKey, ruleKind, revisionKind, bridgeRecords, recordTimeKind, provenanceKind]
 
 export const isCa = ({ key, kind }: Pick<RecordRow, "key" | "kind">): boolean => kind === uploadKind && isCaName(key)
 
@@ -32,13 +32,13 @@ export const changesForJoin = Effect.fnUntraced(function* (
 ): Effect.fn.Return<Changes, StoreFailure> {
   const rows: Array<RecordRow> = []
   for (const kind of archivedKinds) yield* eachRecord(store, kind, (row) => rows.push(row))
-  yield* eachRecord(store, retainedStampKind, (row) => stampOf(row.value)?.deleted && rows.push(row))
+  yield* eachRecord(store, retainedTimeKind, (row) => timestampOf(row.value)?.deleted && rows.push(row))
   const written = [provenanceRecord(merge === undefined ? noProvenance : { ...noProvenance, accepts: "all" })]
   if (merge !== undefined) {
     // With a second CA, the cluster might sign its next certificate with one that its clients do not trust.
     const kept = rows.filter((row) => mergedByKey.includes(row.kind) && !isCa(row))
     const rules = rankedLast(rows.filter(({ kind }) => kind === ruleKind), merge.time)
-    for (const row of [...kept, ...rules]) written.push(row, losingStampOf(row, merge.time))
+    for (const row of [...kept, ...rules]) written.push(row, losingTimestampOf(row, merge.time))
     const { values } = yield* readLatestRevision(store)
     const made = revisionAfter(noRevision, { ...merge, author: "emqttd store prepare-join", settles: [], values })
     // Edits with the number 0 lose against each edit of the cluster.

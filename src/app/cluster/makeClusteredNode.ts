@@ -109,7 +109,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   // only make new changes lose against stored ones.
   const isBounded = () => isOnNetwork(settings.cluster) && scheduler.clock.isSystemSet
   const time = new ClusterTime(links, Date.now, scheduler.clock.now, isBounded)
-  const tokens = new HybridClock(time.ofStamps, (millis) => time.follow(millis))
+  const tokens = new HybridClock(time.ofTimestamps, (millis) => time.follow(millis))
   const bridges = new BridgePlaces({
     bus: links,
     members: membership,

@@ -14,8 +14,8 @@ import {
   provenanceRecord,
   wasMember
 } from "../../cluster/membership/Provenance.ts"
-import { recordStampKind } from "../../cluster/replicas/RecordReplica.ts"
-import { stampOf } from "../../cluster/replicas/ReplicaStamps.ts"
+import { recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
+import { timestampOf } from "../../cluster/replicas/Timestamps.ts"
 import { memberKind } from "../../cluster/routes/ClusterRoutes.ts"
 import { nodeDefaults } from "../../config/sections/node.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -92,7 +92,7 @@ const hasOnlyWorkers = ({ cluster, listeners, node }: Settings): boolean =>
 const wasInCluster = Effect.fnUntraced(function* (reader: Reader, { node }: Settings) {
   const names = new Set([(yield* readStoredMember(reader))?.name])
   yield* eachRecord(reader, memberKind, ({ key }) => names.add(key))
-  yield* eachRecord(reader, recordStampKind, ({ value }) => names.add(stampOf(value)?.node))
+  yield* eachRecord(reader, recordTimeKind, ({ value }) => names.add(timestampOf(value)?.node))
   const self = node.worker > 0 ? nodeOf(node.name) : node.name
   // Without a cluster, a node has its configured name or the default one.
   const own = nodeOfWorker(self) === undefined ? [self, nodeDefaults.name] : [self]
@@ -110,8 +110,8 @@ const originOf = Effect.fnUntraced(function* (reader: Reader) {
   const parts: Array<Uint8Array | string> = []
   for (const kind of accessKinds) yield* eachRecord(reader, kind, ({ key, value }) => parts.push(key, value))
   // Workers remember a deleted user, and would delete the cluster's user of that name.
-  yield* eachRecord(reader, recordStampKind, ({ key, value }) => {
-    if (stampOf(value)?.deleted && accessKinds.some((kind) => key.startsWith(kind))) parts.push(key, value)
+  yield* eachRecord(reader, recordTimeKind, ({ key, value }) => {
+    if (timestampOf(value)?.deleted && accessKinds.some((kind) => key.startsWith(kind))) parts.push(key, value)
   })
   if (parts.length === 0) return undefined
   return parts.reduce((hash, part) => hash.update(part), createHash("sha256")).digest().toString("hex", 0, 8)

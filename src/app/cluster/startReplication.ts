@@ -1,15 +1,15 @@
 // Starts the replication of data that is the same on every node of the cluster: retained messages, users, access rules,
-// API keys, stored settings, uploads, bans and orders for bridges. Their stamps are read from the store before the first
-// link is up. An entry without a stamp counts as older than the entries of other nodes.
+// API keys, stored settings, uploads, bans and orders for bridges. Their timestamps are read from the store before the
+// first link is up. An entry without a timestamp counts as older than the entries of other nodes.
 import { Effect } from "effect"
 import { banRecords } from "../../access/bans/Bans.ts"
 import { keyKind } from "../../access/keys/ApiKey.ts"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { scramKind } from "../../access/scram/Scram.ts"
 import { userKind } from "../../access/users/User.ts"
-import { RecordReplica, recordStampKind } from "../../cluster/replicas/RecordReplica.ts"
+import { RecordReplica, recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
 import type { Replica } from "../../cluster/replicas/Replica.ts"
-import { RetainedReplica, retainedStampKind } from "../../cluster/replicas/RetainedReplica.ts"
+import { RetainedReplica, retainedTimeKind } from "../../cluster/replicas/RetainedReplica.ts"
 import { awaitedKind } from "../../cluster/sessions/reconcile/AwaitedMembers.ts"
 import { connectionRecordKind } from "../../cluster/sessions/reconcile/ConnectionRecords.ts"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
@@ -72,8 +72,8 @@ export const startReplication = Effect.fnUntraced(function* (
     recordState(store, { [kind]: ({ key, value }) => part.restore(key, value) }).restore
   const { engine, losses } = store
   if (engine !== undefined) {
-    yield* restore(retainedStampKind, retained)
-    yield* restore(recordStampKind, records)
+    yield* restore(retainedTimeKind, retained)
+    yield* restore(recordTimeKind, records)
     if (later.reconciler !== undefined) {
       const receipts = new StoredReceipts()
       yield* restore(connectionRecordKind, later.reconciler.records)

@@ -44,10 +44,10 @@ const rangeOf = (since: string, until: string | undefined): string => {
 
 /** When the broker received a message, in ms since 1970. Its own user property `ts` follows those of the publisher. */
 export const keptAt = (properties: PropertyList): number | undefined => {
-  const stamps = properties.flatMap(([identifier, value]) =>
+  const timestamps = properties.flatMap(([identifier, value]) =>
     identifier === Property.UserProperty && Array.isArray(value) && value[0] === "ts" ? Number(value[1]) / 1000 : []
   )
-  return stamps.findLast(Number.isFinite)
+  return timestamps.findLast(Number.isFinite)
 }
 
 export class Replay {

@@ -37,7 +37,7 @@ const nothingKept = exitWith(ExitCode.Usage, [
 const log: LogSink = (_, message) => console.error(message)
 
 /** "2026-01-31T12-00-00.000Z", for the name of a file. */
-const stamp = Effect.map(
+const suffix = Effect.map(
   Clock.currentTimeMillis,
   (millis) => new Date(millis).toISOString().replaceAll(":", "-")
 )
@@ -115,7 +115,7 @@ export const backup = Effect.fnUntraced(function* (settings: Settings, file: str
 export const restore = Effect.fnUntraced(function* (settings: Settings, from: string) {
   yield* onlySqlite(settings, "pg_restore")
   yield* prepared(settings)
-  for (const { file, isInBackup, kept } of yield* orExit(restoreBackup(settings, from, yield* stamp, log))) {
+  for (const { file, isInBackup, kept } of yield* orExit(restoreBackup(settings, from, yield* suffix, log))) {
     const replaced = kept === undefined ? "" : `. The replaced database is now ${kept}`
     yield* Console.log(`${file}: ${isInBackup ? "restored" : "not in the backup"}${replaced}`)
   }
@@ -129,7 +129,7 @@ export const prepareForJoin = Effect.fnUntraced(function* (settings: Settings, f
     ])
   }
   if (!flags.dryRun) yield* prepared(settings)
-  const archive = path.join(settings.node.dataDir, `before-join-${yield* stamp}.ndjson`)
+  const archive = path.join(settings.node.dataDir, `before-join-${yield* suffix}.ndjson`)
   yield* Console.log((yield* orExit(prepareJoin(settings, flags, archive, log))).join("\n"))
 })
 

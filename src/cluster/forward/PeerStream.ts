@@ -292,7 +292,7 @@ export class PeerStream {
     // The clock was set back. New entries must come after all that the peer has seen of this node.
     // A copy for a gap keeps its position, so this stream may have sent more than it has numbered.
     if (isAfter(position, { epoch: this.epoch, sequence: this.sequence }) && isAfter(position, this.sentTo)) {
-      this.restamp(position.epoch + 1)
+      this.renumber(position.epoch + 1)
     }
     this.ready = true
     this.brokenSince = Infinity
@@ -305,7 +305,7 @@ export class PeerStream {
     }
   }
 
-  private restamp(epoch: number): void {
+  private renumber(epoch: number): void {
     const former = this.epoch
     this.epoch = epoch
     for (let index = this.first; index < this.entries.length; index++) {

@@ -52,7 +52,7 @@ export class ClusterTime implements BusPart {
   }
 
   /** Like `now`, but after a start it continues the time of the last run. */
-  readonly ofStamps = (): number =>
+  readonly ofTimestamps = (): number =>
     this.restored === undefined ? this.now() : Math.max(this.now(), this.steady() + this.restored.offset)
 
   restore(offset: number): void {

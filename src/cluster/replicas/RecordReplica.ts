@@ -4,26 +4,26 @@
 import type { RecordRow } from "../../store/Engine.ts"
 import { FrameKind } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
-import { stampBytes } from "./ReplicaStamps.ts"
+import { timestampBytes } from "./Timestamps.ts"
 
-/** The kind of the stored stamps. Each record has one. */
-export const recordStampKind = "cluster_record"
+/** The kind of the stored timestamps. Each record has one. */
+export const recordTimeKind = "cluster_record"
 
 /** Passes a record to the part that owns it. Returns false if the part cannot read it or has no room. */
 export type TakeRecord = (key: string, value: Uint8Array | null) => boolean
 
 export type RecordReplicaOptions =
-  & Omit<ReplicaOptions<Uint8Array>, "codec" | "frames" | "get" | "keepStamp" | "stampKind" | "take">
+  & Omit<ReplicaOptions<Uint8Array>, "codec" | "frames" | "get" | "keepTimestamp" | "timestampKind" | "take">
   & { readonly kept: ReadonlyMap<string, TakeRecord> }
 
 const separator = "\u0000"
 
-/** The record of a stamp that loses against all others, also against those that this function has made before `time`. */
-export const losingStampOf = ({ key, kind }: RecordRow, time: number): RecordRow => ({
-  kind: recordStampKind,
+/** The record of a timestamp that loses against all others, also those that this function has made before `time`. */
+export const losingTimestampOf = ({ key, kind }: RecordRow, time: number): RecordRow => ({
+  kind: recordTimeKind,
   key: `${kind}${separator}${key}`,
-  // Among equal stamps the greater name wins, and a space sorts before the name of any node.
-  value: Buffer.concat([Buffer.alloc(stampBytes), Buffer.from(` ${Number.MAX_SAFE_INTEGER - time}`)])
+  // Among equal timestamps the greater name wins, and a space sorts before the name of any node.
+  value: Buffer.concat([Buffer.alloc(timestampBytes), Buffer.from(` ${Number.MAX_SAFE_INTEGER - time}`)])
 })
 
 export class RecordReplica extends Replica<Uint8Array> {
@@ -36,8 +36,8 @@ export class RecordReplica extends Replica<Uint8Array> {
     super({
       ...options,
       frames: { delta: FrameKind.RecordDelta, digest: FrameKind.RecordDigest, request: FrameKind.RecordRequest },
-      stampKind: recordStampKind,
-      keepStamp: (key, value) => options.journal.putRecord(recordStampKind, key, value),
+      timestampKind: recordTimeKind,
+      keepTimestamp: (key, value) => options.journal.putRecord(recordTimeKind, key, value),
       get: (key) => values.get(key),
       take: (key, value) => this.takeIn(key, value),
       codec: { write: (to, value) => void to.data(value), read: (from) => from.data() }

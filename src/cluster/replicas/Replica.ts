@@ -1,13 +1,13 @@
-// Keeps keys and their contents equal on all nodes. The node that makes a change gives it a stamp and sends it to all
-// peers, and the later stamp wins everywhere. Missed changes are found by comparing digests, when a link comes up and
-// at intervals. It is used twice: for retained messages and for records.
-// Invariants: a stamp is stored in the same batch as its change. A node that returns with old data overwrites nothing
-// newer.
+// Keeps keys and their contents equal on all nodes. The node that makes a change gives it a timestamp and sends it to
+// all peers, and the later timestamp wins everywhere. Missed changes are found by comparing digests, when a link comes
+// up and at intervals. It is used twice: for retained messages and for records.
+// Invariants: a timestamp is stored in the same batch as its change. A node that returns with old data overwrites
+// nothing newer.
 import { nextBeat } from "../../otp/beats.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
-import { type HybridClock, millisOfStamp, stampsIn } from "../HybridClock.ts"
+import { fromMillis, type HybridClock, millisOf } from "../HybridClock.ts"
 import {
   beginChanges,
   type Change,
@@ -20,7 +20,7 @@ import {
   writeChange,
   writeDigest
 } from "./replicaFrames.ts"
-import { bucketCount, ReplicaStamps, type Stamp, stampOf } from "./ReplicaStamps.ts"
+import { bucketCount, type Timestamp, timestampOf, Timestamps } from "./Timestamps.ts"
 
 export interface ReplicaOptions<A> {
   readonly bus: Bus
@@ -35,10 +35,10 @@ export interface ReplicaOptions<A> {
   /** Requests a call of `flush` in the cluster's turn. */
   readonly wake: () => void
   readonly frames: { readonly delta: FrameKind; readonly digest: FrameKind; readonly request: FrameKind }
-  /** The record kind under which the stamps are stored. */
-  readonly stampKind: string
-  /** Stores the stamp of a key, so that it is committed together with the key's content. */
-  readonly keepStamp: (key: string, value: Uint8Array) => void
+  /** The record kind under which the timestamps are stored. */
+  readonly timestampKind: string
+  /** Stores the timestamp of a key, so that it is committed together with the key's content. */
+  readonly keepTimestamp: (key: string, value: Uint8Array) => void
   readonly codec: ContentCodec<A>
   /** Returns the local content of a key. */
   readonly get: (key: string) => A | undefined
@@ -55,13 +55,15 @@ const sweptPerTick = 2_000
 
 export class Replica<A> implements BusPart {
   readonly kinds: ReadonlyArray<FrameKind>
-  readonly stamps = new ReplicaStamps()
-  /** They get the stamps of one bucket whenever a peer sends them. */
-  readonly stampListeners = new Set<(peer: string, bucket: number, stamps: ReadonlyMap<string, Stamp>) => void>()
+  readonly timestamps = new Timestamps()
+  /** They get the timestamps of one bucket whenever a peer sends them. */
+  readonly timestampListeners = new Set<
+    (peer: string, bucket: number, timestamps: ReadonlyMap<string, Timestamp>) => void
+  >()
   private readonly options: ReplicaOptions<A>
   private readonly fresh = new Map<string, Change<A>>()
   private readonly pending = new Map<string, Set<string>>()
-  /** The keys whose last change was made by this process, but has an earlier stamp. */
+  /** The keys whose last change was made by this process, but has an earlier timestamp. */
   private readonly backdatedKeys = new Set<string>()
   private flushDue = false
   private digestDueAt = 0
@@ -77,57 +79,57 @@ export class Replica<A> implements BusPart {
   // --- this node's changes ------------------------------------------------------------------------------------------
 
   /**
-   * Call this for a change that was made on this node. Null if the key was deleted. With the stamp `asOf`, the change
-   * replaces the content that this node knows, but not later changes that it has missed.
+   * Call this for a change that was made on this node. Null if the key was deleted. With the timestamp `asOf`, the
+   * change replaces the content that this node knows, but not later changes that it has missed.
    */
   changed(key: string, content: A | null, asOf?: number): void {
     const { bus, clock, rememberMillis, wake } = this.options
     const now = clock.next()
-    // The peers would ignore a deletion whose stamp is older than `rememberMillis`.
-    const oldest = now - stampsIn(rememberMillis / 2)
-    const at = asOf === undefined ? now : Math.max(asOf, oldest, (this.stamps.get(key)?.stamp ?? 0) + 1)
-    const stamp = { stamp: at, node: bus.self.name }
-    this.set(key, stamp, content === null)
+    // The peers would ignore a deletion whose timestamp is older than `rememberMillis`.
+    const oldest = now - fromMillis(rememberMillis / 2)
+    const at = asOf === undefined ? now : Math.max(asOf, oldest, (this.timestamps.get(key)?.time ?? 0) + 1)
+    const timestamp = { time: at, node: bus.self.name }
+    this.set(key, timestamp, content === null)
     if (at < now) this.backdatedKeys.add(key)
-    if (this.fresh.size < maxFresh) this.fresh.set(key, { ...stamp, key, content })
+    if (this.fresh.size < maxFresh) this.fresh.set(key, { ...timestamp, key, content })
     if (this.flushDue) return
     this.flushDue = true
     wake()
   }
 
-  /** Treats the key as deleted but keeps its stamp, because it expires on the other nodes too. */
+  /** Treats the key as deleted but keeps its timestamp, because it expires on the other nodes too. */
   expired(key: string): void {
-    const held = this.stamps.get(key)
+    const held = this.timestamps.get(key)
     if (held !== undefined && !held.deleted) this.set(key, held, true)
   }
 
-  /** Loads a stored stamp, before the first link is up. Returns false if it is unreadable. */
+  /** Loads a stored timestamp, before the first link is up. Returns false if it is unreadable. */
   restore(key: string, value: Uint8Array): boolean {
-    const held = stampOf(value)
+    const held = timestampOf(value)
     if (held === undefined) return false
-    this.options.clock.observe(held.stamp)
-    this.stamps.set(key, held, held.deleted)
+    this.options.clock.observe(held.time)
+    this.timestamps.set(key, held, held.deleted)
     return true
   }
 
   /**
-   * Drops the stamps whose content the store has lost, so that the peers send it again. Otherwise this node would pass
-   * the loss on as a deletion.
+   * Drops the timestamps whose content the store has lost, so that the peers send it again. Otherwise this node would
+   * pass the loss on as a deletion.
    */
   forgetMissing(): void {
-    const { get, journal, stampKind } = this.options
+    const { get, journal, timestampKind } = this.options
     for (let bucket = 0; bucket < bucketCount; bucket++) {
-      for (const [key, { deleted }] of [...this.stamps.bucket(bucket)]) {
+      for (const [key, { deleted }] of [...this.timestamps.bucket(bucket)]) {
         if (deleted || get(key) !== undefined) continue
-        this.stamps.remove(key)
-        journal.deleteRecord(stampKind, key)
+        this.timestamps.remove(key)
+        journal.deleteRecord(timestampKind, key)
       }
     }
   }
 
   /** Adds a key from the time before there was a cluster. Any change of other nodes takes precedence. */
   adopt(key: string): void {
-    if (this.stamps.get(key) === undefined) this.set(key, { stamp: 0, node: this.options.bus.self.name }, false)
+    if (this.timestamps.get(key) === undefined) this.set(key, { time: 0, node: this.options.bus.self.name }, false)
   }
 
   // --- the bus -----------------------------------------------------------------------------------------------------
@@ -145,11 +147,11 @@ export class Replica<A> implements BusPart {
     const { codec, frames, now } = this.options
     if (kind === frames.delta) return readChanges(bytes, codec, now(), (change) => this.onChange(change))
     if (kind === frames.digest) {
-      for (const bucket of differingBuckets(bytes, this.stamps.digest)) this.sendBucket(name, bucket)
+      for (const bucket of differingBuckets(bytes, this.timestamps.digest)) this.sendBucket(name, bucket)
     } else {
-      const { bucket, stamps } = readBucket(bytes)
-      this.addNewer(name, bucket, stamps)
-      for (const listener of this.stampListeners) listener(name, bucket, stamps)
+      const { bucket, timestamps } = readBucket(bytes)
+      this.addNewer(name, bucket, timestamps)
+      for (const listener of this.timestampListeners) listener(name, bucket, timestamps)
     }
   }
 
@@ -217,41 +219,41 @@ export class Replica<A> implements BusPart {
       const changes: Array<Change<A>> = []
       for (const key of pending) {
         pending.delete(key)
-        const held = this.stamps.get(key)
+        const held = this.timestamps.get(key)
         if (held === undefined) continue
         const content = held.deleted ? null : this.options.get(key) ?? null
-        changes.push({ key, stamp: held.stamp, node: held.node, content })
+        changes.push({ key, time: held.time, node: held.node, content })
         if (changes.length >= 256) break
       }
       if (!this.sendChanges(name, changes)) return
     }
   }
 
-  /** Makes a peer of any release send its stamps of these buckets, by a digest that differs in them. */
-  requestStamps(peer: string, buckets: ReadonlySet<number>): void {
-    const digest = this.stamps.digest.map((sum, at) => buckets.has(at >> 1) ? ~sum : sum)
+  /** Makes a peer of any release send its timestamps of these buckets, by a digest that differs in them. */
+  requestTimestamps(peer: string, buckets: ReadonlySet<number>): void {
+    const digest = this.timestamps.digest.map((sum, at) => buckets.has(at >> 1) ? ~sum : sum)
     this.options.bus.send(peer, this.options.frames.digest, writeDigest(digest))
   }
 
   sendDigest(peers: Iterable<string>): void {
-    const body = writeDigest(this.stamps.digest)
+    const body = writeDigest(this.timestamps.digest)
     for (const name of peers) this.options.bus.send(name, this.options.frames.digest, body)
   }
 
   private sendBucket(name: string, bucket: number): void {
-    this.options.bus.send(name, this.options.frames.request, writeBucket(bucket, this.stamps.bucket(bucket)))
+    this.options.bus.send(name, this.options.frames.request, writeBucket(bucket, this.timestamps.bucket(bucket)))
   }
 
   /**
-   * A peer has sent its stamps of a bucket. Sends the peer the keys that are newer on this node. Keys that are newer
-   * there arrive in the same way, after the peer's digest.
+   * A peer has sent its timestamps of a bucket. Sends the peer the keys that are newer on this node. Keys that are
+   * newer there arrive in the same way, after the peer's digest.
    */
-  private addNewer(name: string, bucket: number, theirs: ReadonlyMap<string, Stamp>): void {
+  private addNewer(name: string, bucket: number, theirs: ReadonlyMap<string, Timestamp>): void {
     const pending = this.pending.get(name)
     if (pending === undefined) return
-    for (const [key, { node, stamp }] of this.stamps.bucket(bucket)) {
+    for (const [key, { node, time }] of this.timestamps.bucket(bucket)) {
       const there = theirs.get(key)
-      const later = there === undefined || stamp > there.stamp || (stamp === there.stamp && node > there.node)
+      const later = there === undefined || time > there.time || (time === there.time && node > there.node)
       if (later && pending.size < maxPending) pending.add(key)
     }
     this.sendPending(name)
@@ -259,32 +261,33 @@ export class Replica<A> implements BusPart {
 
   // --- in ----------------------------------------------------------------------------------------------------------
 
-  private onChange({ content, key, node, stamp }: Change<A>): void {
+  private onChange({ content, key, node, time }: Change<A>): void {
     const { bus, clock, get, rememberMillis, take } = this.options
-    const forgotten = content === null && stamp > 0 && millisOfStamp(stamp) + rememberMillis < clock.millis
-    if (!clock.observe(stamp) || forgotten || !this.stamps.isNews(key, { stamp, node })) return
+    const forgotten = content === null && time > 0 && millisOf(time) + rememberMillis < clock.millis
+    if (!clock.observe(time) || forgotten || !this.timestamps.isNews(key, { time, node })) return
     // A crash has taken this change from the node's own store. So it is older than every change of this process.
-    if (node === bus.self.name && this.backdatedKeys.has(key)) this.changed(key, get(key) ?? null, stamp + 1)
-    else if (take(key, content)) this.set(key, { stamp, node }, content === null)
+    if (node === bus.self.name && this.backdatedKeys.has(key)) this.changed(key, get(key) ?? null, time + 1)
+    else if (take(key, content)) this.set(key, { time, node }, content === null)
   }
 
-  private set(key: string, stamp: Stamp, deleted: boolean): void {
-    this.stamps.set(key, stamp, deleted)
+  private set(key: string, timestamp: Timestamp, deleted: boolean): void {
+    this.timestamps.set(key, timestamp, deleted)
     this.backdatedKeys.delete(key)
-    const value = this.record.reset().uint64(stamp.stamp).uint8(deleted ? 1 : 0).raw(Buffer.from(stamp.node)).written()
-    if (this.options.journal.enabled) this.options.keepStamp(key, value.slice())
+    const value = this.record.reset().uint64(timestamp.time).uint8(deleted ? 1 : 0).raw(Buffer.from(timestamp.node))
+      .written()
+    if (this.options.journal.enabled) this.options.keepTimestamp(key, value.slice())
   }
 
   private sweep(): void {
     const before = this.options.clock.millis - this.options.rememberMillis
     let looked = 0
-    for (let buckets = 0; buckets < bucketCount && looked < sweptPerTick && this.stamps.deleted > 0; buckets++) {
-      for (const [key, { deleted, stamp }] of [...this.stamps.bucket(this.sweepBucket)]) {
+    for (let buckets = 0; buckets < bucketCount && looked < sweptPerTick && this.timestamps.deleted > 0; buckets++) {
+      for (const [key, { deleted, time }] of [...this.timestamps.bucket(this.sweepBucket)]) {
         looked++
-        if (!deleted || millisOfStamp(stamp) >= before) continue
-        this.stamps.remove(key)
+        if (!deleted || millisOf(time) >= before) continue
+        this.timestamps.remove(key)
         this.backdatedKeys.delete(key)
-        if (this.options.journal.enabled) this.options.journal.deleteRecord(this.options.stampKind, key)
+        if (this.options.journal.enabled) this.options.journal.deleteRecord(this.options.timestampKind, key)
       }
       this.sweepBucket = (this.sweepBucket + 1) % bucketCount
     }

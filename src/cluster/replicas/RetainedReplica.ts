@@ -9,8 +9,8 @@ import { publisherWithOwner } from "../../store/storedOrigin.ts"
 import { FrameKind, reconciles } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
 
-/** The kind of the stored stamps. Each topic has one. */
-export const retainedStampKind = "cluster_retained"
+/** The kind of the stored timestamps. Each topic has one. */
+export const retainedTimeKind = "cluster_retained"
 
 /** The Retainer of this node. */
 export interface LocalRetainer {
@@ -20,7 +20,7 @@ export interface LocalRetainer {
 }
 
 export type RetainedReplicaOptions =
-  & Omit<ReplicaOptions<Message>, "codec" | "frames" | "get" | "keepStamp" | "stampKind" | "take">
+  & Omit<ReplicaOptions<Message>, "codec" | "frames" | "get" | "keepTimestamp" | "timestampKind" | "take">
   & { readonly retainer: LocalRetainer; readonly topics: TopicTable }
 
 export class RetainedReplica extends Replica<Message> implements RetainedReplicas {
@@ -28,7 +28,7 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
   private incoming: Message | undefined
   /**
    * The changes of this tick and of the one before. The retainer applies a change in its own turn. Until then it would
-   * return the old message, and a peer would get that with the new stamp.
+   * return the old message, and a peer would get that with the new timestamp.
    */
   private recent = new Map<string, Message>()
   private earlier = new Map<string, Message>()
@@ -43,8 +43,8 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
         digest: FrameKind.RetainedDigest,
         request: FrameKind.RetainedRequest
       },
-      stampKind: retainedStampKind,
-      keepStamp: (key, value) => options.journal.putRecordOfRetained(retainedStampKind, key, value),
+      timestampKind: retainedTimeKind,
+      keepTimestamp: (key, value) => options.journal.putRecordOfRetained(retainedTimeKind, key, value),
       get: (topic) => {
         const message = this.recent.get(topic) ?? this.earlier.get(topic) ?? retainer.get(topic)
         return message?.payloadLength === 0 ? undefined : message

@@ -3,9 +3,9 @@
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import type { Peer } from "../Bus.ts"
-import { bucketCount, type Stamp } from "./ReplicaStamps.ts"
+import { bucketCount, type Timestamp } from "./Timestamps.ts"
 
-export interface Change<A> extends Stamp {
+export interface Change<A> extends Timestamp {
   readonly key: string
   /** Null if the key was deleted. */
   readonly content: A | null
@@ -27,12 +27,12 @@ export const beginChanges = (): BodyWriter => body.reset()
 
 export const writeChange = <A>(
   to: BodyWriter,
-  { content, key, node, stamp }: Change<A>,
+  { content, key, node, time }: Change<A>,
   codec: ContentCodec<A>,
   now: number,
   peer?: Peer
 ): void => {
-  to.uint64(stamp).text(node).text(key).uint8(content === null ? 0 : 1)
+  to.uint64(time).text(node).text(key).uint8(content === null ? 0 : 1)
   if (content !== null) codec.write(to, content, now, peer)
 }
 
@@ -44,10 +44,10 @@ export const readChanges = <A>(
 ): void => {
   const from = new BodyReader(bytes)
   while (!from.atEnd) {
-    const stamp = from.uint64()
+    const time = from.uint64()
     const node = from.text()
     const key = from.text()
-    take({ key, stamp, node, content: from.uint8() === 0 ? null : codec.read(from, now) })
+    take({ key, time, node, content: from.uint8() === 0 ? null : codec.read(from, now) })
   }
 }
 
@@ -68,20 +68,22 @@ export const differingBuckets = (bytes: Buffer, digest: Uint32Array): ReadonlyAr
   return differing
 }
 
-/** Encodes the keys and stamps of one bucket. */
-export const writeBucket = (bucket: number, stamps: Iterable<readonly [string, Stamp]>): Uint8Array => {
+/** Encodes the keys and timestamps of one bucket. */
+export const writeBucket = (bucket: number, timestamps: Iterable<readonly [string, Timestamp]>): Uint8Array => {
   body.reset().uint8(bucket)
-  for (const [key, { node, stamp }] of stamps) body.text(key).uint64(stamp).text(node)
+  for (const [key, { node, time }] of timestamps) body.text(key).uint64(time).text(node)
   return body.written()
 }
 
-export const readBucket = (bytes: Buffer): { readonly bucket: number; readonly stamps: ReadonlyMap<string, Stamp> } => {
+export const readBucket = (
+  bytes: Buffer
+): { readonly bucket: number; readonly timestamps: ReadonlyMap<string, Timestamp> } => {
   const from = new BodyReader(bytes)
   const bucket = from.uint8()
-  const stamps = new Map<string, Stamp>()
+  const timestamps = new Map<string, Timestamp>()
   while (!from.atEnd) {
     const key = from.text()
-    stamps.set(key, { stamp: from.uint64(), node: from.text() })
+    timestamps.set(key, { time: from.uint64(), node: from.text() })
   }
-  return { bucket, stamps }
+  return { bucket, timestamps }
 }

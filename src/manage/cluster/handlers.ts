@@ -140,7 +140,7 @@ export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: 
       known: later.takeover?.ownership.counts.known ?? 0,
       moving: later.takeover?.moving ?? 0
     },
-    retained_digest: later.retained === undefined ? "" : folded(later.retained.stamps.digest),
+    retained_digest: later.retained === undefined ? "" : folded(later.retained.timestamps.digest),
     different_settings: differentSettings(
       new Map(membership.present.map((name) => [name, introductions.details.get(name)?.settings ?? new Map()]))
     ),

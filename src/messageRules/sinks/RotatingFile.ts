@@ -7,7 +7,7 @@ import type { SinkSettings } from "../../config/Settings.ts"
 const dayOf = (time: number): string => new Date(time).toISOString().slice(0, 10)
 
 /** Other files whose names begin in the same way are never deleted. */
-const stampAtEnd = /\.\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/
+const timestampAtEnd = /\.\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/
 
 /** After a crash or with a full disk, the file may end within a line. Returns the number of bytes that it has added. */
 const endLine = async (file: FileHandle, size: number): Promise<number> => {
@@ -82,11 +82,11 @@ export class RotatingFile {
   /** `results.jsonl` becomes `results.jsonl.2026-01-31T10-15-00.000`. */
   private async rotate(): Promise<void> {
     await this.close()
-    const stamp = new Date().toISOString().slice(0, -1).replaceAll(":", "-")
-    await rename(this.path, `${this.path}.${stamp}`)
+    const timestamp = new Date().toISOString().slice(0, -1).replaceAll(":", "-")
+    await rename(this.path, `${this.path}.${timestamp}`)
     const folder = dirname(this.path)
     const former = (await readdir(folder)).filter((name) =>
-      stampAtEnd.test(name) && name.replace(stampAtEnd, "") === basename(this.path)
+      timestampAtEnd.test(name) && name.replace(timestampAtEnd, "") === basename(this.path)
     ).toSorted()
     for (const name of former.slice(0, Math.max(0, former.length - this.settings.maxFiles + 1))) {
       await rm(join(folder, name), { force: true })

@@ -13,18 +13,18 @@ import { needsUrl, reach } from "./reach.ts"
 import { headersOf, type HttpSend, openHttp, probeHttp } from "./sendHttp.ts"
 import { writeFitting } from "./writeFitting.ts"
 
-let lastStamp = 0n
-const stamps = new WeakMap<Envelope, bigint>()
+let lastTimestamp = 0n
+const timestamps = new WeakMap<Envelope, bigint>()
 
 /** The time in nanoseconds for a result without one. The server would give all lines of a request the same. */
-const stampOf = (result: Envelope): bigint => {
-  const known = stamps.get(result)
+const timestampOf = (result: Envelope): bigint => {
+  const known = timestamps.get(result)
   if (known !== undefined) return known
   const now = BigInt(Date.now()) * 1_000_000n
   // The clock may have been set back.
-  lastStamp = now > lastStamp || lastStamp - now > 1_000_000_000n ? now : lastStamp + 1n
-  stamps.set(result, lastStamp)
-  return lastStamp
+  lastTimestamp = now > lastTimestamp || lastTimestamp - now > 1_000_000_000n ? now : lastTimestamp + 1n
+  timestamps.set(result, lastTimestamp)
+  return lastTimestamp
 }
 
 /** Two results with these times are different readings. With a time of the device, the second may be a correction. */
@@ -69,7 +69,7 @@ export const openSink: OpenSink = (settings) =>
           const remembers = brokerTimes.has(line.time?.paths[0]?.join(".") ?? "")
           const pointOf = (result: Envelope): PointOfResult => {
             const point = pointFor(line, templateFields(result), precision)
-            return { ...point, id: result.id, time: point.time ?? stampOf(result) / precision.nanoseconds }
+            return { ...point, id: result.id, time: point.time ?? timestampOf(result) / precision.nanoseconds }
           }
           const post = Effect.fnUntraced(function* (points: ReadonlyArray<PointOfResult>) {
             yield* send(yield* requestOf(precision.url, points.map(lineOf).join("\n")))

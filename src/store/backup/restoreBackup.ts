@@ -28,9 +28,9 @@ export interface RestoredStore {
   readonly kept: string | undefined
 }
 
-/** `stamp` becomes a part of the names of the replaced stores. */
+/** `suffix` becomes a part of the names of the replaced stores. */
 export const restoreBackup = Effect.fnUntraced(
-  function* (settings: Settings, from: string, stamp: string, log: LogSink) {
+  function* (settings: Settings, from: string, suffix: string, log: LogSink) {
     const backup = yield* openBackup(from)
     const present = backup.isWholeNode ? (yield* findStores(settings)).map(({ worker }) => worker) : []
     const stores = [...new Set([...backup.workers, ...present])].map((worker) => ({
@@ -41,7 +41,7 @@ export const restoreBackup = Effect.fnUntraced(
     for (const { file } of stores) yield* lock(file)
     for (const { file, isInBackup, worker } of stores) if (isInBackup) yield* prepare(backup, worker, file, log)
     for (const { file } of stores) yield* attempt(file, () => markRestore(file))
-    const restored = yield* Effect.forEach(stores, (store) => attempt(store.file, () => replace(store, stamp)))
+    const restored = yield* Effect.forEach(stores, (store) => attempt(store.file, () => replace(store, suffix)))
     // An interrupted restore of another backup may have marked more stores.
     for (const { file } of backup.isWholeNode ? possibleStores(settings) : stores) {
       yield* attempt(file, () => unmarkRestore(file))
@@ -52,8 +52,8 @@ export const restoreBackup = Effect.fnUntraced(
 )
 
 /** A write-ahead log may be left without its database. SQLite would apply it to the new one. */
-const replace = ({ file, isInBackup }: Omit<RestoredStore, "kept">, stamp: string): RestoredStore => {
-  const kept = `${file}.replaced-${stamp}`
+const replace = ({ file, isInBackup }: Omit<RestoredStore, "kept">, suffix: string): RestoredStore => {
+  const kept = `${file}.replaced-${suffix}`
   const endings = ["", "-wal", "-shm"].filter((ending) => fs.existsSync(file + ending))
   for (const ending of endings) fs.renameSync(file + ending, kept + ending)
   if (isInBackup) fs.renameSync(preparedFor(file), file)

@@ -150,7 +150,7 @@ const guessedTiming = (
   if (lastTime - behind <= steadyNow + clockStepMillis) return undefined
   const isDated = lastTime >= firstStreamsAt
   const previous = log.segments.at(-1)
-  // Either clock may be the one that has stamped the message, so the smaller age counts.
+  // Either clock may be the one that has timestamped the message, so the smaller age counts.
   const at = steadyNow - Math.max(0, Math.min(parts.now(), steadyNow) - lastTime)
   const isTrusted = Number.isNaN(behind) && isDated &&
     (previous === undefined || at >= keptAt(previous) - clockStepMillis)

@@ -227,7 +227,7 @@ export class LocalSource implements LogSource {
     return yield* this.readSegments(log, other < 0 ? segments : segments.slice(0, other), choice)
   }
 
-  /** The present time on the clock that has stamped the span. */
+  /** The present time on the clock that has timestamped the span. */
   private nowOf({ behind }: Span): number {
     const [now, continued] = [this.parts.now(), this.parts.steadyNow() + behind]
     return Math.abs(now - continued) < clockStepMillis ? now : continued

@@ -74,7 +74,7 @@ export interface Answers {
     /** The member whose store is gone. */
     readonly origin?: string
     readonly revision?: number
-    /** The present time on the clock that has stamped this page. It gives the age of the messages. */
+    /** The present time on the clock that has timestamped this page. It gives the age of the messages. */
     readonly now?: number
     /** See `SpanRange`. */
     readonly correction?: number

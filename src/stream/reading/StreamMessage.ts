@@ -13,7 +13,7 @@ import type { Items } from "../log/items.ts"
 import type { Answers } from "./LogSource.ts"
 
 /** The two user properties without their values: identifier, name and both lengths. */
-const stampBytes = 5 + "ts".length + 5 + "key".length
+const metadataBytes = 5 + "ts".length + 5 + "key".length
 
 /** Small packets share a buffer, because making one costs more than filling it. */
 const slabBytes = 8192
@@ -114,17 +114,17 @@ export class StreamMessage {
   }
 
   /**
-   * Makes the message for a session. With `isStamped` it gets
+   * Makes the message for a session. With `hasMetadata` it gets
    * the user properties of EMQX after its own: `ts` is the time in microseconds, and `key` is the publisher.
    * If it has such a name itself, they also come before its own. A client may take the first or the last of a name.
    */
-  toMessage(isStamped: boolean): Message {
+  toMessage(hasMetadata: boolean): Message {
     const { buffer, end, payloadStart, propertiesStart, publisher, topicEnd, topicStart } = this
-    const time = isStamped ? `${this.time}000` : ""
-    const key = isStamped ? shownId(publisher) : ""
-    const stamps = !isStamped ? 0 : hasStampName(buffer, propertiesStart, payloadStart) ? 2 : 1
+    const time = hasMetadata ? `${this.time}000` : ""
+    const key = hasMetadata ? shownId(publisher) : ""
+    const copies = !hasMetadata ? 0 : hasMetadataName(buffer, propertiesStart, payloadStart) ? 2 : 1
     const propertiesBytes = payloadStart - propertiesStart +
-      stamps * (stampBytes + time.length + Buffer.byteLength(key))
+      copies * (metadataBytes + time.length + Buffer.byteLength(key))
     const identifierBytes = this.qos === 0 ? 0 : 2
     // Without properties, the packet has the form in which MQTT 3 sends it.
     const remaining = 2 + topicEnd - topicStart + identifierBytes + end - payloadStart +
@@ -138,9 +138,9 @@ export class StreamMessage {
     at += topicEnd - topicStart
     if (identifierBytes > 0) at = packet.writeUInt16BE(1, at)
     if (propertiesBytes > 0) at = writeVariableByteInteger(packet, at, propertiesBytes)
-    if (stamps === 2) at = writeStamp(packet, at, time, key)
+    if (copies === 2) at = writeMetadata(packet, at, time, key)
     if (payloadStart > propertiesStart) at += buffer.copy(packet, at, propertiesStart, payloadStart)
-    if (isStamped) at = writeStamp(packet, at, time, key)
+    if (hasMetadata) at = writeMetadata(packet, at, time, key)
     buffer.copy(packet, at, payloadStart, end)
 
     const interval = this.properties?.messageExpiryInterval
@@ -154,7 +154,7 @@ export class StreamMessage {
 }
 
 /** A client may ignore the case of names. */
-const hasStampName = (buffer: Buffer, start: number, end: number): boolean => {
+const hasMetadataName = (buffer: Buffer, start: number, end: number): boolean => {
   for (let at = start; at < end; at = skipPublishProperty(buffer, at)) {
     if (buffer[at] !== Property.UserProperty) continue
     const length = buffer.readUInt16BE(at + 1)
@@ -163,7 +163,7 @@ const hasStampName = (buffer: Buffer, start: number, end: number): boolean => {
   return false
 }
 
-const writeStamp = (target: Buffer, at: number, time: string, key: string): number =>
+const writeMetadata = (target: Buffer, at: number, time: string, key: string): number =>
   writeUserProperty(target, writeUserProperty(target, at, "ts", time), "key", key)
 
 const writeUserProperty = (target: Buffer, at: number, name: string, value: string): number => {

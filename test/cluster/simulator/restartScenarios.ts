@@ -41,10 +41,10 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     // At least one of the steps falls between two ticks.
     for (const clockError of [60_000, 120_000, 180_000]) {
       a.process.clockError = clockError
-      let stamped = Infinity
-      world.after(0, () => (stamped = timeOf(a)), a.process)
+      let timestamp = Infinity
+      world.after(0, () => (timestamp = timeOf(a)), a.process)
       await world.advance(30)
-      assert.ok(timeOf(b) >= stamped)
+      assert.ok(timeOf(b) >= timestamp)
     }
   },
 

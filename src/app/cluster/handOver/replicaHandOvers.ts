@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import type { Peer } from "../../../cluster/Bus.ts"
 import type { Replica } from "../../../cluster/replicas/Replica.ts"
-import { bucketCount, type Stamp } from "../../../cluster/replicas/ReplicaStamps.ts"
+import { bucketCount, type Timestamp } from "../../../cluster/replicas/Timestamps.ts"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import { revisionKind } from "../../../config/stored/Revision.ts"
 import { invariant } from "../../../otp/invariant.ts"
@@ -13,17 +13,17 @@ import { awaitBatch } from "../../../store/awaitBatch.ts"
 import type { HandOver } from "../../../store/StoredState.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
 
-type Stamped = Pick<Replica<unknown>, "requestStamps" | "stampListeners" | "stamps">
-type Entry = readonly [key: string, stamp: Stamp & { readonly deleted: boolean }]
+type AnyReplica = Pick<Replica<unknown>, "requestTimestamps" | "timestampListeners" | "timestamps">
+type Entry = readonly [key: string, timestamp: Timestamp & { readonly deleted: boolean }]
 
 /** The response is true when all changes so far are committed, and false if the store fails. */
 const commit = requestKind<undefined, boolean>("commit")
 const bucketsAtOnce = 64
 
-const isCovered = ([key, own]: Entry, stamps: ReadonlyMap<string, Stamp>): boolean => {
-  const theirs = stamps.get(key)
+const isCovered = ([key, own]: Entry, timestamps: ReadonlyMap<string, Timestamp>): boolean => {
+  const theirs = timestamps.get(key)
   if (theirs === undefined) return own.deleted
-  return theirs.stamp > own.stamp || (theirs.stamp === own.stamp && theirs.node >= own.node)
+  return theirs.time > own.time || (theirs.time === own.time && theirs.node >= own.node)
 }
 
 export const replicaHandOvers = (
@@ -39,41 +39,41 @@ export const replicaHandOvers = (
   })
   requests.serve(commit, () => Effect.runPromise(Effect.isSuccess(committed)))
 
-  /** Returns true when the peer has committed these entries. Its stamps also make the replica send what it lacks. */
-  const verify = Effect.fnUntraced(function* (replica: Stamped, peer: string, buckets: Array<ReadonlyArray<Entry>>) {
+  /** Returns true when the peer has committed these entries. Its timestamps make the replica send what it lacks. */
+  const verify = Effect.fnUntraced(function* (replica: AnyReplica, peer: string, buckets: Array<ReadonlyArray<Entry>>) {
     const asked = new Set<number>()
-    const listener = (from: string, bucket: number, stamps: ReadonlyMap<string, Stamp>) => {
+    const listener = (from: string, bucket: number, timestamps: ReadonlyMap<string, Timestamp>) => {
       if (from !== peer) return
-      buckets[bucket] = buckets[bucket]?.filter((entry) => !isCovered(entry, stamps)) ?? []
+      buckets[bucket] = buckets[bucket]?.filter((entry) => !isCovered(entry, timestamps)) ?? []
       asked.delete(bucket)
     }
     const askAndCount = () => {
       if (asked.size === 0) {
         for (const [at, { length }] of buckets.entries()) if (length > 0 && asked.size < bucketsAtOnce) asked.add(at)
-        if (asked.size > 0) cluster.post(() => replica.requestStamps(peer, asked))
+        if (asked.size > 0) cluster.post(() => replica.requestTimestamps(peer, asked))
       }
       return buckets.reduce((sum, { length }) => sum + length, 0)
     }
-    replica.stampListeners.add(listener)
+    replica.timestampListeners.add(listener)
     const hasAll = yield* untilNone(askAndCount, limitMillis)
-    replica.stampListeners.delete(listener)
+    replica.timestampListeners.delete(listener)
     if (!hasAll) return false
     const result = yield* Effect.promise(() => requests.ask(commit, peer, undefined, { limitMillis }))
     return "response" in result ? result.response : result.error === "unsupported"
   })
 
-  const handOverOf = (replica: Stamped, selects: (entry: Entry) => boolean): HandOver => {
+  const handOverOf = (replica: AnyReplica, selects: (entry: Entry) => boolean): HandOver => {
     /** The last receiver, and the changes that it has committed. */
-    let confirmed: { readonly by: Peer; readonly stamps: WeakSet<Stamp> } | undefined
+    let confirmed: { readonly by: Peer; readonly timestamps: WeakSet<Timestamp> } | undefined
     // After the confirmation, a change of another member is the concern of that member.
-    const isHeld = (stamp: Stamp) =>
-      confirmed === undefined || (stamp.node === links.self.name && !confirmed.stamps.has(stamp))
+    const isHeld = (timestamp: Timestamp) =>
+      confirmed === undefined || (timestamp.node === links.self.name && !confirmed.timestamps.has(timestamp))
     return {
       held: () => {
         if (node.state === "member") confirmed = undefined
         let count = 0
         for (let at = 0; at < bucketCount; at++) {
-          for (const entry of replica.stamps.bucket(at)) if (isHeld(entry[1]) && selects(entry)) count++
+          for (const entry of replica.timestamps.bucket(at)) if (isHeld(entry[1]) && selects(entry)) count++
         }
         return count
       },
@@ -81,16 +81,16 @@ export const replicaHandOvers = (
         const former = confirmed
         confirmed = undefined
         for (const by of receivers().flatMap((name) => links.peers.get(name) ?? [])) {
-          const stamps = former?.by === by ? former.stamps : new WeakSet<Stamp>()
+          const timestamps = former?.by === by ? former.timestamps : new WeakSet<Timestamp>()
           const open = Array.from(
             { length: bucketCount },
-            (_, at) => [...replica.stamps.bucket(at)].filter((entry) => selects(entry) && !stamps.has(entry[1]))
+            (_, at) => [...replica.timestamps.bucket(at)].filter((entry) => selects(entry) && !timestamps.has(entry[1]))
           )
           if (open.some(({ length }) => length > 0) && !(yield* verify(replica, by.name, [...open]))) continue
           // The receiver may have restarted, or begun its own leave.
           if (links.peers.get(by.name) !== by || !receivers().includes(by.name)) continue
-          for (const bucket of open) for (const [, stamp] of bucket) stamps.add(stamp)
-          confirmed = { by, stamps }
+          for (const bucket of open) for (const [, timestamp] of bucket) timestamps.add(timestamp)
+          confirmed = { by, timestamps }
           return
         }
         return yield* Effect.fail({ message: "no member confirms that it has stored all of them" })

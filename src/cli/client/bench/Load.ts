@@ -38,7 +38,7 @@ interface Publisher {
   readonly topic: Topic
   readonly message: Message
   /** The part of the payload that holds the send time. */
-  readonly stamp: Buffer
+  readonly payload: Buffer
   /** Messages without an acknowledgement. */
   open: number
 }
@@ -167,7 +167,7 @@ export class Load {
       properties: null,
       now: 0
     })
-    const publisher: Publisher = { client, topic, message, stamp: message.payload, open: 0 }
+    const publisher: Publisher = { client, topic, message, payload: message.payload, open: 0 }
     topic.publishers.push(publisher)
     this.publishers.push(publisher)
   }
@@ -192,9 +192,9 @@ export class Load {
 
   /** False if this publisher has to wait for the broker. */
   private publish(publisher: Publisher): boolean {
-    const { client, message, stamp, topic } = publisher
+    const { client, message, payload, topic } = publisher
     if (client.isBehind || publisher.open >= client.receiveMaximum) return false
-    stamp.writeDoubleBE(performance.now(), 0)
+    payload.writeDoubleBE(performance.now(), 0)
     this.sent++
     this.expected += topic.subscribers
     topic.outstanding += topic.subscribers

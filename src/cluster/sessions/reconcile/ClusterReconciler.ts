@@ -9,9 +9,9 @@ import type { ConnectionRecord, Reconciler, WillCopy, WillOrigin } from "../../.
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { LastWill } from "../../../session/will/LastWill.ts"
 import { type BusPart, reconciles } from "../../Bus.ts"
-import { stampsIn } from "../../HybridClock.ts"
-import type { Stamp } from "../../replicas/ReplicaStamps.ts"
+import { fromMillis } from "../../HybridClock.ts"
 import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"
+import type { Timestamp } from "../../replicas/Timestamps.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
 import { AwaitedMembers } from "./AwaitedMembers.ts"
 import { ConnectionRecords } from "./ConnectionRecords.ts"
@@ -101,16 +101,16 @@ export class ClusterReconciler implements Reconciler, BusPart {
   }
 
   arrivalToken(): number {
-    return this.options.clock.next() - stampsIn(this.consultation.inputAgeMillis)
+    return this.options.clock.next() - fromMillis(this.consultation.inputAgeMillis)
   }
 
   hasWaitedLong(token: number): boolean {
-    return this.options.clock.next() - token > stampsIn(takeoverMillis)
+    return this.options.clock.next() - token > fromMillis(takeoverMillis)
   }
 
   hasWillOvertaken(clientId: string, token: number): boolean {
     const { records } = this
-    return records.get(clientId).token < token && records.willStampOf(clientId) > token + stampsIn(takeoverMillis)
+    return records.get(clientId).token < token && records.willTimeOf(clientId) > token + fromMillis(takeoverMillis)
   }
 
   recordOf(clientId: string): ConnectionRecord {
@@ -144,8 +144,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
       const { clock, retained, services } = this.options
       if (this.isOutdated(will, origin, hasWaited)) return void services.counters.wills_outdated_total++
       if (this.isUnsettled) {
-        // A retained will outranks the status that it replaces, and so each status with an earlier stamp.
-        const countsAt = node === this.node ? this.statusBefore(will)?.stamp ?? 0 : clock.next()
+        // A retained will outranks the status that it replaces, and so each status with an earlier timestamp.
+        const countsAt = node === this.node ? this.statusBefore(will)?.time ?? 0 : clock.next()
         this.records.recordWill(will.publisher, token, countsAt)
       }
       if (will.retain) retained()?.backdate(will, token)
@@ -172,18 +172,18 @@ export class ClusterReconciler implements Reconciler, BusPart {
     if (status === undefined) return record.willsBefore > token
     // The client's own retained message is still in force. An executor may have missed it. The message may also be from
     // a later connection on an unreachable node, because third nodes pass retained messages on.
-    if (status.node === node || status.stamp <= token + stampsIn(takeoverMillis)) return false
+    if (status.node === node || status.time <= token + fromMillis(takeoverMillis)) return false
     // A linked node would have reported a later connection. So it has only been late with the status of an earlier one.
     const peer = this.options.bus.peers.get(status.node)
     return isRestored === true || record.token !== token || peer === undefined || !reconciles(peer)
   }
 
-  /** The stamp of the client's own retained message, if its will would replace that. */
-  private statusBefore(will: Message): Stamp | undefined {
+  /** The timestamp of the client's own retained message, if its will would replace that. */
+  private statusBefore(will: Message): Timestamp | undefined {
     const { retained, services: { retainer } } = this.options
     const status = will.retain ? retainer.get(will.topic) : undefined
     if (status?.publisher !== will.publisher || status.payload.equals(will.payload)) return undefined
-    return retained()?.stamps.get(will.topic) ?? { node: this.node, stamp: 0 }
+    return retained()?.timestamps.get(will.topic) ?? { node: this.node, time: 0 }
   }
 
   /** Publishes the will of a client whose node is lost. */

@@ -7,23 +7,23 @@ import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
-import { millisOfStamp } from "../../HybridClock.ts"
+import { millisOf } from "../../HybridClock.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import { rendezvous } from "../rendezvous.ts"
 
 export const connectionRecordKind = "cluster_client"
 
 interface KeptRecord extends ConnectionRecord {
-  /** The node that has made the last change, and the stamp of that change. */
+  /** The node that has made the last change, and the timestamp of that change. */
   readonly author: string
-  readonly stamp: number
+  readonly time: number
   /** True if this node has made a change, or has pinned the record. Then the record is in its store. */
   readonly isOwn: boolean
   /** True if `pin` has stored this version of the record. */
   readonly isPinned?: true
-  /** The stamp of the change that has raised `willsBefore` last. It is not sent. */
-  readonly willStamp?: number
-  /** A will from this node may have replaced the status of connections before this stamp. It is stored, but not sent. */
+  /** The timestamp of the change that has raised `willsBefore` last. It is not sent. */
+  readonly willTime?: number
+  /** A will from this node may have replaced the status of connections before this time. It is stored, but not sent. */
   readonly executedAt?: number
 }
 
@@ -68,9 +68,9 @@ export class ConnectionRecords implements BusPart {
     return this.records.get(clientId) ?? nothing
   }
 
-  /** Returns about when a will of this client was last published, as a stamp. 0: there is no such record. */
-  willStampOf(clientId: string): number {
-    return this.records.get(clientId)?.willStamp ?? 0
+  /** Returns about when a will of this client was last published, as a timestamp. 0: there is no such record. */
+  willTimeOf(clientId: string): number {
+    return this.records.get(clientId)?.willTime ?? 0
   }
 
   /** The change is stored with the next batch, so it is on disk with the session that it is about. */
@@ -95,7 +95,7 @@ export class ConnectionRecords implements BusPart {
   /** Returns true if the change is new. */
   private store(clientId: string, change: Partial<KeptRecord>): boolean {
     const { bus, clock } = this.options
-    const record = { ...nothing, ...change, author: bus.self.name, stamp: clock.next(), isOwn: true }
+    const record = { ...nothing, ...change, author: bus.self.name, time: clock.next(), isOwn: true }
     if (!this.join(clientId, record)) return false
     this.save(clientId)
     return true
@@ -176,8 +176,8 @@ export class ConnectionRecords implements BusPart {
     }
   }
 
-  private isOld({ stamp }: KeptRecord): boolean {
-    return millisOfStamp(stamp) + this.options.rememberMillis < this.options.clock.millis
+  private isOld({ time }: KeptRecord): boolean {
+    return millisOf(time) + this.options.rememberMillis < this.options.clock.millis
   }
 
   /** Returns true if the record says something new. */
@@ -188,15 +188,15 @@ export class ConnectionRecords implements BusPart {
     const executedAt = Math.max(news.executedAt ?? 0, executedBefore)
     const isNew = news.token > known.token || news.endedBefore > known.endedBefore ||
       news.willsBefore > known.willsBefore || executedAt > executedBefore
-    if (!isNew || !clock.observe(news.stamp)) return false
+    if (!isNew || !clock.observe(news.time)) return false
     const isOwn = news.isOwn || this.records.get(clientId)?.isOwn === true
     const { node, token } = news.token > known.token ? news : known
     const endedBefore = Math.max(news.endedBefore, known.endedBefore)
     const willsBefore = Math.max(news.willsBefore, known.willsBefore)
-    const { author, stamp } = news
-    const willStamp = willsBefore > known.willsBefore ? stamp : this.willStampOf(clientId)
+    const { author, time } = news
+    const willTime = willsBefore > known.willsBefore ? time : this.willTimeOf(clientId)
     this.records.delete(clientId)
-    this.records.set(clientId, { node, token, endedBefore, willsBefore, author, stamp, isOwn, willStamp, executedAt })
+    this.records.set(clientId, { node, token, endedBefore, willsBefore, author, time, isOwn, willTime, executedAt })
     if (this.records.size <= mostRecords) return true
     // One percent is dropped at once, because finding the start of a large map is slow after many deletions.
     for (const [oldest, record] of this.records) {
@@ -270,7 +270,7 @@ export class ConnectionRecords implements BusPart {
     const record = this.records.get(clientId)
     if (record === undefined) return to
     to.text(clientId).text(record.node).uint64(record.token).uint64(record.endedBefore).uint64(record.willsBefore)
-    return to.text(record.author).uint64(record.stamp)
+    return to.text(record.author).uint64(record.time)
   }
 }
 
@@ -280,6 +280,6 @@ const readRecord = (from: BodyReader, isOwn: boolean): KeptRecord => ({
   endedBefore: from.uint64(),
   willsBefore: from.uint64(),
   author: from.text(),
-  stamp: from.uint64(),
+  time: from.uint64(),
   isOwn
 })

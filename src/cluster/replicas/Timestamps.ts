@@ -1,41 +1,41 @@
-// Knows the last change of each replicated key on all nodes: a stamp and a node name, also for deleted keys. Each
+// Knows the last change of each replicated key on all nodes: a time and a node name, also for deleted keys. Each
 // bucket of keys has a checksum, so two nodes can compare all their data with 2 KB. Plain class.
 // Invariant: the digest of a bucket covers exactly its keys.
 import { fnv1a, fnvBasis, mixed } from "../../router/textHash.ts"
 
 /** When a key was last changed (HybridClock), and on which node. */
-export interface Stamp {
-  readonly stamp: number
+export interface Timestamp {
+  readonly time: number
   readonly node: string
 }
 
 export const bucketCount = 256
 
-interface Held extends Stamp {
+interface Held extends Timestamp {
   readonly deleted: boolean
 }
 
-export class ReplicaStamps {
+export class Timestamps {
   private readonly byKey: ReadonlyArray<Map<string, Held>> = Array.from({ length: bucketCount }, () => new Map())
   private readonly sums = new Uint32Array(bucketCount * 2)
   /** Number of deleted keys. */
   deleted = 0
 
-  get(key: string): (Stamp & { readonly deleted: boolean }) | undefined {
+  get(key: string): (Timestamp & { readonly deleted: boolean }) | undefined {
     return this.byKey[bucketOf(key)]?.get(key)
   }
 
-  /** True if this change is newer than the known one. If the stamps are equal, the greater node name wins. */
-  isNews(key: string, { node, stamp }: Stamp): boolean {
+  /** True if this change is newer than the known one. If the times are equal, the greater node name wins. */
+  isNews(key: string, { node, time }: Timestamp): boolean {
     const held = this.get(key)
-    return held === undefined || stamp > held.stamp || (stamp === held.stamp && node > held.node)
+    return held === undefined || time > held.time || (time === held.time && node > held.node)
   }
 
-  set(key: string, stamp: Stamp, deleted: boolean): void {
+  set(key: string, timestamp: Timestamp, deleted: boolean): void {
     this.remove(key)
     const bucket = bucketOf(key)
-    this.byKey[bucket]?.set(key, { stamp: stamp.stamp, node: stamp.node, deleted })
-    this.count(bucket, key, stamp)
+    this.byKey[bucket]?.set(key, { time: timestamp.time, node: timestamp.node, deleted })
+    this.count(bucket, key, timestamp)
     if (deleted) this.deleted++
   }
 
@@ -59,8 +59,8 @@ export class ReplicaStamps {
     return this.sums
   }
 
-  private count(bucket: number, key: string, { node, stamp }: Stamp): void {
-    const text = `${key}\n${stamp}\n${node}`
+  private count(bucket: number, key: string, { node, time }: Timestamp): void {
+    const text = `${key}\n${time}\n${node}`
     const at = bucket * 2
     this.sums[at] = ((this.sums[at] ?? 0) ^ hash(text, fnvBasis)) >>> 0
     this.sums[at + 1] = ((this.sums[at + 1] ?? 0) ^ hash(text, 0x9747b28c)) >>> 0
@@ -71,14 +71,14 @@ export const bucketOf = (key: string): number => hash(key, 0x2f0b4a37) & (bucket
 
 const hash = (text: string, seed: number): number => mixed(fnv1a(text, seed))
 
-/** A stored stamp has 8 bytes and a flag for deletions. The node's name follows. */
-export const stampBytes = 9
+/** A stored timestamp has 8 bytes and a flag for deletions. The node's name follows. */
+export const timestampBytes = 9
 
-/** Returns undefined if the stored stamp is unreadable. */
-export const stampOf = (value: Uint8Array): Held | undefined => {
-  if (value.length < stampBytes) return undefined
+/** Returns undefined if the stored timestamp is unreadable. */
+export const timestampOf = (value: Uint8Array): Held | undefined => {
+  if (value.length < timestampBytes) return undefined
   const bytes = Buffer.from(value)
-  const stamp = bytes.readUInt32BE(0) * 0x1_0000_0000 + bytes.readUInt32BE(4)
-  if (!Number.isSafeInteger(stamp)) return undefined
-  return { stamp, node: bytes.toString("utf8", stampBytes), deleted: bytes[8] !== 0 }
+  const time = bytes.readUInt32BE(0) * 0x1_0000_0000 + bytes.readUInt32BE(4)
+  if (!Number.isSafeInteger(time)) return undefined
+  return { time, node: bytes.toString("utf8", timestampBytes), deleted: bytes[8] !== 0 }
 }
