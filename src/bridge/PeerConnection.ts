@@ -22,7 +22,7 @@ import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
 import type { BridgeTranslation } from "./BridgeTranslation.ts"
 import { type InputParts, PeerInput } from "./PeerInput.ts"
 import { connectPacket, statusPacket } from "./peerLogin.ts"
-import { blamingReasons, disconnectReason, passingReasons, receiptReason } from "./peerReasons.ts"
+import { ackReason, blamingReasons, disconnectReason, passingReasons } from "./peerReasons.ts"
 import { PacedOutlet } from "./PacedOutlet.ts"
 import { PeerSubscriptions, type WantedSubscriptions } from "./PeerSubscriptions.ts"
 
@@ -275,7 +275,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
 
   /** Part of `Publisher`. */
   reasonAsClient(reasonCode: number): number {
-    return receiptReason(reasonCode, this.parts.peerLimits)
+    return ackReason(reasonCode, this.parts.peerLimits)
   }
 
   /** The peer may refuse a message for good. The bridge drops it, so that it does not block the others. */

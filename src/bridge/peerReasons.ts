@@ -34,5 +34,5 @@ export const disconnectReason = (reasonCode: number): number =>
  * [MQTT5-3.4.2-1] [MQTT5-3.5.2-1] Returns the reason for PUBACK or PUBREC. Only a server may say that a message had no
  * subscribers.
  */
-export const receiptReason = (reasonCode: number, { takesRefusals }: PeerLimits): number =>
+export const ackReason = (reasonCode: number, { takesRefusals }: PeerLimits): number =>
   reasonCode < 0x80 || !takesRefusals ? ReasonCode.Success : reasonCode

@@ -21,7 +21,7 @@ import { requestKind } from "./requests/RequestKind.ts"
 /** The only record of this kind has the id of the parcel and the ids of its messages. Its key is the heir. */
 export const promiseKind = "delayed_promise"
 /** A record has the id of the last parcel from the node in its key. The key of an inherited one begins with that id. */
-export const receiptKind = "delayed_receipt"
+export const ackKind = "delayed_receipt"
 
 export interface DelayedHandOverOptions {
   readonly bus: Bus
@@ -49,9 +49,9 @@ interface Parcel {
   sentAt: number
 }
 
-type Receipt = readonly [id: string, sender: string]
+type Ack = readonly [id: string, sender: string]
 
-const keepReceipts = requestKind<ReadonlyArray<Receipt>, void>("delayed receipts")
+const keepAcks = requestKind<ReadonlyArray<Ack>, void>("delayed receipts")
 
 const parcelSize = { messages: 500, bytes: 256 * 1024 }
 /** A parcel without an answer is sent again after the first time, and taken back after the second one, in ms. */
@@ -67,7 +67,7 @@ export class DelayedHandOver implements BusPart {
   private readonly takers = new Set<string>()
   /** The takers that have refused a parcel. They are asked again when no other is left. */
   private readonly refusers = new Set<string>()
-  private readonly receipts = new Map<string, string>()
+  private readonly acks = new Map<string, string>()
   /** The senders of parcels whose heirs have left, by the id of the parcel. */
   private readonly inherited = new Map<string, string>()
   /** The last refused parcel of each sender. Its copies are refused too, because the sender takes it back. */
@@ -78,7 +78,7 @@ export class DelayedHandOver implements BusPart {
 
   constructor(options: DelayedHandOverOptions) {
     this.options = options
-    options.requests.serve(keepReceipts, (receipts) => this.inheritReceipts(receipts))
+    options.requests.serve(keepAcks, (acks) => this.inheritAcks(acks))
   }
 
   /** Call this after the messages are restored. */
@@ -90,10 +90,10 @@ export class DelayedHandOver implements BusPart {
     this.parcel = { id, heir, messages, batch: 0, promisedAt: now(), sentAt: 0 }
   }
 
-  restoreReceipt(key: string, record: Uint8Array): void {
+  restoreAck(key: string, record: Uint8Array): void {
     const id = Buffer.from(record).toString()
     if (key.startsWith(`${id} `)) this.inherited.set(id, key.slice(id.length + 1))
-    else this.receipts.set(key, id)
+    else this.acks.set(key, id)
   }
 
   linkUp({ name }: Peer): void {
@@ -196,24 +196,24 @@ export class DelayedHandOver implements BusPart {
   // --- the heir ----------------------------------------------------------------------------------------------------
 
   /** A sender may have crashed before it got its response. The members that stay will respond in this node's place. */
-  async passReceipts(receivers: ReadonlyArray<string>): Promise<void> {
+  async passAcks(receivers: ReadonlyArray<string>): Promise<void> {
     const { log, requests } = this.options
-    const own = Array.from(this.receipts, ([sender, id]): Receipt => [id, sender])
-    const receipts = [...own, ...this.inherited].filter(([, sender]) => this.isInCluster(sender))
-    if (receipts.length === 0 || receivers.length === 0) return
-    const results = await Promise.all(receivers.map((name) => requests.ask(keepReceipts, name, receipts)))
+    const own = Array.from(this.acks, ([sender, id]): Ack => [id, sender])
+    const acks = [...own, ...this.inherited].filter(([, sender]) => this.isInCluster(sender))
+    if (acks.length === 0 || receivers.length === 0) return
+    const results = await Promise.all(receivers.map((name) => requests.ask(keepAcks, name, acks)))
     if (results.some((result) => "response" in result)) return
-    log.warning("cluster: no member keeps the receipts of delayed messages, so their senders may repeat them", {})
+    log.warning("cluster: no member keeps acknowledgements of delayed messages, so senders may repeat them", {})
   }
 
-  private inheritReceipts(receipts: ReadonlyArray<Receipt>): Promise<void> {
+  private inheritAcks(acks: ReadonlyArray<Ack>): Promise<void> {
     const { bus, journal } = this.options
     for (const [id, sender] of this.inherited) {
-      if (!this.isInCluster(sender) && this.inherited.delete(id)) journal.deleteRecord(receiptKind, `${id} ${sender}`)
+      if (!this.isInCluster(sender) && this.inherited.delete(id)) journal.deleteRecord(ackKind, `${id} ${sender}`)
     }
-    for (const [id, sender] of receipts) {
+    for (const [id, sender] of acks) {
       this.inherited.set(id, sender)
-      journal.putRecord(receiptKind, `${id} ${sender}`, Buffer.from(id))
+      journal.putRecord(ackKind, `${id} ${sender}`, Buffer.from(id))
       if (sender === bus.self.name) this.onResponse(id, true)
       else this.respond(sender, id, true)
     }
@@ -227,12 +227,12 @@ export class DelayedHandOver implements BusPart {
   private onParcel(sender: string, reader: BodyReader): void {
     const { isMember, journal, post } = this.options
     const id = reader.text()
-    if (this.receipts.get(sender) !== id) {
+    if (this.acks.get(sender) !== id) {
       if (!isMember() || journal.failing !== null || journal.isReserveLow) this.refusals.set(sender, id)
       if (this.refusals.get(sender) === id) return this.respond(sender, id, false)
       this.unpack(sender, reader)
-      this.receipts.set(sender, id)
-      journal.putRecord(receiptKind, sender, Buffer.from(id))
+      this.acks.set(sender, id)
+      journal.putRecord(ackKind, sender, Buffer.from(id))
     }
     whenCommitted(journal, journal.barrier(), () => post(() => this.respond(sender, id, true)))
   }

@@ -1213,7 +1213,7 @@ export interface BrokerSettings {
     readonly forward_timeout?: string | number | undefined
     /** While a member is absent, each node keeps one connection record for each client that connects anywhere (docs/cluster.md). Above this number it drops the oldest, and old wills and ended sessions can return. 1 to 10,000,000. */
     readonly max_facts?: number | undefined
-    /** Blocks of receipts, which record the messages that sessions of this node have received. Above this number the node drops old blocks, and a merge of two sessions can repeat messages. 1 to 10,000,000. */
+    /** Blocks of deduplication windows, which record the messages that sessions of this node have received. Above this number the node drops old blocks, and a merge of two sessions can repeat messages. 1 to 10,000,000. */
     readonly max_receipt_blocks?: number | undefined
     /** Messages stored for one node that does not answer, 1 to 10,000,000. They also need memory. */
     readonly outbox_messages?: number | undefined

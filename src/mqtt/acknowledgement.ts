@@ -70,7 +70,7 @@ const longForm = (reader: FrameReader, version: ProtocolVersion): number => {
   if (version !== 5) throw malformed("MQTT-4.8.0-1", "an acknowledgement with bytes after its packet identifier")
   const type = reader.header >> 4
   const reasonCode = reader.buffer[reader.bodyStart + 2] as number
-  const allowed = type <= PacketType.Pubrec ? receiptReasons : releaseReasons
+  const allowed = type <= PacketType.Pubrec ? ackReasons : releaseReasons
   // [MQTT-3.4.2-1] [MQTT-3.5.2-1] [MQTT-3.6.2-1] [MQTT-3.7.2-1]
   if (!allowed.includes(reasonCode)) {
     throw protocolError(`MQTT-3.${type}.2-1`, `reason code ${reasonCode}, which this acknowledgement does not allow`)
@@ -84,7 +84,7 @@ const longForm = (reader: FrameReader, version: ProtocolVersion): number => {
   return reasonCode
 }
 
-const receiptReasons: ReadonlyArray<number> = [
+const ackReasons: ReadonlyArray<number> = [
   ReasonCode.Success,
   ReasonCode.NoMatchingSubscribers,
   ReasonCode.UnspecifiedError,

@@ -194,7 +194,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   }
 
   /** Lists the client's QoS 2 messages that still wait for PUBREL. */
-  get openReceipts(): ReturnType<AwaitingPubrel["toArray"]> {
+  get openPubrels(): ReturnType<AwaitingPubrel["toArray"]> {
     return this.lazyAwaitingPubrel?.toArray() ?? []
   }
 

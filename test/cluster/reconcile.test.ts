@@ -1,13 +1,13 @@
-// The limits and times of connection records, receipts and copied wills, which the runs of the simulator are too small
-// to reach.
+// The limits and times of connection records, deduplication windows and copied wills, which the runs of the simulator
+// are too small to reach.
 import { describe, expect, it } from "vitest"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
 import { ConnectionRecords } from "../../src/cluster/sessions/reconcile/ConnectionRecords.ts"
 import { WillCopies } from "../../src/cluster/sessions/reconcile/WillCopies.ts"
 import { WillExecutor } from "../../src/cluster/sessions/reconcile/WillExecutor.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
-import { ReceiptKeepers } from "../../src/session/move/ReceiptKeepers.ts"
-import { Receipts } from "../../src/session/move/Receipts.ts"
+import { DedupWindow } from "../../src/session/move/DedupWindow.ts"
+import { DedupWindows } from "../../src/session/move/DedupWindows.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 const busOf = (network: MemoryNetwork, name: string) => {
@@ -63,17 +63,17 @@ describe("ConnectionRecords", () => {
   })
 })
 
-describe("Receipts", () => {
+describe("DedupWindow", () => {
   it("forget the oldest messages at their limit, and leave nothing behind", () => {
     const [rows, counts] = [new Map(), new Counters()]
-    const keepers = new ReceiptKeepers(() => 0, 2, counts)
-    const receipts = new Receipts({ before: [], blocks: [] }, 1, journalOf(rows), keepers)
-    const add = (sequence: number) => receipts.add({ node: "a", epoch: 1, sequence })
-    receipts.save()
+    const windows = new DedupWindows(() => 0, 2, counts)
+    const dedup = new DedupWindow({ before: [], blocks: [] }, 1, journalOf(rows), windows)
+    const add = (sequence: number) => dedup.add({ node: "a", epoch: 1, sequence })
+    dedup.save()
     expect([1, 255, 256, 1, 255, 512, 256].map(add)).toEqual([true, true, true, false, false, true, false])
     expect([counts.cluster_receipts_dropped_total, add(1)]).toEqual([1, true])
-    receipts.end()
-    expect([rows.size, keepers.blocks]).toEqual([0, 0])
+    dedup.end()
+    expect([rows.size, windows.blocks]).toEqual([0, 0])
   })
 })
 

@@ -11,7 +11,7 @@ const kinds: ReadonlyArray<[string, AcknowledgementType, string]> = [
   ["PUBREL", 6, "62"],
   ["PUBCOMP", 7, "70"]
 ]
-const receipts = [0x00, 0x10, 0x80, 0x83, 0x87, 0x90, 0x91, 0x97, 0x99]
+const acks = [0x00, 0x10, 0x80, 0x83, 0x87, 0x90, 0x91, 0x97, 0x99]
 const releases = [0x00, 0x92]
 
 describe("decodeAcknowledgement", () => {
@@ -48,7 +48,7 @@ describe("decodeAcknowledgement", () => {
     }
 
     it(`[MQTT-3.${type}.2-1] ${name}, version 5: the reason codes it knows and no other, with and without properties`, () => {
-      const allowed = type <= 5 ? receipts : releases
+      const allowed = type <= 5 ? acks : releases
       for (let code = 0; code < 256; code++) {
         const hex = code.toString(16).padStart(2, "0")
         for (const packet of [`${header} 03 00 07 ${hex}`, `${header} 04 00 07 ${hex} 00`]) {

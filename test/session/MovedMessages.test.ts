@@ -5,7 +5,7 @@ import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { noRemoteRoutes } from "../../src/router/RemoteRoutes.ts"
 import { Route } from "../../src/router/Route.ts"
 import { Inbox } from "../../src/session/Inbox.ts"
-import { ReceiptKeepers } from "../../src/session/move/ReceiptKeepers.ts"
+import { DedupWindows } from "../../src/session/move/DedupWindows.ts"
 import { MovedMessages } from "../../src/session/move/MovedMessages.ts"
 import { DeliveryState } from "../../src/store/Engine.ts"
 import { withPlace } from "../../src/store/messagePlace.ts"
@@ -112,10 +112,10 @@ describe("MovedMessages", () => {
     const { move, session, turn } = setUp()
     const journal = { barrier: () => 0, putRecordLazily: () => {}, putRecord: () => {} }
     const placeOf = ({ payload }) => ({ node: "origin", epoch: 1, sequence: Number(payload) })
-    const reconciler = { placeOf, receipts: new ReceiptKeepers(() => 0, 100, {} as never) }
+    const reconciler = { placeOf, windows: new DedupWindows(() => 0, 100, {} as never) }
     Object.assign(move["services"], { journal, cluster: { reconciler }, settings: { node: { name: "here" } } })
     Object.assign(session, { durable: { number: 1, deliver: () => null }, isOfClient: true, awaitsConnack: true })
-    move.keepReceipts({ before: [], blocks: [] })
+    move.keepDedup({ before: [], blocks: [] })
     const deliver = (payload: string) => {
       const message = messageOf(payload)
       message.recorded = { place: placeOf(message) } as never

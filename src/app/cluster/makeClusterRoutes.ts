@@ -125,7 +125,7 @@ export const sessionKnowledge = ({ services: { cluster }, sessions }: Core): Ses
   pinRecord: (clientId) => cluster.reconciler?.pinRecord(clientId),
   mayLack: (clientId, place, isAgain) => {
     const session = sessions.get(clientId)
-    // A session with receipts skips by itself what it has had.
+    // A session with a deduplication window skips by itself what it has had.
     if (!isAgain || session?.move.mayHaveCopies === true) return true
     // Any other session has got the original, unless it has subscribed to something since then.
     return session?.move.subscribedAt?.some((last) => last.node === place.node && !isAfter(place, last)) === true

@@ -1,6 +1,6 @@
 // Adds the part of the cluster that moves delayed messages, and returns their hand-over.
 import { Effect } from "effect"
-import { DelayedHandOver, promiseKind, receiptKind } from "../../cluster/DelayedHandOver.ts"
+import { ackKind, DelayedHandOver, promiseKind } from "../../cluster/DelayedHandOver.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import { untilNone } from "../../otp/until.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
@@ -27,7 +27,7 @@ export const startDelayedHandOver = Effect.fnUntraced(function* (
   })
   if (engine !== undefined) {
     yield* eachRecord(engine, promiseKind, ({ key, value }) => part.restorePromise(key, value))
-    yield* eachRecord(engine, receiptKind, ({ key, value }) => part.restoreReceipt(key, value))
+    yield* eachRecord(engine, ackKind, ({ key, value }) => part.restoreAck(key, value))
   }
   cluster.add(part)
 
@@ -36,8 +36,8 @@ export const startDelayedHandOver = Effect.fnUntraced(function* (
     move: Effect.fnUntraced(function* (receivers: Receivers) {
       part.candidates = receivers
       yield* untilNone(() => receivers().length === 0 ? 0 : delayed.size, settings.cluster.takeoverTimeoutMillis)
-      // A receipt must not be known elsewhere while a crash of this node could still lose its messages.
-      if (delayed.size === 0) yield* Effect.promise(() => part.passReceipts(receivers()))
+      // An acknowledgement must not be known elsewhere while a crash of this node could still lose its messages.
+      if (delayed.size === 0) yield* Effect.promise(() => part.passAcks(receivers()))
     }, Effect.ensuring(Effect.sync(() => part.candidates = undefined)))
   } satisfies HandOver
 })

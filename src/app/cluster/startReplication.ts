@@ -16,7 +16,7 @@ import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { revisionKind } from "../../config/stored/Revision.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import { bridgeRecords, type BridgeRegister } from "../../session/bridges/BridgeRegister.ts"
-import { receiptsKind, StoredReceipts } from "../../session/move/Receipts.ts"
+import { dedupKind, StoredWindows } from "../../session/move/DedupWindow.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
@@ -75,11 +75,11 @@ export const startReplication = Effect.fnUntraced(function* (
     yield* restore(retainedTimeKind, retained)
     yield* restore(recordTimeKind, records)
     if (later.reconciler !== undefined) {
-      const receipts = new StoredReceipts()
+      const windows = new StoredWindows()
       yield* restore(connectionRecordKind, later.reconciler.records)
       yield* restore(awaitedKind, later.reconciler.awaited)
-      yield* restore(receiptsKind, receipts)
-      later.reconciler.restored(receipts)
+      yield* restore(dedupKind, windows)
+      later.reconciler.restored(windows)
     }
     for (const kind of [userKind, scramKind, ruleKind, keyKind, uploadKind, revisionKind, banRecords, bridgeRecords]) {
       yield* eachRecord(engine, kind, (row) => losses.isUndecodable(row) || records.has(kind, row.key, row.value))

@@ -82,7 +82,7 @@ export const startTakeover = Effect.fnUntraced(function* (
     topics: services.topics,
     now,
     clientsOf: (keys) => routes.gaps.clientsOf(keys),
-    renewReceipts: (clientId) => sessions.get(clientId)?.move.messages.renewReceipts() === true,
+    renewDedup: (clientId) => sessions.get(clientId)?.move.messages.renewDedup() === true,
     deliver: (message, clientIds, place) => routes.fillGap(message, clientIds, place)
   })
   ownership.start(takeover)

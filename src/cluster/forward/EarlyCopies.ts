@@ -1,7 +1,7 @@
 // Keeps a publisher's order when copies of messages fill a gap. If the peer is already past the position of a copy, the
 // copy joins the end of the stream (mergeCopies.ts). Later messages of the same publisher would then arrive first. So
 // the origin also sends the copy at once, outside the stream. A part of the cluster.
-// Invariant: only sessions with receipts take an early copy, because they recognise the copy in the stream.
+// Invariant: only sessions with a deduplication window take an early copy, because they skip the copy in the stream.
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import type { Place } from "../../router/RemoteRoutes.ts"
@@ -37,8 +37,8 @@ export interface EarlyCopiesOptions {
   readonly now: () => number
   /** Returns the client ids that have a gap with one of these keys. */
   readonly clientsOf: (keys: ReadonlyArray<string>) => ReadonlySet<string>
-  /** Returns true if the session has receipts. It then keeps them as long as after a move. */
-  readonly renewReceipts: (clientId: string) => boolean
+  /** Returns true if the session has a deduplication window. It then keeps it as long as after a move. */
+  readonly renewDedup: (clientId: string) => boolean
   readonly deliver: (message: Message, clientIds: ReadonlySet<string>, place: Place) => void
 }
 
@@ -55,7 +55,7 @@ export class EarlyCopies implements BusPart {
 
   /** A frame has one run. */
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
-    const { clientsOf, deliver, now, renewReceipts, topics } = this.options
+    const { clientsOf, deliver, now, renewDedup, topics } = this.options
     let next = nowhere
     let clientIds: ReadonlySet<string> | undefined
     readMessages(body, topics, now(), {
@@ -64,7 +64,7 @@ export class EarlyCopies implements BusPart {
         return true
       },
       message: (message, { groups }) => {
-        clientIds ??= new Set([...clientsOf(groups)].filter(renewReceipts))
+        clientIds ??= new Set([...clientsOf(groups)].filter(renewDedup))
         deliver(message, clientIds, { node: name, ...next })
         next = { epoch: next.epoch, sequence: next.sequence + 1 }
       }

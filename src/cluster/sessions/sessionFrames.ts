@@ -1,9 +1,11 @@
 // The frames of a session that moves between two nodes: first its state, then its messages. Plain functions. The rows
 // are those of the store, whose layouts only grow with its version. A read beyond the end throws a RangeError, which
 // closes the link.
-import type { StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
+import { readDedup, readPlaces, writeDedup, writePlaces } from "../../session/move/DedupWindow.ts"
 import type { SessionHead } from "../../session/move/RemoteSessions.ts"
 import { readTaken, writeTaken } from "../../session/move/TakenDeliveries.ts"
+import type { StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
+import { withoutPlace } from "../../store/messagePlace.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import {
@@ -17,8 +19,6 @@ import {
   writeSession,
   writeSubscription
 } from "../../store/records/rows.ts"
-import { withoutPlace } from "../../store/messagePlace.ts"
-import { readPlaces, readReceipts, writePlaces, writeReceipts } from "../../session/move/Receipts.ts"
 
 export interface SessionPart {
   readonly clientId: string
@@ -48,7 +48,7 @@ const late = 2
 const last = 4
 const withHead = 8
 const withSubscriptions = 16
-const withReceipts = 32
+const withDedup = 32
 
 const to = new RecordWriter(partBytes)
 
@@ -72,7 +72,7 @@ export const sessionFrame = (
   to.uint32(0)
   to.text(part.clientId)
   if (head !== null) writeHead(head)
-  if (head?.received !== undefined) writeReceipts(to, head.received)
+  if (head?.received !== undefined) writeDedup(to, head.received)
   let next = from
   const withSome = next < subscriptions.length
   if (withSome) {
@@ -93,7 +93,7 @@ export const sessionFrame = (
     flagsAt,
     (part.none ? none : 0) | (part.late ? late : 0) | (part.last && next >= size ? last : 0) |
       (head === null ? 0 : withHead) | (withSome ? withSubscriptions : 0) |
-      (head?.received === undefined ? 0 : withReceipts)
+      (head?.received === undefined ? 0 : withDedup)
   )
   return { body: to.written(), next }
 }
@@ -111,7 +111,7 @@ export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
   const clientId = from.text()
   const head = (flags & withHead) === 0
     ? null
-    : { ...readHead(from, ahead), ...((flags & withReceipts) === 0 ? {} : { received: readReceipts(from) }) }
+    : { ...readHead(from, ahead), ...((flags & withDedup) === 0 ? {} : { received: readDedup(from) }) }
   const subscriptions = (flags & withSubscriptions) === 0
     ? []
     : Array.from({ length: bounded(from.uint32()) }, () => fromFrame(readSubscription(from, 0)))

@@ -138,8 +138,8 @@ export const cluster = section({
       While a member is absent, each node keeps one connection record for each client that connects anywhere
       (docs/cluster.md). Above this number it drops the oldest, and old wills and ended sessions can return. {range}.`,
     maxReceiptBlocks: setting("max_receipt_blocks", integer(1, 10_000_000), 100_000)`
-      Blocks of receipts, which record the messages that sessions of this node have received. Above this number the node
-      drops old blocks, and a merge of two sessions can repeat messages. {range}.`,
+      Blocks of deduplication windows, which record the messages that sessions of this node have received.
+      Above this number the node drops old blocks, and a merge of two sessions can repeat messages. {range}.`,
     outboxMessages: setting("outbox_messages", integer(1, 10_000_000), 100_000)`
       Messages stored for one node that does not answer, {range}. They also need memory.`,
     outboxBytes: setting("outbox_size", size("1MiB", "64GiB"), "128MiB")`

@@ -1,26 +1,26 @@
 // Takes deliveries from other nodes into a session, and skips the messages that the session gets on another node. A
 // session gets this part when it begins to move, or when another node sends something for it (SessionMove.ts). The
 // methods run in the session's turn, but the registry sets up an arriving session in its own turn, and the cluster renews
-// and ends receipts in its turn.
+// and ends deduplication windows in its turn.
 // Invariants: the session gets no message twice, although a message can arrive in two ways. While deliveries of the
 // other node are arriving, messages of the router wait in the inbox, so they come after those deliveries.
+import type { Message } from "../../mqtt/Message.ts"
 import type { Place } from "../../router/RemoteRoutes.ts"
 import { Route } from "../../router/Route.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
+import { placeIn, recordedPlace, setPlace, withoutPlace, withPlace } from "../../store/messagePlace.ts"
 import { messageOf } from "../../store/storedMessage.ts"
 import type { DurableState } from "../DurableState.ts"
 import type { Inbox } from "../Inbox.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { SessionServices } from "../SessionServices.ts"
+import { isShared } from "../subscriptions/isShared.ts"
+import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+import { type DedupState, DedupWindow } from "./DedupWindow.ts"
 import type { SessionState } from "./RemoteSessions.ts"
 import { SameMessages } from "./SameMessages.ts"
 import { TakenDeliveries, type TakenFrom, takenKind, type TakenRange } from "./TakenDeliveries.ts"
-import type { Message } from "../../mqtt/Message.ts"
-import { placeIn, recordedPlace, setPlace, withoutPlace, withPlace } from "../../store/messagePlace.ts"
-import { isShared } from "../subscriptions/isShared.ts"
-import { Receipts, type ReceiptsState } from "./Receipts.ts"
-import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 
 /** The session, as its moved messages see it. */
 export interface ReceivingSession extends Subscriber {
@@ -45,7 +45,7 @@ export class MovedMessages {
   /** True if the session was made for the early parts of a long queue. Its subscriptions come with the last part. */
   awaitsSubscriptions = false
   /** Null: the session does not record which messages it gets. */
-  receipts: Receipts | null = null
+  dedup: DedupWindow | null = null
   /** The places of the messages that wait in the inbox while the session holds messages back. */
   private held: Set<string> | null = null
   /** True while deliveries of another node are on their way: messages of the router wait in the inbox. */
@@ -86,10 +86,10 @@ export class MovedMessages {
    */
   isElsewhere(message: Message): boolean {
     if (this.comesAnotherWay()) return true
-    const { receipts } = this
-    const place = receipts === null ? undefined : this.services.cluster.reconciler?.placeOf(message)
-    if (receipts === null || place === undefined) return false
-    if (receipts.isEarlier(place) || !receipts.add(place)) return true
+    const { dedup } = this
+    const place = dedup === null ? undefined : this.services.cluster.reconciler?.placeOf(message)
+    if (dedup === null || place === undefined) return false
+    if (dedup.isEarlier(place) || !dedup.add(place)) return true
     if (this.isHolding) (this.held ??= new Set()).add(keyOf(place))
     return false
   }
@@ -125,36 +125,36 @@ export class MovedMessages {
    * The session records its messages from now on, if it does not do so already. `state` has the messages that it has
    * received before.
    */
-  keepReceipts(state?: ReceiptsState): void {
+  keepDedup(state?: DedupState): void {
     const { durable, isOfClient, keepsExchanges } = this.session
     if (durable === null || !(isOfClient || keepsExchanges)) return
     const { cluster: { reconciler }, journal } = this.services
     if (reconciler === null) return
-    reconciler.receipts.add(this)
-    if (this.receipts !== null) return
-    this.receipts = new Receipts(
+    reconciler.windows.add(this)
+    if (this.dedup !== null) return
+    this.dedup = new DedupWindow(
       state ?? { before: this.places, blocks: [] },
       durable.number,
       journal,
-      reconciler.receipts
+      reconciler.windows
     )
-    this.receipts.save()
+    this.dedup.save()
   }
 
   /**
-   * Keeps the receipts for another full period, as if the session had just moved. Returns false if there are none. It
-   * may be called in any turn.
+   * Keeps the deduplication window for another full period, as if the session had just moved. Returns false if there is
+   * none. It may be called in any turn.
    */
-  renewReceipts(): boolean {
-    if (this.receipts !== null) this.keepReceipts()
-    return this.receipts !== null
+  renewDedup(): boolean {
+    if (this.dedup !== null) this.keepDedup()
+    return this.dedup !== null
   }
 
-  endReceipts(): void {
-    if (this.receipts === null) return
-    this.services.cluster.reconciler?.receipts.remove(this)
-    this.receipts.end()
-    this.receipts = null
+  endDedup(): void {
+    if (this.dedup === null) return
+    this.services.cluster.reconciler?.windows.remove(this)
+    this.dedup.end()
+    this.dedup = null
   }
 
   /**
@@ -172,15 +172,15 @@ export class MovedMessages {
 
   /**
    * Names the open QoS 2 exchanges of shared subscriptions and streams before they leave, because they have no place. A
-   * broken move can leave a copy of them on the other node, and the receipts have to recognize it.
+   * broken move can leave a copy of them on the other node, and the deduplication window has to recognize it.
    */
   named(rows: ReadonlyArray<StoredDelivery>): ReadonlyArray<StoredDelivery> {
     return rows.map((row) => {
       if (row.state !== DeliveryState.AwaitingPubrec || placeOfRow(row) !== undefined) return row
       const [own] = this.services.router.remote.places()
-      if (own === undefined || this.receipts === null || !this.session.isOfClient) return row
+      if (own === undefined || this.dedup === null || !this.session.isOfClient) return row
       const name = nameOfExchange(row) ?? newName(own.node, row)
-      this.receipts.add(name)
+      this.dedup.add(name)
       return renamed(row, name)
     })
   }
@@ -189,15 +189,15 @@ export class MovedMessages {
 
   /** Begins this session as it was on another node. It holds the router's messages back until `release`. */
   install({ deliveries, from, received, seen, taken }: SessionState): void {
-    this.keepReceipts(received ?? { before: seen, blocks: [] })
+    this.keepDedup(received ?? { before: seen, blocks: [] })
     for (const delivery of deliveries) {
       const place = placeOfRow(delivery) ?? nameOfExchange(delivery)
-      if (place !== undefined) this.receipts?.add(place)
+      if (place !== undefined) this.dedup?.add(place)
       this.take(delivery)
     }
     this.note(taken, from, deliveries, true)
     const behind = this.services.router.remote.behind(seen)
-    if (behind.length > 0 && this.receipts === null) this.seen = behind
+    if (behind.length > 0 && this.dedup === null) this.seen = behind
     this.isHolding = this.awaitsNode = true
   }
 
@@ -246,7 +246,7 @@ export class MovedMessages {
       this.note(taken, from, deliveries, false)
       if (received !== undefined && isPartial !== true) {
         const theirs = new Set(subscriptions.map(({ topicFilter }) => topicFilter))
-        this.receipts?.include(received, session.subscriptions?.topicFilters().every((one) => theirs.has(one)) ?? false)
+        this.dedup?.include(received, session.subscriptions?.topicFilters().every((one) => theirs.has(one)) ?? false)
       }
     }
     done(this.services.journal.barrier())
@@ -264,25 +264,25 @@ export class MovedMessages {
 
   /**
    * Takes an early part of a bridge's long queue. The last part comes through `merge`. The session remembers these rows
-   * only by their sequence, because receipts for so many rows would displace all other receipts.
+   * only by their sequence, because so many rows would displace all else from the deduplication window.
    */
   takeEarly(state: SessionState): void {
     if (this.defers(() => this.takeEarly(state)) || this.session.isFinished) return
     const { deliveries, from, received } = state
-    const { receipts } = this
-    if (receipts !== null) this.keepReceipts()
+    const { dedup } = this
+    if (dedup !== null) this.keepDedup()
     const known = this.takenRanges.find(({ node, session }) => node === from.node && session === from.session)
     for (const row of deliveries) {
       const place = placeOfRow(row)
-      const isCopy = place !== undefined && receipts !== null &&
-        (receipts.has(place) || receipts.isEarlier(place, received))
+      const isCopy = place !== undefined && dedup !== null &&
+        (dedup.has(place) || dedup.isEarlier(place, received))
       if (!isCopy && row.sequence > (known?.sequence ?? 0)) this.take(row)
     }
     this.note([], from, deliveries, false)
   }
 
   /**
-   * Calls `take` for each row that is new to the session. `isSure` is false if the receipts cannot tell whether it is
+   * Calls `take` for each row that is new to the session. `isSure` is false if the window cannot tell whether it is
    * new. A message that also waits in the inbox is taken from the rows and removed from the inbox, because the rows
    * have the right order.
    */
@@ -290,17 +290,17 @@ export class MovedMessages {
     { deliveries: rows, from, received }: Pick<SessionState, "deliveries" | "from" | "received">,
     take: (row: StoredDelivery, isSure: boolean) => void
   ): void {
-    const hadReceipts = this.receipts !== null
-    this.keepReceipts({ before: [], blocks: [] })
-    const { held, receipts, session } = this
+    const hadDedup = this.dedup !== null
+    this.keepDedup({ before: [], blocks: [] })
+    const { held, dedup, session } = this
     const untaken = new Set(this.taken?.unknown(from, rows) ?? rows)
     const overtaken = new Set<string>()
     for (const row of rows) {
       const place = placeOfRow(row)
-      const isNew = place !== undefined && receipts?.isEarlier(place, received) === false && receipts.add(place)
-      if (place === undefined || !hadReceipts) {
+      const isNew = place !== undefined && dedup?.isEarlier(place, received) === false && dedup.add(place)
+      if (place === undefined || !hadDedup) {
         const name = nameOfExchange(row)
-        if (name !== undefined && receipts?.add(name) === false) continue
+        if (name !== undefined && dedup?.add(name) === false) continue
         // An outdated session passes the exchange on with its name, because the client may have completed it elsewhere.
         if (untaken.has(row)) take(name === undefined || session.move.isOutdated ? row : renamed(row, undefined), false)
       } else if (isNew) take(row, true)
@@ -397,7 +397,7 @@ export class MovedMessages {
 
   /** The session has ended. */
   end(): void {
-    this.endReceipts()
+    this.endDedup()
     const { durable } = this.session
     if (durable !== null && this.taken !== null) {
       this.services.journal.deleteRecordLazily(takenKind, String(durable.number))

@@ -3,7 +3,7 @@
 // Invariant: each connection has a token, and the later connection of a client id has the greater one.
 import type { Message } from "../../mqtt/Message.ts"
 import type { Place } from "../../router/RemoteRoutes.ts"
-import type { ReceiptKeepers } from "./ReceiptKeepers.ts"
+import type { DedupWindows } from "./DedupWindows.ts"
 
 /** The cluster's knowledge about a client id. A token of 0 means unknown. */
 export interface ConnectionRecord {
@@ -46,7 +46,7 @@ export interface Reconciler {
   readonly isConsulting: boolean
   /** True if the database decides which session is the current one. */
   readonly hasDatabase: boolean
-  readonly receipts: ReceiptKeepers
+  readonly windows: DedupWindows
   /** Calls `run` when `isConsulting` has become false. */
   afterConsultation(run: () => void): void
   /** The token of a CONNECT that has just been read. After a pause of the process, it may be as old as the pause. */

@@ -3,10 +3,10 @@
 // by the cluster.
 // A node without a cluster has `null` instead and asks nobody. Invariant: `done` is called once for each claim, in a
 // turn of its own.
-import type { SessionRow, StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
 import type { Place } from "../../router/RemoteRoutes.ts"
+import type { SessionRow, StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
+import type { DedupState } from "./DedupWindow.ts"
 import type { TakenFrom, TakenRange } from "./TakenDeliveries.ts"
-import type { ReceiptsState } from "./Receipts.ts"
 
 /** The connection gets this reason when its client has connected to another node. */
 export const takenOverElsewhere = "taken over by a new connection on another node"
@@ -29,7 +29,7 @@ export interface SessionHead {
    * Records exactly which messages the session has received. This replaces the three estimates above. Sessions in
    * memory and those from a node of protocol 1 do not have it.
    */
-  readonly received?: ReceiptsState | undefined
+  readonly received?: DedupState | undefined
 }
 
 /** A session that comes from another node. Its deliveries are in order, and open exchanges come first. */

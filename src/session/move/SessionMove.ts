@@ -60,9 +60,9 @@ export class SessionMove {
     return this.isOutdated ? 0 : this.token
   }
 
-  /** True if the session keeps receipts, because it has moved a short time ago. */
+  /** True if the session keeps a deduplication window, because it has moved a short time ago. */
   get mayHaveCopies(): boolean {
-    return (this.session.movedMessages?.receipts ?? null) !== null
+    return (this.session.movedMessages?.dedup ?? null) !== null
   }
 
   /** True if the client has a later session. With a database, its connection record can say so before the row does. */
@@ -93,7 +93,7 @@ export class SessionMove {
     if (movedMessages !== null) movedMessages.accepts = null
     if (!sessionPresent) this.cleanToken = cleanStart ? this.token : null
     if (this.reconciler?.isUnsettled === true && durable !== null) {
-      this.messages.keepReceipts(sessionPresent ? undefined : { before: [], blocks: [] })
+      this.messages.keepDedup(sessionPresent ? undefined : { before: [], blocks: [] })
     }
     this.willChanges()
   }
@@ -151,7 +151,7 @@ export class SessionMove {
     if (!session.isOfClient || this.isOutdated || this.reconciler === null) return
     this.isOutdated = true
     // Other nodes have kept no messages for it since the client left. So later positions say nothing about what it has.
-    this.messages.keepReceipts()
+    this.messages.keepDedup()
     this.willChanges()
     const { node, token, willsBefore } = this.reconciler.recordOf(session.clientId)
     const hasLaterEnded = token > this.token && willsBefore > token && node !== this.reconciler.node

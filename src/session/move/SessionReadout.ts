@@ -36,7 +36,7 @@ export const beginReadout = (session: Session, onStay: OnStay): SessionReadout |
     return null
   }
   move.messages.stopHolding()
-  move.messages.keepReceipts()
+  move.messages.keepDedup()
   move.willChanges()
   // A will that waits for its delay moves with the session.
   const will = client === null ? null : session.lastWill
@@ -218,14 +218,14 @@ export class SessionReadout {
   }
 }
 
-const headOf = ({ durable, move: { messages }, openReceipts, row, subscriptions }: Session): SessionHead => ({
+const headOf = ({ durable, move: { messages }, openPubrels, row, subscriptions }: Session): SessionHead => ({
   row,
   subscriptions: Array.from(subscriptions?.values() ?? [], subscriptionRow),
-  awaitingPubrel: openReceipts,
+  awaitingPubrel: openPubrels,
   restored: durable?.storedSequence ?? 0,
   seen: messages.places,
   taken: messages.takenRanges,
-  received: messages.receipts?.state
+  received: messages.dedup?.state
 })
 
 /** A placeholder for a message whose PUBREC has come. After PUBREC only the packet identifier is needed. */

@@ -32,7 +32,7 @@ export interface Sent {
   acknowledgedAt: number
 }
 
-export interface Receipt {
+export interface Delivery {
   readonly topic: string
   readonly payload: string
   readonly at: number
@@ -45,9 +45,9 @@ export class Client {
   readonly id: string
   readonly visits: Array<Visit> = []
   readonly sent: Array<Sent> = []
-  readonly received: Array<Receipt> = []
+  readonly received: Array<Delivery> = []
   /** QoS 2 messages that came with a packet identifier that was not released yet. */
-  readonly ignored: Array<Receipt> = []
+  readonly ignored: Array<Delivery> = []
   terms: packets.ConnectTerms = { cleanStart: false, isDurable: true }
   /** The client subscribes to this in each new session. */
   topicFilter: string | undefined
@@ -255,8 +255,8 @@ export class Client {
     const payload = bytes.toString("latin1", topicEnd + 3 + bytes[topicEnd + 2], end)
     const isKnown = qos === 2 && this.unreleased.has(identifier)
     this.world.trace?.(`${this.id} ${isKnown ? "ignores" : "gets"} ${payload} as packet ${identifier}`)
-    const receipts = isKnown ? this.ignored : this.received
-    receipts.push({
+    const deliveries = isKnown ? this.ignored : this.received
+    deliveries.push({
       topic: bytes.toString("latin1", start + 2, topicEnd),
       payload,
       at: this.world.now,

@@ -1,6 +1,6 @@
 // Compares what the clients of a run have seen with what docs/cluster.md promises.
 // Invariant: a finding is excused only by a row of the table "What is not promised", and the report counts each excuse.
-import type { Client, Receipt, Sent, Visit } from "./Client.ts"
+import type { Client, Delivery, Sent, Visit } from "./Client.ts"
 import type { Limit } from "./modes.ts"
 import { type Run, Stuck } from "./Run.ts"
 
@@ -95,9 +95,9 @@ const followsFreeze = ({ history }: Run, { askedAt, node }: Visit): boolean =>
 
 /** True if the client took the message for a repetition, because another session had used its packet identifier. */
 export const wasMistaken = (run: Run, client: Client, payload: string): boolean =>
-  client.ignored.some((receipt) =>
-    receipt.payload === payload &&
-    breaksOf(run, client).some(({ from, limit }) => limit === "older session" && from <= receipt.at)
+  client.ignored.some((delivery) =>
+    delivery.payload === payload &&
+    breaksOf(run, client).some(({ from, limit }) => limit === "older session" && from <= delivery.at)
   )
 
 /** True if the client's session may have been on a machine when that was lost. */
@@ -131,8 +131,8 @@ const flowsTo = ({ publishers }: Run, { topicFilter }: Client): ReadonlyArray<Fl
 export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flow>): ReadonlyArray<Finding> => {
   const { history } = run
   const findings: Array<Finding> = []
-  const receipts = Map.groupBy(client.received, ({ payload }) => payload)
-  const places = new Map(client.received.map((receipt, place) => [receipt, place]))
+  const deliveries = Map.groupBy(client.received, ({ payload }) => payload)
+  const places = new Map(client.received.map((delivery, place) => [delivery, place]))
   const breaks = breaksOf(run, client)
   const breakWithin = (among: typeof breaks, from: number, until: number) =>
     among.find(({ visit }) => visit.acceptedAt >= from && visit.acceptedAt <= until)?.limit
@@ -157,8 +157,8 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
     return undefined
   }
 
-  /** `earlier` has arrived after `later`, with this receipt. */
-  const excuseOrder = (earlier: Sent, later: Sent, { at }: Receipt): Limit | undefined => {
+  /** `earlier` has arrived after `later`, with this delivery. */
+  const excuseOrder = (earlier: Sent, later: Sent, { at }: Delivery): Limit | undefined => {
     // The messages of the other session come when its node can be reached again.
     const broken = breaks.findLast(({ from }, index) =>
       index > 0 && from <= at && !history.rests.some((rest) => rest > from && rest < earlier.at)
@@ -186,11 +186,11 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
 
   for (const { publisher, sent: messages } of flows) {
     const publisherBreaks = breaksOf(run, publisher)
-    const latest = new Map<number, { sent: Sent; receipt: Receipt }>()
+    const latest = new Map<number, { sent: Sent; delivery: Delivery }>()
     for (const sent of messages) {
-      const all = receipts.get(sent.payload) ?? []
-      const [receipt] = all
-      if (receipt === undefined) {
+      const all = deliveries.get(sent.payload) ?? []
+      const [delivery] = all
+      if (delivery === undefined) {
         if (sent.acknowledgedAt === Infinity) continue
         findings.push({ kind: "lost", text: `${client.id} lacks ${sent.payload}`, excuse: excuseLoss(sent) })
         continue
@@ -204,11 +204,11 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
         findings.push({ kind: "duplicate", text: `${client.id} got ${sent.payload} twice`, excuse })
       }
       const before = latest.get(sent.qos)
-      if (before === undefined || places.get(before.receipt) < places.get(receipt)) {
-        latest.set(sent.qos, { sent, receipt })
+      if (before === undefined || places.get(before.delivery) < places.get(delivery)) {
+        latest.set(sent.qos, { sent, delivery })
         continue
       }
-      const excuse = excuseOrder(before.sent, sent, before.receipt)
+      const excuse = excuseOrder(before.sent, sent, before.delivery)
       findings.push({ kind: "order", text: `${client.id} got ${sent.payload} before ${before.sent.payload}`, excuse })
     }
   }
@@ -235,21 +235,21 @@ const checkEnd = (run: Run, client: Client): ReadonlyArray<Finding> => {
   const end = accepted(client).find(({ terms }) => terms.cleanStart)
   if (end === undefined) return []
   const next = accepted(client).find(({ askedAt }) => askedAt > end.askedAt)
-  const receipt = client.received.find(({ visit }) => visit.askedAt >= end.askedAt)
-  if (receipt === undefined && (end.terms.isDurable || next?.sessionPresent !== true)) return []
+  const delivery = client.received.find(({ visit }) => visit.askedAt >= end.askedAt)
+  if (delivery === undefined && (end.terms.isDurable || next?.sessionPresent !== true)) return []
   // Two nodes may serve two CONNECTs in either order. The abandoned one then begins a new session, which is empty.
   const abandoned = client.visits[client.visits.indexOf(end) - 1]
   const hasRaced = abandoned?.acceptedAt === Infinity && abandoned.node !== end.node &&
     abandoned.askedAt > end.askedAt - catchUpMillis
-  if (receipt === undefined && hasRaced) return []
+  if (delivery === undefined && hasRaced) return []
   // A node that was cut off may serve an abandoned CONNECT after the end, and so begin an empty session.
-  const isEmpty = receipt === undefined &&
+  const isEmpty = delivery === undefined &&
     client.visits.some(({ acceptedAt, askedAt, node }) =>
       acceptedAt === Infinity && askedAt < end.askedAt &&
       run.history.wereApart(node, "*", end.askedAt - catchUpMillis, end.acceptedAt)
     )
   const isOlder = isEmpty || breaksOf(run, client).some(({ from }) => from > end.askedAt)
-  const text = `${client.id} got ${receipt?.payload ?? "session present 1"} after the end of its session`
+  const text = `${client.id} got ${delivery?.payload ?? "session present 1"} after the end of its session`
   return [{ kind: "revived", text, excuse: isOlder ? "older session" : clockExcuse(run) }]
 }
 

@@ -25,8 +25,12 @@ export const checkNode = (
     const { claims, counts } = takeover.ownership.directory.claims
     same(sum([...counts.values()], Number), claims.size, "the number of open claims")
   }
-  const { blocks, keepers } = reconciler.receipts
-  same(blocks, sum([...keepers.keys()], ({ receipts }) => receipts.blocks.size), "the number of blocks of receipts")
+  const { blocks, owners } = reconciler.windows
+  same(
+    blocks,
+    sum([...owners.keys()], ({ dedup }) => dedup.blocks.size),
+    "the number of blocks of deduplication windows"
+  )
   checkRecords(reconciler.records)
 }
 

@@ -54,7 +54,7 @@ export const oldCopyScenarios: Record<string, (stage: Stage) => Promise<void>> =
     const { a, b, c, network, world } = stage
     const [client, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
     client.topicFilter = "data"
-    // In a settled cluster, the first session keeps no receipts.
+    // In a settled cluster, the first session keeps no deduplication windows.
     await world.advance(40_000)
     await stage.visit(client, a)
     a.kill()

@@ -26,8 +26,8 @@ export const sabotages: Record<string, Sabotage> = {
     replacement: ""
   },
   // A session takes messages that it has had.
-  "no-receipts": {
-    file: "src/session/move/Receipts.ts",
+  "no-dedup": {
+    file: "src/session/move/DedupWindow.ts",
     text: "!== 0) return false",
     replacement: "!== 0) return true"
   },

@@ -30,7 +30,7 @@ describe("a simulated cluster", suiteOptions, () => {
 
   it.each([
     ["no-executor", "gossip", "lost machine", /: status .* wrongly online/],
-    ["no-receipts", "gossip", "freeze", /: duplicate /],
+    ["no-dedup", "gossip", "freeze", /: duplicate /],
     ["early-ack", "gossip", "crash", /: lost /],
     ["late-wills", "gossip", "split", /: status .* wrongly offline/],
     ["no-notice", "gossip", "", /: lost .* has no notice/, "all"],

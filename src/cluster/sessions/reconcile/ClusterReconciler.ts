@@ -3,8 +3,8 @@
 // Invariant: while the cluster is settled, the only work here for a CONNECT is to copy its will.
 import type { Message } from "../../../mqtt/Message.ts"
 import type { Place } from "../../../router/RemoteRoutes.ts"
-import { ReceiptKeepers } from "../../../session/move/ReceiptKeepers.ts"
-import { Receipts, type StoredReceipts } from "../../../session/move/Receipts.ts"
+import { DedupWindow, type StoredWindows } from "../../../session/move/DedupWindow.ts"
+import { DedupWindows } from "../../../session/move/DedupWindows.ts"
 import type { ConnectionRecord, Reconciler, WillCopy, WillOrigin } from "../../../session/move/Reconciler.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { LastWill } from "../../../session/will/LastWill.ts"
@@ -39,7 +39,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
   readonly records: ConnectionRecords
   readonly awaited: AwaitedMembers
   readonly consultation: Consultation
-  readonly receipts: ReceiptKeepers
+  readonly windows: DedupWindows
   readonly placeOf: Reconciler["placeOf"]
   private readonly options: ClusterReconcilerOptions
   private readonly copies: WillCopies
@@ -58,7 +58,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
     })
     this.awaited = new AwaitedMembers({ ...options, records })
     this.consultation = new Consultation({ ...options, absences, records })
-    this.receipts = new ReceiptKeepers(options.now, cluster.maxReceiptBlocks, counters)
+    this.windows = new DedupWindows(options.now, cluster.maxReceiptBlocks, counters)
     this.copies = new WillCopies({
       ...options,
       clientIds: () => sessions.clientIds(),
@@ -73,14 +73,14 @@ export class ClusterReconciler implements Reconciler, BusPart {
   }
 
   /** Called when the store has been read, before the first link is up. */
-  restored({ states }: StoredReceipts): void {
+  restored({ states }: StoredWindows): void {
     const { services: { journal }, sessions } = this.options
     for (const session of sessions.withDeparting()) {
       const number = session.durable?.number ?? 0
-      if (states.has(number)) session.move.messages.keepReceipts(states.get(number))
+      if (states.has(number)) session.move.messages.keepDedup(states.get(number))
       states.delete(number)
     }
-    for (const [number, state] of states) new Receipts(state, number, journal, this.receipts).end()
+    for (const [number, state] of states) new DedupWindow(state, number, journal, this.windows).end()
     if (sessions.size > 0) this.absences.trouble()
   }
 
@@ -158,7 +158,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
   receive(): void {}
 
   tick(): void {
-    if (!this.isUnsettled) this.receipts.endOld()
+    if (!this.isUnsettled) this.windows.endOld()
   }
 
   private isOutdated(will: Message, { isRestored, node = this.node, token }: WillOrigin, hasWaited: boolean): boolean {

@@ -20,10 +20,10 @@ export const groups = (run: Run): Load => {
   }
 
   const duplicates = (): ReadonlyArray<Finding> => {
-    const receipts = Map.groupBy(members.flatMap(({ received }) => received), ({ payload }) => payload)
+    const deliveries = Map.groupBy(members.flatMap(({ received }) => received), ({ payload }) => payload)
     const breaks = [publisher, ...members].flatMap((client) => breaksOf(run, client))
     return publisher.sent.flatMap(({ at, payload, qos }) => {
-      const times = (receipts.get(payload) ?? []).map((receipt) => receipt.at)
+      const times = (deliveries.get(payload) ?? []).map((delivery) => delivery.at)
       if (qos === 1 || times.length < 2) return []
       // A CONNECT that was given up begins the other session. So another member can get the repetition before the CONNACK.
       const broken = breaks.find(({ from, limit, visit: { acceptedAt } }) =>

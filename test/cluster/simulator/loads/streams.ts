@@ -2,7 +2,7 @@
 // new one reads `earliest..now`. A reader gets each message in order, or a notice if the message is really gone.
 import { removeMember } from "../../../../src/manage/cluster/removeMembers.ts"
 import { breaksOf, catchUpMillis, checkSession, type Finding, hasLostDisk, wasMistaken } from "../check.ts"
-import { Client, type Receipt, type Sent } from "../Client.ts"
+import { Client, type Delivery, type Sent } from "../Client.ts"
 import type { Limit } from "../modes.ts"
 import type { Run } from "../Run.ts"
 import type { Load } from "./Load.ts"
@@ -23,7 +23,7 @@ export const streams = (run: Run): Load => {
 
   const checkReader = (reader: Client, publisher: Client): ReadonlyArray<Finding> => {
     const findings: Array<Finding> = []
-    const receipts = Map.groupBy(reader.received, ({ payload }) => payload)
+    const deliveries = Map.groupBy(reader.received, ({ payload }) => payload)
     const gaps = noticesOf(reader).filter(({ event, missing }) => event !== "end" || missing.length > 0)
     const breaks = breaksOf(run, reader).filter(({ visit }) => visit.askedAt > history.rests[0] && reader !== fresh)
     const publisherBreaks = breaksOf(run, publisher)
@@ -56,7 +56,7 @@ export const streams = (run: Run): Load => {
     }
 
     /** A publisher that has changed its node is out of order only if its message was on its way, or a node was absent. */
-    const excuseOrder = (earlier: Sent, later: Sent, [first, second]: ReadonlyArray<Receipt>): Limit | undefined => {
+    const excuseOrder = (earlier: Sent, later: Sent, [first, second]: ReadonlyArray<Delivery>): Limit | undefined => {
       const hasMoved = new Set([...earlier.visits, ...later.visits].map(({ node }) => node)).size > 1
       const wasAbsent = (from: number, until: number) =>
         earlier.visits.some(({ node }) => history.wasAbsent(node, from - catchUpMillis, until))
@@ -66,11 +66,11 @@ export const streams = (run: Run): Load => {
       return hasMoved && (isOnItsWay || wasUnseen || wasUnread) ? "moving publisher" : breakAround(first.at, second.at)
     }
 
-    const latest = new Map<number, { sent: Sent; receipt: Receipt }>()
+    const latest = new Map<number, { sent: Sent; delivery: Delivery }>()
     for (const sent of publisher.sent) {
-      const all = receipts.get(sent.payload) ?? []
-      const [receipt] = all
-      if (receipt === undefined) {
+      const all = deliveries.get(sent.payload) ?? []
+      const [delivery] = all
+      if (delivery === undefined) {
         if (sent.acknowledgedAt < Infinity) checkLoss(sent)
         continue
       }
@@ -80,13 +80,13 @@ export const streams = (run: Run): Load => {
         findings.push({ kind: "duplicate", text: `${reader.id} got ${sent.payload} twice`, excuse })
       }
       // The reader may have got only the publisher's repetition of an expired message.
-      if (sent.visits.length > 1 && receipt.at > sent.at + maxAgeMillis) continue
+      if (sent.visits.length > 1 && delivery.at > sent.at + maxAgeMillis) continue
       const before = latest.get(sent.qos)
-      if (before === undefined || reader.received.indexOf(before.receipt) < reader.received.indexOf(receipt)) {
-        latest.set(sent.qos, { sent, receipt })
+      if (before === undefined || reader.received.indexOf(before.delivery) < reader.received.indexOf(delivery)) {
+        latest.set(sent.qos, { sent, delivery })
         continue
       }
-      const excuse = excuseOrder(before.sent, sent, [receipt, before.receipt])
+      const excuse = excuseOrder(before.sent, sent, [delivery, before.delivery])
       findings.push({ kind: "order", text: `${reader.id} got ${sent.payload} before ${before.sent.payload}`, excuse })
     }
     return findings

@@ -1,21 +1,22 @@
-// Records which messages a durable session has received, while messages can reach it by several paths: from the
-// publisher's node, from a former node of the session, or in an older session. A message is identified by its place:
-// its publisher's node and its position. One block has a bit for each of 256 places. The record moves with its session.
+// A deduplication window: the messages that a durable session has received while messages can reach it by several
+// paths: from the publisher's node, from a former node of the session, or in an older session. A message is identified
+// by its place: its publisher's node and its position. One block has a bit for each of 256 places. The window moves
+// with its session.
 // Invariant: a bit is stored in the same batch as its delivery. So the session has the message, or has had it.
 import type { Place } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
-import type { ReceiptKeepers } from "./ReceiptKeepers.ts"
+import type { DedupWindows } from "./DedupWindows.ts"
 
 /** The key is the number of the session. For a block, a line break and the name of the block follow. */
-export const receiptsKind = "session_receipts"
+export const dedupKind = "session_receipts"
 
 const blockBytes = 32
 const blockPlaces = blockBytes * 8
 
-export interface ReceiptsState {
-  /** One place for each node. The session had received the messages up to that place before this record began. */
+export interface DedupState {
+  /** One place for each node. The session had received the messages up to that place before this window began. */
   readonly before: ReadonlyArray<Place>
   readonly blocks: ReadonlyArray<readonly [name: string, bits: Uint8Array]>
 }
@@ -31,32 +32,32 @@ const covers = (places: ReadonlyArray<Place>, { epoch, node, sequence }: Place):
     last.node === node && (epoch < last.epoch || (epoch === last.epoch && sequence <= last.sequence))
   )
 
-export class Receipts {
+export class DedupWindow {
   private before: ReadonlyArray<Place>
-  /** The store and other records share the bits, so a change makes a copy. */
+  /** The store and other windows share the bits, so a change makes a copy. */
   private readonly blocks: Map<string, Uint8Array>
   private readonly session: number
   private readonly journal: RecordStore
-  private readonly keepers: ReceiptKeepers
+  private readonly windows: DedupWindows
 
-  constructor({ before, blocks }: ReceiptsState, session: number, journal: RecordStore, keepers: ReceiptKeepers) {
+  constructor({ before, blocks }: DedupState, session: number, journal: RecordStore, windows: DedupWindows) {
     this.before = before
     this.blocks = new Map(blocks)
     this.session = session
     this.journal = journal
-    this.keepers = keepers
-    keepers.blocks += this.blocks.size
+    this.windows = windows
+    windows.blocks += this.blocks.size
   }
 
-  get state(): ReceiptsState {
+  get state(): DedupState {
     return { before: this.before, blocks: [...this.blocks] }
   }
 
   /**
-   * True if the session had the message before this record began. If the message also precedes the record `other`, it
-   * may be older than this session. Then the result is true only if both records have the same beginning.
+   * True if the session had the message before this window began. If the message also precedes the window `other`, it
+   * may be older than this session. Then the result is true only if both windows have the same beginning.
    */
-  isEarlier(place: Place, other?: ReceiptsState): boolean {
+  isEarlier(place: Place, other?: DedupState): boolean {
     if (!covers(this.before, place)) return false
     if (other === undefined || !covers(other.before, place)) return true
     return other.before.every((last) => covers(this.before, last)) &&
@@ -79,10 +80,10 @@ export class Receipts {
   }
 
   /**
-   * Adds the record of another session, after this session has taken all its deliveries. Messages from before that
-   * record count as received only if the other session had all subscriptions of this one.
+   * Adds the window of another session, after this session has taken all its deliveries. Messages from before that
+   * window count as received only if the other session had all subscriptions of this one.
    */
-  include({ before, blocks }: ReceiptsState, hadAllSubscriptions: boolean): void {
+  include({ before, blocks }: DedupState, hadAllSubscriptions: boolean): void {
     for (const [name, bits] of blocks) this.put(name, this.copyOf(name).map((byte, at) => byte | (bits[at] ?? 0)))
     if (!hadAllSubscriptions || this.before.length > 0) return
     this.before = before
@@ -92,13 +93,13 @@ export class Receipts {
   save(): void {
     const to = new RecordWriter(128)
     writePlaces(to, this.before)
-    this.journal.putRecordLazily(receiptsKind, String(this.session), to.written().slice())
-    for (const [name, bits] of this.blocks) this.journal.putRecordLazily(receiptsKind, `${this.session}\n${name}`, bits)
+    this.journal.putRecordLazily(dedupKind, String(this.session), to.written().slice())
+    for (const [name, bits] of this.blocks) this.journal.putRecordLazily(dedupKind, `${this.session}\n${name}`, bits)
   }
 
   end(): void {
     for (const name of this.blocks.keys()) this.drop(name)
-    this.journal.deleteRecordLazily(receiptsKind, String(this.session))
+    this.journal.deleteRecordLazily(dedupKind, String(this.session))
   }
 
   private copyOf(name: string): Uint8Array {
@@ -108,22 +109,22 @@ export class Receipts {
 
   private put(name: string, bits: Uint8Array): void {
     if (!this.blocks.has(name)) {
-      if (this.keepers.demandsDrop(this.blocks.size)) this.drop(this.blocks.keys().next().value ?? "")
-      this.keepers.blocks++
+      if (this.windows.demandsDrop(this.blocks.size)) this.drop(this.blocks.keys().next().value ?? "")
+      this.windows.blocks++
     }
     this.blocks.set(name, bits)
-    this.journal.putRecordLazily(receiptsKind, `${this.session}\n${name}`, bits)
+    this.journal.putRecordLazily(dedupKind, `${this.session}\n${name}`, bits)
   }
 
   private drop(name: string): void {
     this.blocks.delete(name)
-    this.keepers.blocks--
-    this.journal.deleteRecordLazily(receiptsKind, `${this.session}\n${name}`)
+    this.windows.blocks--
+    this.journal.deleteRecordLazily(dedupKind, `${this.session}\n${name}`)
   }
 }
 
 /** Collects the rows of the store by the numbers of their sessions. */
-export class StoredReceipts {
+export class StoredWindows {
   readonly states = new Map<number, { before: ReadonlyArray<Place>; blocks: Array<[string, Uint8Array]> }>()
 
   /** Returns false if the row is damaged. */
@@ -153,7 +154,7 @@ export const writePlaces = (to: RecordWriter, places: ReadonlyArray<Place>): voi
 export const readPlaces = (from: RecordReader): ReadonlyArray<Place> =>
   Array.from({ length: from.uint16() }, () => ({ node: from.text(), epoch: from.float64(), sequence: from.float64() }))
 
-export const writeReceipts = (to: RecordWriter, { before, blocks }: ReceiptsState): void => {
+export const writeDedup = (to: RecordWriter, { before, blocks }: DedupState): void => {
   writePlaces(to, before)
   to.uint16(blocks.length)
   for (const [name, bits] of blocks) {
@@ -162,7 +163,7 @@ export const writeReceipts = (to: RecordWriter, { before, blocks }: ReceiptsStat
   }
 }
 
-export const readReceipts = (from: RecordReader): ReceiptsState => ({
+export const readDedup = (from: RecordReader): DedupState => ({
   before: readPlaces(from),
   blocks: Array.from({ length: from.uint16() }, () => [from.text(), new Uint8Array(from.data())] as const)
 })
