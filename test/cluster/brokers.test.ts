@@ -254,7 +254,7 @@ describe("messages between nodes", { timeout: 300_000 }, () => {
     const near = await b.durable("near")
     const again = await b.durable(clientId)
     assert.isTrue(again.connack.sessionPresent)
-    // This is longer than the former node waits for the fences.
+    // This is longer than the former node waits for the barriers.
     await until(
       "the old place only passes on",
       () => a.broker.clusteredNode?.later.takeover?.departures.has(clientId) === false

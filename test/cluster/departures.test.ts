@@ -69,7 +69,7 @@ const departing = (...others: ReadonlyArray<string>) => {
     journal: { committed: 0, wait: ({ wake }) => (options.journal.committed++, wake()) },
     signal: (kind, { peer, token }, _, asked) =>
       said.push(
-        kind === FrameKind.AskFence
+        kind === FrameKind.AskBarrier
           ? `asks ${peer} for ${asked.version}`
           : `${token} ended in ${options.journal.committed} for ${peer}`
       )
@@ -126,7 +126,7 @@ describe("Departures", () => {
     assert.isTrue(departures.has("d"))
   })
 
-  it("a missing fence does not delay the move, and the copy relays messages until it arrives", () => {
+  it("a missing barrier does not delay the move, and the copy relays messages until it arrives", () => {
     const { readout, departures, network, take } = departing("c")
     take()
     departures.taken("c", 9, routes)
@@ -147,7 +147,7 @@ describe("Departures", () => {
     network.advance(10)
     assert.deepStrictEqual(take(), ["asks c for 7", "mark", "part late last"], "a message has come")
     departures.taken("c", 9, late)
-    departures.fencePassed("c", "c", 9)
+    departures.barrierPassed("c", "c", 9)
     departures.tick(network.now)
     network.advance(10)
     assert.deepStrictEqual(take(), ["seal", "mark", "part late last"])

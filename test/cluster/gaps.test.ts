@@ -190,10 +190,10 @@ class Three {
     for (const filter of session.filters) to.cluster.changed(filter)
     this.run(40)
     to.cluster.gaps.cameIn(clientId, known !== undefined, null)
-    const fenced = new Set(
+    const passed = new Set(
       this.nodes.filter(({ name }) => this.network.nodes.get(from.name)?.peers.has(name)).map((one) => one.name)
     )
-    from.cluster.gaps.leaves(clientId, fenced, to.name)
+    from.cluster.gaps.leaves(clientId, passed, to.name)
     from.sessions.delete(clientId)
     for (const filter of session.filters) from.cluster.changed(filter)
     this.run(40)

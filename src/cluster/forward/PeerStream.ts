@@ -100,7 +100,7 @@ export class PeerStream {
    */
   private silentSince = Infinity
   /** Calls that wait until everything up to a position has been sent on this link. */
-  private fences: Array<{ readonly after: Position; readonly run: () => void }> = []
+  private barriers: Array<{ readonly after: Position; readonly run: () => void }> = []
   private readonly journal: Journal
   private readonly limits: StreamLimits
   private readonly counts: StreamCounts
@@ -264,22 +264,22 @@ export class PeerStream {
   whenSent(run: () => void): void {
     const last = this.entries[this.entries.length - 1]
     if (last === undefined || (this.ready && this.next >= this.entries.length)) return run()
-    this.fences.push({ after: { epoch: last.epoch, sequence: last.sequence }, run })
+    this.barriers.push({ after: { epoch: last.epoch, sequence: last.sequence }, run })
   }
 
-  private passFences(): void {
-    for (let fence = this.fences[0]; fence !== undefined; fence = this.fences[0]) {
+  private passBarriers(): void {
+    for (let barrier = this.barriers[0]; barrier !== undefined; barrier = this.barriers[0]) {
       const next = this.entries[this.next]
-      if (next !== undefined && !isAfter(next, fence.after)) return
-      this.fences.shift()
-      fence.run()
+      if (next !== undefined && !isAfter(next, barrier.after)) return
+      this.barriers.shift()
+      barrier.run()
     }
   }
 
   // --- the peer ----------------------------------------------------------------------------------------------------
 
   linkDown(now: number): void {
-    this.fences = []
+    this.barriers = []
     this.ready = false
     this.heldUpTo = null
     this.overtaking.isAsking = false
@@ -351,7 +351,7 @@ export class PeerStream {
         }
         if (!this.sendFrom(bus, writer, now, entry)) break
       }
-      if (this.fences.length > 0) this.passFences()
+      if (this.barriers.length > 0) this.passBarriers()
     }
     if (!this.loose.isEmpty) this.sendLoose(bus, writer, now)
     return waits

@@ -126,14 +126,14 @@ export class SessionGaps implements BusPart, MembersListener {
 
   /**
    * The session is leaving. Messages that arrive from now on do not move with it. The session misses no message of the
-   * nodes in `fenced`: it has them already, or gets them on its next node.
+   * nodes in `passed`: it has them already, or gets them on its next node.
    */
-  leaves(clientId: string, fenced: ReadonlySet<string>, to: string): void {
+  leaves(clientId: string, passed: ReadonlySet<string>, to: string): void {
     const { bus, others, reached } = this.options
     const origins = new Map<string, ReadonlyArray<Stay>>()
     const known = this.knownOrigins.get(clientId)
     for (const name of others()) {
-      if (fenced.has(name) || known?.has(name) === true || name === to || name === bus.self.name) continue
+      if (passed.has(name) || known?.has(name) === true || name === to || name === bus.self.name) continue
       origins.set(name, [{ node: bus.self.name, after: nowhere, until: reached(name) }])
     }
     for (const [origin, gaps] of this.gaps) {

@@ -14,7 +14,7 @@ import type { ArrivalAction, Move, MoveName } from "./step.ts"
 import { noRoutes } from "./orderFrames.ts"
 
 /** After the late messages have arrived, this node waits this long for peers that have not confirmed, in ms. */
-const fenceMillis = 1_000
+const barrierMillis = 1_000
 /** The number of deliveries in an early part of a long queue. At least this many are left for the last part. */
 const earlyPart = 2_048
 
@@ -176,7 +176,7 @@ export class Arrivals {
   }
 
   /** The member confirms that this node gets all messages for the session from now on. */
-  fencePassed(member: string, name: MoveName): void {
+  barrierPassed(member: string, name: MoveName): void {
     for (const move of this.of(name)) this.stopAwaiting(member, move)
   }
 
@@ -225,7 +225,7 @@ export class Arrivals {
       ...name,
       phase: "receiving",
       deadline: 0,
-      unfenced: new Set(),
+      awaited: new Set(),
       session: 0,
       head: null,
       subscriptions: [],
@@ -255,12 +255,12 @@ export class Arrivals {
     const { backlogs } = this.options
     if (move.phase === "catching up" && backlogs?.goesTo(move.peer) === true) this.moves.progressed(move)
     if (move.phase !== "confirming") return
-    for (const name of move.unfenced) if (backlogs?.comesFrom(name) === true) move.deadline = now + fenceMillis
+    for (const name of move.awaited) if (backlogs?.comesFrom(name) === true) move.deadline = now + barrierMillis
   }
 
   private stopAwaiting(member: string, move: Arrival): void {
-    move.unfenced.delete(member)
-    if (move.unfenced.size === 0) this.moves.fire(move, "fenced")
+    move.awaited.delete(member)
+    if (move.awaited.size === 0) this.moves.fire(move, "barriers passed")
   }
 
   /** Late messages may also come after the move, while the former holder relays them. */
@@ -297,7 +297,7 @@ export class Arrivals {
   // --- actions -----------------------------------------------------------------------------------------------------
 
   /** The session is on disk here. Asks all peers to confirm, and tells the former holder. */
-  private fence(move: Arrival): void {
+  private askBarriers(move: Arrival): void {
     const { afterMessages, bus, flushRoutes, gaps, listAgain, sessions, signal } = this.options
     const { clientId, merges = false, peer: from, token } = move
     invariant(move.answer === null, "a claim is answered before its session is confirmed")
@@ -306,8 +306,8 @@ export class Arrivals {
     if (merges) listAgain?.(session?.subscriptions?.topicFilters() ?? [])
     gaps?.cameIn(clientId, merges, session?.move.subscribedAt ?? null)
     for (const peer of bus.peers.keys()) {
-      move.unfenced.add(peer)
-      signal(FrameKind.Fence, { clientId, peer, token }, from)
+      move.awaited.add(peer)
+      signal(FrameKind.Barrier, { clientId, peer, token }, from)
     }
     afterMessages(from, () => signal(FrameKind.SessionTaken, move, "", routes))
   }
@@ -340,10 +340,10 @@ export class Arrivals {
         move.answer = null
         answer?.("failed", token)
       },
-      fence: (move) => this.fence(move),
-      awaitFences: (move) => {
-        move.deadline = now() + fenceMillis
-        if (move.unfenced.size === 0) this.moves.fire(move, "fenced")
+      askBarriers: (move) => this.askBarriers(move),
+      awaitBarriers: (move) => {
+        move.deadline = now() + barrierMillis
+        if (move.awaited.size === 0) this.moves.fire(move, "barriers passed")
       },
       release: (move) => {
         // Another node may still be sending late messages for this client.

@@ -20,12 +20,12 @@ interface Departure extends Order {
   readout: SessionReadout | null
   sender: SessionSender | null
   /** A confirmation can arrive before the other node reports that it has the session. */
-  readonly fenced: Set<string>
+  readonly passed: Set<string>
   /** The version of the other node's routes when it got the session. */
   routes: SetVersion
   /** When the copy stops waiting for members without a link. 0: it does not relay. */
   relaysUntil: number
-  /** When the members in `unfenced` are asked again, and the pause after that. */
+  /** When the members in `awaited` are asked again, and the pause after that. */
   askAt: number
   askMillis: number
 }
@@ -40,7 +40,7 @@ export interface DeparturesOptions extends MovesOptions {
 /** Stands for this node as the origin of messages. */
 const here = ""
 /** The client's messages wait this long for members that have a link and have not confirmed, in ms. */
-const fenceMillis = 1_000
+const barrierMillis = 1_000
 /**
  * A copy waits this long for members without a link, in ms. After that, they fill the session's gap by themselves
  * (forward/SessionGaps.ts).
@@ -116,8 +116,8 @@ export class Departures {
       deadline: 0,
       readout: null,
       sender: null,
-      fenced: new Set(),
-      unfenced: new Set(),
+      passed: new Set(),
+      awaited: new Set(),
       routes: noRoutes,
       relaysUntil: 0,
       askAt: 0,
@@ -164,18 +164,18 @@ export class Departures {
   }
 
   /** The member confirms that the other node gets all messages for the session from now on. */
-  fencePassed(member: string, clientId: string, token: number): void {
+  barrierPassed(member: string, clientId: string, token: number): void {
     for (const move of this.of(clientId, token)) {
-      move.fenced.add(member)
-      move.unfenced.delete(member)
-      this.checkFences(move)
+      move.passed.add(member)
+      move.awaited.delete(member)
+      this.checkBarriers(move)
     }
   }
 
   linkUp(peer: string): void {
     for (const move of this.moves.all) {
       if (move.phase === "unreachable" && move.peer === peer) this.moves.fire(move, "ready")
-      if (!move.unfenced.has(peer)) continue
+      if (!move.awaited.has(peer)) continue
       move.askAt = 0
       move.askMillis = firstAskMillis
     }
@@ -184,7 +184,7 @@ export class Departures {
   linkDown(peer: string): void {
     for (const move of this.moves.all) {
       if (move.peer === peer) this.moves.fire(move, "failed")
-      else this.checkFences(move)
+      else this.checkBarriers(move)
     }
   }
 
@@ -200,7 +200,7 @@ export class Departures {
   tick(now: number): void {
     const { moves, options: { members } } = this
     for (const move of moves.all) {
-      this.checkFences(move)
+      this.checkBarriers(move)
       move.sender?.askForRoom()
       if (now >= move.askAt) this.askAgain(move, now)
       if (move.phase === "waiting") this.unblock(move.clientId)
@@ -212,7 +212,7 @@ export class Departures {
         // A session that has ended in the meantime does not report its return.
         moves.fire(
           move,
-          move.phase === "fencing" ? "fence missing" : move.phase === "returning" ? "returned" : "failed"
+          move.phase === "flushing" ? "barrier missing" : move.phase === "returning" ? "returned" : "failed"
         )
       }
     }
@@ -240,20 +240,20 @@ export class Departures {
     )
   }
 
-  private checkFences(move: Departure): void {
-    if (move.phase !== "fencing" && move.phase !== "lingering") return
+  private checkBarriers(move: Departure): void {
+    if (move.phase !== "flushing" && move.phase !== "lingering") return
     const { absent, bus, now } = this.options
-    if (move.phase === "fencing" && this.awaitsBacklog(move)) return void (move.deadline = now() + fenceMillis)
-    for (const name of move.unfenced) {
-      if (!bus.peers.has(name) && !(this.mayAwaitAbsent(move) && absent().has(name))) move.unfenced.delete(name)
+    if (move.phase === "flushing" && this.awaitsBacklog(move)) return void (move.deadline = now() + barrierMillis)
+    for (const name of move.awaited) {
+      if (!bus.peers.has(name) && !(this.mayAwaitAbsent(move) && absent().has(name))) move.awaited.delete(name)
     }
-    if (move.unfenced.size === 0) this.moves.fire(move, "fenced")
-    else if (move.phase === "fencing" && this.awaitsOnlyAbsent(move)) this.moves.fire(move, "fence missing")
+    if (move.awaited.size === 0) this.moves.fire(move, "barriers passed")
+    else if (move.phase === "flushing" && this.awaitsOnlyAbsent(move)) this.moves.fire(move, "barrier missing")
   }
 
-  /** A fence follows the messages that its member has kept for this node. Newer messages must wait for them. */
-  private awaitsBacklog({ unfenced }: Departure): boolean {
-    for (const name of unfenced) if (this.options.backlogs?.comesFrom(name) === true) return true
+  /** A barrier follows the messages that its member has kept for this node. Newer messages must wait for them. */
+  private awaitsBacklog({ awaited }: Departure): boolean {
+    for (const name of awaited) if (this.options.backlogs?.comesFrom(name) === true) return true
     return false
   }
 
@@ -266,18 +266,18 @@ export class Departures {
       reconciles(bus.peers.get(peer))
   }
 
-  private awaitsOnlyAbsent({ unfenced }: Departure): boolean {
-    for (const name of unfenced) if (this.options.bus.peers.has(name)) return false
+  private awaitsOnlyAbsent({ awaited }: Departure): boolean {
+    for (const name of awaited) if (this.options.bus.peers.has(name)) return false
     return true
   }
 
   /** The request of the other node may not have reached a member. It confirms once it knows that node's routes. */
   private askAgain(move: Departure, now: number): void {
-    if (move.unfenced.size === 0) return
+    if (move.awaited.size === 0) return
     const { bus, signal } = this.options
     const { clientId, peer, routes, token } = move
-    for (const name of move.unfenced) {
-      if (bus.peers.has(name)) signal(FrameKind.AskFence, { clientId, peer: name, token }, peer, routes)
+    for (const name of move.awaited) {
+      if (bus.peers.has(name)) signal(FrameKind.AskBarrier, { clientId, peer: name, token }, peer, routes)
     }
     move.askAt = now + move.askMillis
     move.askMillis = Math.min(longestAskMillis, move.askMillis * 2)
@@ -313,31 +313,31 @@ export class Departures {
           if (move.peer === peer && isClaimed(move)) this.moves.fire(move, "served")
         }
       },
-      awaitFences: (move) => {
-        const { readout, fenced, peer, unfenced } = move
+      awaitBarriers: (move) => {
+        const { readout, passed, peer, awaited } = move
         // This node knows the routes of the other one now, so messages that are published here go there.
-        fenced.add(here).add(peer)
-        readout?.accepts((origin) => !fenced.has(origin))
-        for (const name of [...bus.peers.keys(), ...absent()]) if (!fenced.has(name)) unfenced.add(name)
-        move.deadline = move.askAt = now() + fenceMillis
-        this.checkFences(move)
+        passed.add(here).add(peer)
+        readout?.accepts((origin) => !passed.has(origin))
+        for (const name of [...bus.peers.keys(), ...absent()]) if (!passed.has(name)) awaited.add(name)
+        move.deadline = move.askAt = now() + barrierMillis
+        this.checkBarriers(move)
       },
       beginRelay: (move) => {
-        const { clientId, readout, fenced, peer, unfenced } = move
+        const { clientId, readout, passed, peer, awaited } = move
         move.relaysUntil = now() + relayMillis
-        readout?.accepts((origin) => unfenced.has(origin))
-        gaps?.leaves(clientId, new Set([...fenced, ...[...unfenced].filter((name) => bus.peers.has(name))]), peer)
+        readout?.accepts((origin) => awaited.has(origin))
+        gaps?.leaves(clientId, new Set([...passed, ...[...awaited].filter((name) => bus.peers.has(name))]), peer)
       },
       sendLate: ({ sender }) => sender?.sendLate(),
       linger: (move) => {
         gaps?.hasLeft(move.clientId, move.peer)
         move.readout?.lingers()
-        this.checkFences(move)
+        this.checkBarriers(move)
       },
-      sendLast: ({ clientId, readout, fenced, peer, sender, unfenced }) => {
-        invariant(unfenced.size === 0, "a copy takes messages while it waits for a member")
+      sendLast: ({ clientId, readout, passed, peer, sender, awaited }) => {
+        invariant(awaited.size === 0, "a copy takes messages while it waits for a member")
         readout?.seal()
-        gaps?.leaves(clientId, fenced, peer)
+        gaps?.leaves(clientId, passed, peer)
         sender?.sendLate()
       },
       endCopy: ({ clientId, peer, readout, sender }) => {

@@ -21,10 +21,10 @@ import type { Move, MoveEvent, MoveName, Phase } from "./step.ts"
  * client ids.
  */
 const movedRemembered = 10_000
-/** No session has this id. A fence with it only asks whether the peer has handled the messages before it. */
+/** No session has this id. A barrier with it only asks whether the peer has handled the messages before it. */
 const noSessionId = ""
 const roundTrip = requestKind<void, void>("round trip", {
-  frames: shortFrames(FrameKind.Fence, FrameKind.FencePassed),
+  frames: shortFrames(FrameKind.Barrier, FrameKind.BarrierPassed),
   limitMillis: Infinity
 })
 const nobody: ReadonlySet<string> = new Set()
@@ -44,13 +44,13 @@ export class Takeover implements BusPart {
     FrameKind.SessionRoom,
     FrameKind.SessionTaken,
     FrameKind.SessionEnded,
-    FrameKind.Fence,
-    FrameKind.FencePassed,
+    FrameKind.Barrier,
+    FrameKind.BarrierPassed,
     FrameKind.Offer,
     FrameKind.OfferRefused,
     FrameKind.Closing,
     FrameKind.LateRefused,
-    FrameKind.AskFence
+    FrameKind.AskBarrier
   ]
   /** It changes once, if the cluster goes over from gossip to the database. */
   ownership: Ownership
@@ -129,7 +129,7 @@ export class Takeover implements BusPart {
         if (--open === 0) done()
       })
       const send = () => {
-        if (!this.signal(FrameKind.Fence, { clientId: noSessionId, peer, token }, bus.self.name)) {
+        if (!this.signal(FrameKind.Barrier, { clientId: noSessionId, peer, token }, bus.self.name)) {
           requests.cancel(token)
         }
       }
@@ -254,17 +254,17 @@ export class Takeover implements BusPart {
         return this.departures.onRoom(clientId, token)
       case FrameKind.LateRefused:
         return this.departures.refused(clientId, token)
-      case FrameKind.AskFence:
+      case FrameKind.AskBarrier:
         if (!this.options.knowsRoutes(from, routes)) return
-        return this.passFence({ clientId, peer: peer.name, token }, peer.name)
+        return this.passBarrier({ clientId, peer: peer.name, token }, peer.name)
       case FrameKind.SessionEnded: {
         const { sessions } = this.options
         return sessions.transfers.with(clientId, (session) => session?.forgetTaken({ node: peer.name, session: token }))
       }
-      case FrameKind.FencePassed:
-        return this.fencePassed(peer.name, clientId, token, from)
-      case FrameKind.Fence:
-        return this.onFence(peer.name, clientId, token, from)
+      case FrameKind.BarrierPassed:
+        return this.barrierPassed(peer.name, clientId, token, from)
+      case FrameKind.Barrier:
+        return this.onBarrier(peer.name, clientId, token, from)
     }
   }
 
@@ -274,24 +274,24 @@ export class Takeover implements BusPart {
     this.signal(FrameKind.SessionRoom, { clientId: part.clientId, peer, token: part.token })
   }
 
-  private onFence(peer: string, clientId: string, token: number, from: string): void {
+  private onBarrier(peer: string, clientId: string, token: number, from: string): void {
     // The former node and the present node of the session both get the confirmation, after all messages that were sent
     // to them before.
     for (const name of [from, peer]) {
-      if (name === this.options.bus.self.name) this.departures.fencePassed(peer, clientId, token)
-      else this.passFence({ clientId, peer: name, token }, from)
+      if (name === this.options.bus.self.name) this.departures.barrierPassed(peer, clientId, token)
+      else this.passBarrier({ clientId, peer: name, token }, from)
     }
   }
 
-  /** Confirms a fence of the move from the node `from`, after the messages that this node had for the peer before. */
-  private passFence(move: MoveName, from: string): void {
-    this.options.afterMessages(move.peer, () => this.signal(FrameKind.FencePassed, move, from))
+  /** Confirms a barrier of the move from the node `from`, after the messages that this node had for the peer before. */
+  private passBarrier(move: MoveName, from: string): void {
+    this.options.afterMessages(move.peer, () => this.signal(FrameKind.BarrierPassed, move, from))
   }
 
-  private fencePassed(peer: string, clientId: string, token: number, from: string): void {
+  private barrierPassed(peer: string, clientId: string, token: number, from: string): void {
     if (clientId === noSessionId) return this.options.requests.responded(peer, token)
-    if (from === this.options.bus.self.name) return this.departures.fencePassed(peer, clientId, token)
-    this.arrivals.fencePassed(peer, { clientId, token, peer: from })
+    if (from === this.options.bus.self.name) return this.departures.barrierPassed(peer, clientId, token)
+    this.arrivals.barrierPassed(peer, { clientId, token, peer: from })
   }
 
   writable(peer: Peer): void {

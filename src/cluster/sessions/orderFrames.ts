@@ -1,5 +1,5 @@
-// The short frames that lead a move: orders, offers, fences, confirmations and refusals. Plain functions. A read beyond
-// the end throws a RangeError, which closes the link.
+// The short frames that lead a move: orders, offers, barriers, confirmations and refusals. Plain functions. A read
+// beyond the end throws a RangeError, which closes the link.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import type { FrameKind } from "../Bus.ts"
@@ -72,7 +72,7 @@ export const readOwnerOrder = (bytes: Buffer): OwnerOrder => {
   }
 }
 
-/** Sends a fence, a confirmation or a refusal to the peer of a move. Returns false if the frame was not sent. */
+/** Sends a barrier, a confirmation or a refusal to the peer of a move. Returns false if the frame was not sent. */
 export type Signal = (kind: FrameKind, move: MoveName, node?: string, routes?: SetVersion) => boolean
 
 export const writeSignal = ({ clientId, token }: MoveName, node = "", routes?: SetVersion) => {

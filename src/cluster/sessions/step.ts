@@ -16,15 +16,15 @@ const departure = [
   ["unreachable", "peer dead", "done", ["holdAgain"]],
   ["detaching", "no session", "done", ["sendNone", "report"]],
   ["detaching", "detached", "sending", ["send"]],
-  ["sending", "stored", "fencing", ["endRepeats", "awaitFences"]],
+  ["sending", "stored", "flushing", ["endRepeats", "awaitBarriers"]],
   ["sending", "failed", "returning", ["takeBack"]],
-  ["fencing", "fenced", "finishing", ["sendLast"]],
-  ["fencing", "fence missing", "relaying", ["beginRelay", "sendLate"]],
-  ["fencing", "failed", "returning", ["takeBack"]],
+  ["flushing", "barriers passed", "finishing", ["sendLast"]],
+  ["flushing", "barrier missing", "relaying", ["beginRelay", "sendLate"]],
+  ["flushing", "failed", "returning", ["takeBack"]],
   ["relaying", "late stored", "lingering", ["linger", "report"]],
   ["relaying", "failed", "returning", ["takeBack"]],
   ["lingering", "message", "relaying", ["sendLate"]],
-  ["lingering", "fenced", "finishing", ["sendLast"]],
+  ["lingering", "barriers passed", "finishing", ["sendLast"]],
   ["lingering", "failed", "returning", ["takeBack"]],
   ["finishing", "late stored", "done", ["endCopy", "report"]],
   ["finishing", "failed", "returning", ["takeBack"]],
@@ -36,11 +36,11 @@ const arrival = [
   ["receiving", "no session", "done", ["settle"]],
   ["receiving", "ended", "done", ["refuse", "settle"]],
   ["receiving", "failed", "done", ["giveUp", "settle"]],
-  ["installing", "stored", "catching up", ["fence"]],
+  ["installing", "stored", "catching up", ["askBarriers"]],
   ["installing", "failed", "done", ["release", "settle"]],
-  ["catching up", "late stored", "confirming", ["awaitFences"]],
+  ["catching up", "late stored", "confirming", ["awaitBarriers"]],
   ["catching up", "failed", "done", ["release", "settle"]],
-  ["confirming", "fenced", "done", ["release", "settle"]],
+  ["confirming", "barriers passed", "done", ["release", "settle"]],
   ["confirming", "failed", "done", ["release", "settle"]]
 ] as const
 
@@ -64,7 +64,7 @@ export interface Move {
   /** The time at which this phase times out, in ms. */
   deadline: number
   /** The nodes that have not confirmed yet that they send the session's messages to its new node. */
-  readonly unfenced: Set<string>
+  readonly awaited: Set<string>
 }
 
 export type MoveName = Pick<Move, "clientId" | "peer" | "token">

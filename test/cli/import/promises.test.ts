@@ -30,7 +30,7 @@ const sourceOf = (random: Random, ports: ReadonlyArray<number>, isSound: boolean
       address: pick(["127.0.0.1", "0.0.0.0"], "203.0.113.9"),
       type: pick(["tcp"], "ssl"),
       isOn: random(4) > 0,
-      isFenced: coin(),
+      isRestricted: coin(),
       mountpoint: pick(["", "m/"], "#")
     })),
     needsLogin: coin(),
@@ -47,13 +47,13 @@ const emqx5 = (source: Source, folder: string): ReadonlyArray<Pair> => [
   ["mqtt.max_inflight", source.inflight],
   ["listeners.tcp.default.enable", "false"],
   ["listeners.ws.default", "marked_for_deletion"],
-  ...source.listeners.flatMap(({ address, id, isFenced, isOn, mountpoint, port, type }) =>
+  ...source.listeners.flatMap(({ address, id, isRestricted, isOn, mountpoint, port, type }) =>
     Object.entries({
       bind: `"${address}:${port}"`,
       max_connections: id,
       enable: isOn,
       mountpoint: `"${mountpoint}"`,
-      access_rules: `["allow 10.0.0.0/8", "${isFenced ? "deny" : "allow"} all"]`
+      access_rules: `["allow 10.0.0.0/8", "${isRestricted ? "deny" : "allow"} all"]`
     })
       .map(([key, value]): Pair => [`listeners.${type}.l${id}.${key}`, String(value)])
   ),
@@ -69,12 +69,12 @@ const emqx5 = (source: Source, folder: string): ReadonlyArray<Pair> => [
 
 const emqx4 = (source: Source, folder: string): ReadonlyArray<Pair> => [
   ["zone.z.max_inflight", source.inflight],
-  ...source.listeners.flatMap(({ address, id, isFenced, isOn, mountpoint, port, type }) => {
+  ...source.listeners.flatMap(({ address, id, isRestricted, isOn, mountpoint, port, type }) => {
     const key = `listener.${type}.l${id}`
     return when(isOn, [key, `${address}:${port}`], [`${key}.max_connections`, `${id}`], [`${key}.zone`, `z${id}`], [
       `zone.z${id}.mountpoint`,
       `"${mountpoint}"`
-    ], ...when(isFenced, [`${key}.access.1`, "allow 10.0.0.0/8"], [`${key}.access.2`, "deny all"]))
+    ], ...when(isRestricted, [`${key}.access.1`, "allow 10.0.0.0/8"], [`${key}.access.2`, "deny all"]))
   }),
   ["allow_anonymous", String(!source.needsLogin)],
   ["acl_nomatch", source.denies ? "deny" : "allow"],
@@ -101,7 +101,7 @@ const forMosquitto = (source: Source): Source => ({
   listeners: source.listeners.map((one) => ({
     ...one,
     isOn: true,
-    isFenced: false,
+    isRestricted: false,
     mountpoint: source.rules ? "" : one.mountpoint
   }))
 })
@@ -137,9 +137,9 @@ const assertNoWider = (
   for (const listener of open) {
     const given = source.listeners[listener.maxConnections - 1]
     if (!given?.isOn) return assert.fail(`${listener.name} is open`)
-    const { address, isFenced, mountpoint, port, type } = given
+    const { address, isRestricted, mountpoint, port, type } = given
     assert.deepInclude(listener, { address, port, mountpoint, type: type === "ssl" ? "tls" : "tcp" })
-    assert.strictEqual(admitsBy(listener)("192.0.2.1"), !isFenced)
+    assert.strictEqual(admitsBy(listener)("192.0.2.1"), !isRestricted)
   }
   if (isSound) assert.lengthOf(open, source.listeners.filter(({ isOn }) => isOn).length)
   if (authentication.links.includes("password_file")) {

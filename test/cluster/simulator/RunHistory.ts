@@ -39,8 +39,8 @@ export class RunHistory {
   readonly stalledMoves: Array<MoveNote> = []
   /** Sessions that have arrived on a node. */
   readonly arrivals: Array<MoveNote> = []
-  /** Moves that went on without the fence of a node, although its link seemed to be up. */
-  readonly missedFences: Array<MoveNote> = []
+  /** Moves that went on without the barrier of a node, although its link seemed to be up. */
+  readonly missedBarriers: Array<MoveNote> = []
   /** The times at which a link went up or down. */
   readonly linkChanges: Array<number> = []
   private readonly world: World

@@ -180,7 +180,7 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
         history.wereApartBy(cause, [former, origin], askedAt - catchUpMillis, at)
       )
     )
-    const isSlow = history.missedFences.some((one) => one.node === origin && isMeanwhile(one))
+    const isSlow = history.missedBarriers.some((one) => one.node === origin && isMeanwhile(one))
     return isSilent || isSlow ? "silent node" : undefined
   }
 

@@ -143,7 +143,7 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     subscriber.topicFilter = undefined
     await stage.visit(subscriber, a)
     await stage.visit(publisher, b)
-    // The copy on b waits for the fence of c, which nobody adopts for now.
+    // The copy on b waits for the barrier of c, which nobody adopts for now.
     const { watch } = b.broker.engine.lease
     watch.isLost = a.broker.engine.lease.watch.isLost = () => false
     c.kill()

@@ -38,11 +38,11 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
     if (event === "complete") history.arrivals.push({ clientId, node: name, at: world.now })
     if (transition === "sending, stored") storedAt.set(clientId, world.now)
     if (transition === "finishing, late stored") ending.add(clientId)
-    if (event !== "fence missing") return
+    if (event !== "barrier missing") return
     // The link of a silent node may break between the end of the second and the next tick.
     const isLate = world.now - storedAt.get(clientId) >= 1_000
-    for (const node of takeover.departures.moves.of(clientId).flatMap(({ unfenced }) => [...unfenced])) {
-      if (isLate || links.peers.has(node)) history.missedFences.push({ clientId, node, at: world.now })
+    for (const node of takeover.departures.moves.of(clientId).flatMap(({ awaited }) => [...awaited])) {
+      if (isLate || links.peers.has(node)) history.missedBarriers.push({ clientId, node, at: world.now })
     }
   }
   const send = links.send.bind(links)

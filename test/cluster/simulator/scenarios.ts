@@ -442,7 +442,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     let answers = 0
     departures.taken = (clientId, token, routes) => {
       if (++answers === 2) {
-        departures.fencePassed = () => {}
+        departures.barrierPassed = () => {}
         a.disk.slowness = 200
         return departures.refused(clientId, token)
       }
