@@ -19,7 +19,7 @@ import { eachRecord } from "../store/eachRecord.ts"
 import type { StoreFailure } from "../store/Engine.ts"
 import type { Streams } from "../stream/Streams.ts"
 import { placementInCluster } from "./cluster/bridgesOfCluster.ts"
-import { StandInDetails } from "./cluster/ClusteredNode.ts"
+import { RecoveryDetails } from "./cluster/ClusteredNode.ts"
 import { ProgramParts } from "./ProgramParts.ts"
 import type { Core, CoreParts } from "./startCore.ts"
 
@@ -75,7 +75,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     metrics: (messageRules) => messageRuleFamilies(messageRules.list())
   })
   const register = sessions.bridges
-  const runsBridges = (yield* StandInDetails) === undefined
+  const runsBridges = (yield* RecoveryDetails) === undefined
   const bridges = yield* LazyExtension.make<Bridges>({
     noun: "bridge",
     isNeeded: ({ bridges }) =>

@@ -1,5 +1,5 @@
 // Starts the broker of a process, and the parts that watch over it: the watchdog, and in a cluster the comparison of
-// settings and the adoption of dead members. The command line uses this. Stand-ins and most tests start only a `Broker`.
+// settings and the adoption of dead members. The CLI uses this. Recovery brokers and most tests start only a `Broker`.
 import { Effect } from "effect"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import { leaseOf } from "../store/shared/HeldLease.ts"

@@ -11,7 +11,7 @@ import { renamedMessage } from "../publish/renamedMessage.ts"
 import type { Translation } from "../session/Translation.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import { type PeerLimits, sizeFault } from "../config/peerLimits.ts"
-import { isStandIn } from "./OversizedPackets.ts"
+import { isStub } from "./OversizedPackets.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
 
@@ -103,7 +103,7 @@ export class BridgeTranslation implements Translation {
 
   toBroker(message: Message): Message | undefined {
     const { loops, mappings, scheduler, tally, topics } = this.parts
-    if (isStandIn(message)) return undefined
+    if (isStub(message)) return undefined
     const { topic } = message
     const mapped = mappings.toBroker(topic)
     if (mapped === undefined) {

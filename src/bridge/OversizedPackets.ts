@@ -19,9 +19,9 @@ export interface OversizedParts {
 }
 
 const nothing = Buffer.alloc(0)
-const standIns = new WeakSet<Buffer>()
+const stubs = new WeakSet<Buffer>()
 
-export const isStandIn = ({ buffer }: Pick<Message, "buffer">): boolean => standIns.has(buffer)
+export const isStub = ({ buffer }: Pick<Message, "buffer">): boolean => stubs.has(buffer)
 
 export class OversizedPackets {
   private readonly parts: OversizedParts
@@ -67,7 +67,7 @@ export class OversizedPackets {
     return at >= rest.length ? rest : rest.subarray(0, at)
   }
 
-  /** Returns the stand-in for the message at the start of the bytes, or undefined while its head is incomplete. */
+  /** Returns the stub for the message at the start of the bytes, or undefined while its head is incomplete. */
   private replaced(): Buffer | undefined {
     const { parts: { onSkipped, version }, rest } = this
     const size = measure(rest, 0, rest.length)
@@ -81,12 +81,12 @@ export class OversizedPackets {
     }
     if (rest.length < headEnd) return undefined
     const body = [0, 1, 0x2d, ...rest.subarray(topicEnd, headEnd), ...(version === 5 ? [0] : [])]
-    const standIn = Buffer.from([header, body.length, ...body])
-    standIns.add(standIn)
+    const stub = Buffer.from([header, body.length, ...body])
+    stubs.add(stub)
     this.rest = nothing
     this.skipping = size
     this.add(rest)
     onSkipped(rest.toString("utf8", topicStart, topicEnd), size)
-    return standIn
+    return stub
   }
 }

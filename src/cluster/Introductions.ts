@@ -17,7 +17,7 @@ export interface NodeDetails {
   /** The schema of the node's store in PostgreSQL, and a random text that is stored there. "" with other engines. */
   readonly schema: string
   readonly storeMark: string
-  /** For a stand-in: the epoch of the dead node whose store it has taken. Otherwise 0. */
+  /** For a recovery broker: the epoch of the dead node whose store it has taken. Otherwise 0. */
   readonly replacedEpoch: number
   /** True while the node hands its state over. Earlier releases do not send this. */
   readonly isLeaving: boolean

@@ -10,7 +10,7 @@
 export type SessionKind = "client" | "bridge" | "rule"
 
 /** MQTT lets a server refuse this control character. It has one byte, so the id keeps its length. */
-const standIn = "\u001f"
+const substitute = "\u001f"
 
 const kindBefore = (separator: string) => {
   const bridge = `bridge${separator}`
@@ -30,18 +30,18 @@ export const kindOf = kindBefore(":")
 
 export const isOfClient = (sessionId: string): boolean => kindOf(sessionId) === "client"
 
-const imitatedKind = kindBefore(standIn)
+const imitatedKind = kindBefore(substitute)
 
 /** No client may have such a client id, because it is the session id of another client. */
 export const isReservedClientId = (clientId: string): boolean => imitatedKind(clientId) !== "client"
 
 /** The id of this client's session, and the publisher of its messages. A second call changes nothing. */
 export const sessionIdOf = (clientId: string): string =>
-  isOfClient(clientId) ? clientId : clientId.replace(":", standIn)
+  isOfClient(clientId) ? clientId : clientId.replace(":", substitute)
 
 /** The name that operators, rules and plugins see for a session or a publisher. A second call changes nothing. */
 export const shownId = (sessionId: string): string =>
-  isReservedClientId(sessionId) ? sessionId.replace(standIn, ":") : sessionId
+  isReservedClientId(sessionId) ? sessionId.replace(substitute, ":") : sessionId
 
 /**
  * The id of a session from the store or from another node. Earlier versions gave a client that is called "bridge:x" the

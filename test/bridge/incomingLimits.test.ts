@@ -1,7 +1,7 @@
 // The limits of this broker hold for the messages of a peer. None of them makes the bridge connect again and again.
 import { generate } from "mqtt-packet"
 import { describe, expect, it } from "vitest"
-import { isStandIn, OversizedPackets } from "../../src/bridge/OversizedPackets.ts"
+import { isStub, OversizedPackets } from "../../src/bridge/OversizedPackets.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { FrameReader } from "../../src/mqtt/FrameReader.ts"
 import { eventually } from "../support/eventually.ts"
@@ -57,7 +57,7 @@ describe("a message above connection.max_packet_size", () => {
       const read: Array<number | "skipped"> = []
       for (let bytes = packets.take(); bytes !== undefined; bytes = packets.take()) {
         reader.push(bytes)
-        while (reader.next()) read.push(isStandIn(reader) ? "skipped" : reader.end - reader.start - 5)
+        while (reader.next()) read.push(isStub(reader) ? "skipped" : reader.end - reader.start - 5)
       }
       expect(read, `chunks of ${length}`).toEqual([0, 90, 95, "skipped", "skipped", 3, "skipped", 1])
       expect(skipped).toEqual(["t 101", "t 206", "t 20007"])

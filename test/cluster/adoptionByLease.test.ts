@@ -120,7 +120,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await site.resumesAt(a)
     })
 
-    it("a stand-in stays while nobody takes its session, and gives the store back to the returning node", async () => {
+    it("a recovery broker stays while nobody takes its session, and gives its node the store back", async () => {
       const site = new Site()
       const [a, b] = await site.pair(...set("session.max_sessions=1"))
       await b.kill()
@@ -129,7 +129,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await site.publish()
       const back = await site.start("b", ...joining(a))
       await back.logged("store: waiting for the lease", "held_by=a@test")
-      await a.logged("cluster: the stand-in gives the store back", "node=b@test")
+      await a.logged("cluster: the recovery broker gives the store back", "node=b@test")
       await site.publish()
       await site.resumesAt(back)
       assert.strictEqual(a.count("cluster: left", ""), 0)

@@ -1,4 +1,4 @@
-// Small stands-ins for what `publish` and a connection work with: a journal without a store, access rules that answer
+// Small mocks for what `publish` and a connection work with: a journal without a store, access rules that answer
 // when the test says so, and parts that write down the order in which they are called.
 import { awaited } from "../../src/access/rules/AskedRules.ts"
 import type { Decision } from "../../src/access/rules/Rule.ts"

@@ -144,12 +144,12 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
             yield* former.lease.tenure.remove
           })
           yield* Effect.scoped(Effect.gen(function* () {
-            const standIn = yield* seize(cluster, "a", url())
+            const recovery = yield* seize(cluster, "a", url())
             yield* isFenced
             assert.include((yield* Effect.flip(former.whenLost)).message, "has taken over this store")
-            assert.deepStrictEqual(yield* notesIn(standIn), ["before"])
-            assert.isAbove(standIn.lease.epoch, former.lease.epoch)
-            yield* standIn.lease.tenure.remove
+            assert.deepStrictEqual(yield* notesIn(recovery), ["before"])
+            assert.isAbove(recovery.lease.epoch, former.lease.epoch)
+            yield* recovery.lease.tenure.remove
           }))
           yield* isFenced
           assert.isFalse(hasSchema(derivedSchemaOf(cluster, "a")))
@@ -178,7 +178,7 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
       assert.deepStrictEqual(yield* owners.change([claim("meter")], least), [{ node: "a", token: least, began: least }])
     }))
 
-  test("a member that returns after its adoption gets a later epoch than its stand-in had", () =>
+  test("a member that returns after its adoption gets a later epoch than its recovery broker had", () =>
     Effect.gen(function* () {
       const ahead = Date.now() + 3_600_000
       yield* Effect.scoped(Effect.gen(function* () {

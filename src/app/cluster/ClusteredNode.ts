@@ -28,8 +28,8 @@ import type { Listeners } from "../../listener/Listeners.ts"
 import type { MessageRules } from "../../messageRules/MessageRules.ts"
 import type { HandOvers, StateKind } from "../../store/StoredState.ts"
 
-/** Set for a stand-in. It introduces itself with these details from its first link on. */
-export const StandInDetails = Context.Reference<Partial<NodeDetails> | undefined>("emqttd/StandInDetails", {
+/** Set for a recovery broker. It introduces itself with these details from its first link on. */
+export const RecoveryDetails = Context.Reference<Partial<NodeDetails> | undefined>("emqttd/RecoveryDetails", {
   defaultValue: () => undefined
 })
 
@@ -50,7 +50,7 @@ export interface LeaveOptions {
   readonly notTo: ReadonlyArray<string>
   /** The node leaves even if some state has not moved. */
   readonly force?: boolean | undefined
-  /** A further condition of a stand-in. It has no clients to spare, so it moves what it can despite obstacles. */
+  /** A recovery broker's extra condition. It has no clients to spare, so it moves what it can despite obstacles. */
   readonly mayLeave?: () => boolean
 }
 
@@ -110,8 +110,8 @@ export interface ClusteredNode {
   prepareStop: () => Effect.Effect<void>
   /** True from `prepareStop` on. */
   isStopping: boolean
-  /** The number of stand-ins for dead members that run in this process. */
-  standIns: number
+  /** The number of recovery brokers for dead members that run in this process. */
+  recoveries: number
   /** Tells the other nodes that this one stops, so they do not wait until they count it as dead. */
   readonly goAway: Effect.Effect<void>
   /** Reads the secret and the certificates again. If one of the files has a fault, nothing changes. */

@@ -9,7 +9,7 @@ import type { ClusteredNode } from "./ClusteredNode.ts"
 
 type BridgingNode = Pick<ClusteredNode, "bridges" | "cluster" | "membership">
 
-/** A stand-in runs no bridges. It would compete with the living members for the sessions that it has to give them. */
+/** A recovery broker runs no bridges. It would compete with living members for the sessions that it must give them. */
 export const placementInCluster = (
   { bridges, cluster, membership }: BridgingNode,
   sessions: Pick<Sessions, "get">,

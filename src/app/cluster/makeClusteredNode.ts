@@ -27,7 +27,7 @@ import type { ClusterFailed } from "./ClusterFailed.ts"
 import { makeClusterTransport } from "./makeClusterTransport.ts"
 import { nextEpoch } from "./nextEpoch.ts"
 import { ownSecret, readClusterFiles, readSecrets } from "./readClusterFiles.ts"
-import { type ClusteredNode, StandInDetails } from "./ClusteredNode.ts"
+import { type ClusteredNode, RecoveryDetails } from "./ClusteredNode.ts"
 import { Leaving } from "./handOver/Leaving.ts"
 import { thisNode } from "../startSystemTopics.ts"
 import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
@@ -103,7 +103,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     }
   })
   const introductions = new Introductions({ bus: links, own: thisNode })
-  introductions.change((yield* StandInDetails) ?? {})
+  introductions.change((yield* RecoveryDetails) ?? {})
   membership.listen(introductions)
   // The bound protects against the wrong clock of another machine. Without one, or if the own clock is not set, it would
   // only make new changes lose against stored ones.
@@ -168,7 +168,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     },
     leave: (notTo, options) => leaving.leave({ ...options, notTo }),
     isStopping: false,
-    standIns: 0,
+    recoveries: 0,
     prepareStop: () => Effect.void,
     goAway: inClusterTurn(() => membership.goAway()),
     shareSettings: (current) => void cluster.post(() => introductions.change({ settings: uniformSettings(current) })),

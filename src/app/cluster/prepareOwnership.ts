@@ -64,7 +64,7 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
     ...sharedOptions(needs),
     table,
     databaseMillis: needs.core.services.settings.store.refuseAfterMillis,
-    isAmongOthers: () => needs.clusteredNode.membership.seesMajority && needs.clusteredNode.standIns === 0,
+    isAmongOthers: () => needs.clusteredNode.membership.seesMajority && needs.clusteredNode.recoveries === 0,
     onFailure: (failure) => {
       const { log } = needs.core.services
       if (failure === undefined) return log.info("cluster: the table of owners answers again", {})

@@ -83,7 +83,7 @@ const readProvenance = Effect.fnUntraced(function* (
 
 const nodeOf = (name: string): string => nodeOfWorker(name) ?? name
 
-/** The stand-in for a worker has no number and no listeners. */
+/** The broker for a former worker has no number and no listeners. */
 const hasOnlyWorkers = ({ cluster, listeners, node }: Settings): boolean =>
   cluster.listen === `unix:${join(node.dataDir, "cluster.sock")}` &&
   (node.worker > 0 || listeners.every(({ enabled }) => !enabled))

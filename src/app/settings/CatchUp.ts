@@ -53,8 +53,8 @@ export class CatchUp {
   readonly run = Effect.fnUntraced({ self: this }, function* (this: CatchUp, host: Host) {
     const { lease, node, store: { engine, journal } } = this
     yield* host.settingsPeers.catchUp
-    // A stand-in has no clients, and it never counts as a member that has caught up.
-    if (node === undefined || engine === undefined || lease === undefined || this.isStandIn(lease.name)) return
+    // A recovery broker has no clients, and it never counts as a member that has caught up.
+    if (node === undefined || engine === undefined || lease === undefined || this.isRecoveryBroker(lease.name)) return
     const { log } = host.services
     const { peers } = node.links
     const isNew = node.guard?.isOutsider === true || (yield* engine.readRecords(caughtUpKind, "", 1)).length === 0
@@ -82,7 +82,7 @@ export class CatchUp {
     }
   })
 
-  private isStandIn(name: string): boolean {
+  private isRecoveryBroker(name: string): boolean {
     return Boolean(this.lease?.watch.row(name)?.host)
   }
 
@@ -113,7 +113,7 @@ export class CatchUp {
       return result.error === "unsupported" && (yield* settingsPeers.awaitLatest(peer))
     })
     return Effect.gen({ self: this }, function* () {
-      for (const peer of [...peers.keys()].filter((name) => !this.isStandIn(name))) {
+      for (const peer of [...peers.keys()].filter((name) => !this.isRecoveryBroker(name))) {
         const result = yield* ask(peer)
         const hasCaughtUp = "response" in result ? result.response.hasCaughtUp : result.error === "unsupported"
         if (hasCaughtUp && (yield* fetchFrom(peer))) return true

@@ -288,7 +288,7 @@ export class NodeSettings {
     const { log } = this.host.services
     const fields = { revision: this.revisions.latest.number, reason: this.faults.join("; ") }
     if (this.mode !== "on") {
-      // A stand-in or a former worker gets its settings complete, with the stored ones.
+      // A recovery broker or a former worker gets its settings complete, with the stored ones.
       if (this.inForce.base.sources.length === 0) return
       const effect = "Stored authentication and access rules are not in force either."
       return log.warning("stored settings ignored", { ...fields, effect })

@@ -16,7 +16,7 @@ import type { StoredValues } from "./Revision.ts"
 /** The origin of a stored value, as `emqttd ctl settings` shows it. */
 export const storedOrigin = "stored"
 
-/** A broker that does not know the sources of its settings, such as a stand-in, only keeps and passes on revisions. */
+/** A broker that lacks the sources of its settings, such as a recovery broker, only keeps and passes on revisions. */
 export const storedSettingsMode = ({ settings, sources }: LoadedSettings): Settings["admin"]["storedSettings"] =>
   sources.length === 0 ? "off" : settings.admin.storedSettings
 

@@ -34,7 +34,7 @@ export const ClusterMember = Schema.Struct({
    */
   routes: Schema.Int,
   routes_digest: Schema.String,
-  /** The node that serves the store of this member after its failure. The other fields then describe that stand-in. */
+  /** The node that serves the store of this failed member. The other fields then describe its recovery broker. */
   stand_in_on: Schema.optionalKey(Schema.String)
 })
 

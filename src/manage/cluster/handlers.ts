@@ -114,7 +114,7 @@ export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: 
   const { scheduler: { clock: { toSystemTime } }, settings: { cluster: settings } } = services
   const { introductions, later, links, membership, routes } = clusteredNode
   const { self, table } = membership
-  const standInOf = (name: string) => {
+  const recoveryOf = (name: string) => {
     const host = leaseOf(engine)?.watch.row(name)?.host ?? ""
     return host === "" ? {} : { stand_in_on: host }
   }
@@ -132,7 +132,7 @@ export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: 
     members: [...table.members.values()]
       .filter(({ name, status }) => status !== "left" || name === self)
       .sort((one, other) => one.name < other.name ? -1 : 1)
-      .map((member) => ({ ...memberOf(member, links, self, routes, toSystemTime), ...standInOf(member.name) })),
+      .map((member) => ({ ...memberOf(member, links, self, routes, toSystemTime), ...recoveryOf(member.name) })),
     ownership: later.takeover?.ownership.name ?? "gossip",
     configured_ownership: settings.ownership,
     sessions: {

@@ -14,7 +14,7 @@ interface SettingsConcern {
 const someOf = (keys: ReadonlyArray<string>): string =>
   keys.slice(0, 5).join(", ") + (keys.length > 5 ? ` and ${keys.length - 5} more` : "")
 
-/** Such a member does not tell the others the value of admin.stored_settings. A stand-in tells them no settings at all. */
+/** Such a member does not tell the others the value of admin.stored_settings. A recovery broker sends no settings. */
 const ofEarlierReleases = ({ clusteredNode }: ManagedNode): ReadonlyArray<string> =>
   [...clusteredNode?.links.peers.values() ?? []].filter(({ name, version }) => {
     const told = clusteredNode?.introductions.details.get(name)?.settings ?? new Map()

@@ -59,7 +59,7 @@ export class HeldLease {
     return this.age >= leaseMillis
   }
 
-  /** True if the database shows that this member runs. A stand-in does not count. */
+  /** True if the database shows that this member runs. A recovery broker does not count. */
   seesRunning(name: string): boolean {
     return !this.hasRunOut && this.watch.row(name)?.host === "" && !this.watch.isLost(name)
   }

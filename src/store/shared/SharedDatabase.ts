@@ -16,7 +16,7 @@ export interface MemberRow {
   readonly calls: number
   /** The epoch under which the holder takes part in the cluster. */
   readonly epoch: number
-  /** The node that runs the holder as a stand-in. "" if the member itself is the holder. */
+  /** The node that runs the holder as a recovery broker. "" if the member itself is the holder. */
   readonly host: string
   /**
    * "connected" and "disconnected" say whether the server has a connection of the holder. Behind a pooler, this is

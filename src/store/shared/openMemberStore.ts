@@ -35,7 +35,7 @@ export const openMemberStore = Effect.fnUntraced(function* (
   return Object.assign(engine, { lease, owners: tenure.owners, whenLost })
 })
 
-/** Waits while a stand-in has the store, or while a former process of this node may still run. */
+/** Waits while a recovery broker has the store, or while a former process of this node may still run. */
 export const openOwnStore = Effect.fnUntraced(function* (
   access: DatabaseAccess,
   name: string

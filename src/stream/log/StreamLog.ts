@@ -132,7 +132,7 @@ export class StreamLog {
 
   /**
    * The offset that a reader may keep instead of this one. Until a message follows the jump, the store does not know it.
-   * A start with an earlier clock, as after a stand-in, then continues below it.
+   * A start with an earlier clock, as after a recovery broker, then continues below it.
    */
   positionOf(offset: number): number {
     const { from, to } = this.jump

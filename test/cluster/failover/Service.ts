@@ -75,7 +75,7 @@ ${tables}`
     return [...this.badEnds, ...this.processes.flatMap(({ stderr }) => stderr.match(/.*(?:defect|"crashed").*/g) ?? [])]
   }
 
-  /** Counts the lines of the node itself, and not those of its stand-ins. */
+  /** Counts the lines of the node itself, and not those of its recovery brokers. */
   count(message: string, fields = ""): number {
     const isWanted = (line: string) => line.includes(`msg="${message}"`) && line.includes(fields)
     return this.log.split("\n").filter((line) => isWanted(line) && !line.includes("stand_in_for=")).length

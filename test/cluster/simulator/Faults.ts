@@ -196,12 +196,12 @@ export class Faults {
     world.after(database === undefined ? 30_000 : 12_000, done)
   }
 
-  /** The next node that starts a stand-in gets a fault. */
+  /** The next node that starts a recovery broker gets a fault. */
   private strikeAdopter(): void {
     const { machines, world } = this
     for (const machine of machines) {
-      machine.onStandIn = () => {
-        for (const other of machines) other.onStandIn = () => {}
+      machine.onRecovery = () => {
+        for (const other of machines) other.onRecovery = () => {}
         world.after(world.spread(1, 1_000), () => this.begin(world.pick(faultsOfAnAdopter), machine))
       }
     }

@@ -76,7 +76,7 @@ const errorsOfAnOutage = [
 
 const machines = new Map<string, Machine>()
 
-// The broker's own code starts the stand-ins. So this is the only place that sees them.
+// The broker's own code starts the recovery brokers. So this is the only place that sees them.
 const startBroker = Broker.start
 Object.assign(Broker, {
   start: (...given) =>
@@ -92,11 +92,11 @@ export class Machine {
   process: Process
   /** Undefined while the broker does not run. */
   broker: Broker | undefined
-  /** The broker and the stand-ins of the process, each with the function to call at its end. */
+  /** The broker and the recovery brokers of the process, each with the function to call at its end. */
   readonly brokers = new Map<Broker, () => void>()
   /** True: the next start is without a cluster. */
   isAlone = false
-  onStandIn: () => void = () => {}
+  onRecovery: () => void = () => {}
   private readonly site: Site
   private scope: Scope.Closeable
   /** Runs when the process has exited by itself. */
@@ -183,8 +183,8 @@ export class Machine {
     const { history, network: { world } } = this.site
     this.brokers.set(broker, observe(broker, history, world))
     if (broker.currentSettings.node.name !== this.name) {
-      history.count("load", "stand-ins")
-      world.after(0, () => this.onStandIn())
+      history.count("load", "recovery brokers")
+      world.after(0, () => this.onRecovery())
     }
     return Effect.addFinalizer(() => Effect.sync(() => this.forget(broker)))
   }

@@ -99,7 +99,7 @@ export class Run {
     return this.machines.filter(({ broker }) => broker !== undefined)
   }
 
-  /** With the stand-ins. */
+  /** With the recovery brokers. */
   get brokers(): ReadonlyArray<Broker> {
     return this.machines.flatMap(({ brokers }) => [...brokers.keys()])
   }
@@ -131,7 +131,7 @@ export class Run {
   /** Why the cluster is not at rest, or undefined. */
   private get unrest(): string | undefined {
     const { running } = this
-    if (running.some(({ brokers }) => brokers.size > 1)) return "a stand-in runs"
+    if (running.some(({ brokers }) => brokers.size > 1)) return "a recovery broker runs"
     for (const { row: { name } } of this.database?.members.values() ?? []) {
       if (this.history.lost.has(name)) return `${name} is not adopted`
     }

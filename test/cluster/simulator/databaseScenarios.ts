@@ -208,7 +208,7 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.deepEqual(payloadsOf(comer), ["first"])
   },
 
-  "an isolated node with a stand-in serves no device whose will it cannot keep": async (stage) => {
+  "an isolated node with a recovery broker serves no device whose will it cannot keep": async (stage) => {
     const { a, b, c, network, world } = stage
     c.kill()
     await world.advance(4_000)

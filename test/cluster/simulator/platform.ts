@@ -60,7 +60,7 @@ const replacements: Record<string, (source: string) => string> = {
     }
     const readDataFile = (file) => simulated.files.get(file), replaceDataFile = (file, text) => simulated.files.set(file, text)
     const fs = { rmSync: (file) => simulated.files.delete(file) }`,
-  "app/cluster/adoption/standInFolder.ts": () => `${imports} export const standInFolder = () => Effect.void`,
+  "app/cluster/adoption/recoveryFolder.ts": () => `${imports} export const recoveryFolder = () => Effect.void`,
   "app/cluster/nextEpoch.ts": () =>
     `${imports} export const nextEpoch = (folder, now) =>
       Effect.sync(() => simulated.epochs.set(folder, Math.max(now, (simulated.epochs.get(folder) ?? 0) + 1)).get(folder))`

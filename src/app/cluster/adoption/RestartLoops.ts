@@ -1,5 +1,5 @@
-// Finds members that start again and again. Each start takes the store back from its stand-in, so the sessions of such
-// a member would never reach a healthy one. Pure. Used by leasedStores.ts.
+// Finds members that start again and again. Each start takes the store back from its recovery broker, so the sessions
+// of such a member would never reach a healthy one. Pure. Used by leasedStores.ts.
 import type { MemberRow } from "../../../store/shared/SharedDatabase.ts"
 
 /** A start has failed if the member has renewed its lease for less than this time, in ms. */

@@ -1,12 +1,12 @@
-// Adopts the stores of dead members. A stand-in opens such a store and leaves the cluster with it. leasedStores.ts and
-// gossipedStores.ts say when a store is due, and how to get it.
-// Invariant: a store is removed only after its stand-in has left the cluster and holds nothing.
+// Adopts the stores of dead members. A recovery broker opens such a store and leaves the cluster with it.
+// leasedStores.ts and gossipedStores.ts say when a store is due, and how to get it.
+// Invariant: a store is removed only after its recovery broker has left the cluster and holds nothing.
 import { Effect, type Scope } from "effect"
 import { until } from "../../../otp/until.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import type { Broker } from "../../Broker.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
-import { type AdoptedStore, checkMillis, runStandIn } from "./runStandIn.ts"
+import { type AdoptedStore, checkMillis, runRecoveryBroker } from "./runRecoveryBroker.ts"
 
 export interface DeadStores {
   /** The members that this node should adopt now. `open` returns undefined if there is nothing to adopt after all. */
@@ -37,11 +37,11 @@ export const adoptMembers = Effect.fnUntraced(function* (
     log.warning("cluster: adopting the sessions of a dead member", { node: name, schema: store.schema })
     const mustGiveBack = () => store.isCalledFor() || host.isClosing || !isMember()
     const sessions = yield* Effect.raceAllFirst([
-      runStandIn(host, node, name, store),
+      runRecoveryBroker(host, node, name, store),
       Effect.as(until(mustGiveBack, checkMillis), undefined),
       store.engine.whenLost ?? Effect.never
     ])
-    if (sessions === undefined) return log.info("cluster: the stand-in gives the store back", { node: name })
+    if (sessions === undefined) return log.info("cluster: the recovery broker gives the store back", { node: name })
     // A backup with pg_dump locks the tables of the store until it ends.
     yield* Effect.retry(store.remove, { while: ({ kind }) => kind === "locked" && !mustGiveBack() })
     log.info("cluster: member adopted", { node: name, sessions })

@@ -9,23 +9,23 @@ import { schemaOf, withSchema } from "../../../config/storeUrl.ts"
 import { until } from "../../../otp/until.ts"
 import { awaitBatch } from "../../../store/awaitBatch.ts"
 import type { Engine } from "../../../store/Engine.ts"
-import type { Broker } from "../../Broker.ts"
-import type { ClusteredNode } from "../ClusteredNode.ts"
 import {
   type MemberStore,
   memberStoreKind,
   MemberStores,
   readMemberStores
 } from "../../../store/postgres/MemberStores.ts"
-import { leaseOf } from "../../../store/shared/HeldLease.ts"
 import { openPostgres, openPostgresReader } from "../../../store/postgres/PostgresEngine.ts"
+import { leaseOf } from "../../../store/shared/HeldLease.ts"
+import type { Broker } from "../../Broker.ts"
 import { logSink } from "../../makeFoundation.ts"
+import type { ClusteredNode } from "../ClusteredNode.ts"
 import type { DeadStores } from "./adoptMembers.ts"
-import { type AdoptedStore, checkMillis } from "./runStandIn.ts"
+import { type AdoptedStore, checkMillis } from "./runRecoveryBroker.ts"
 
 /** Each member waits this much longer than the one before it. It is also the pause after an attempt. */
 const turnMillis = 15_000
-/** Members that died together have messages for each other. So a stand-in waits this long for the other ones. */
+/** Members that died together have messages for each other. So a recovery broker waits this long for the other ones. */
 const meetMillis = 60_000
 
 export const gossipedStores = (own: Engine) =>

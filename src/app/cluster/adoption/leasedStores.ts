@@ -1,5 +1,5 @@
 // The stores to adopt if `cluster.ownership` is "database". All members try it at once, and the database gives the lease
-// to one of them. If the member starts again, it gets its store back. So its stand-in never has to give up.
+// to one of them. If the member starts again, it gets its store back. So its recovery broker never has to give up.
 // Invariant: gossip only proposes an adoption, because in a split each side counts the other as dead. Only a lost lease
 // permits it.
 import { Effect } from "effect"
@@ -11,7 +11,7 @@ import type { ClusteredNode } from "../ClusteredNode.ts"
 import type { DeadStores } from "./adoptMembers.ts"
 import { releaseClientsIfCutOff } from "./releaseClientsIfCutOff.ts"
 import { RestartLoops } from "./RestartLoops.ts"
-import type { AdoptedStore } from "./runStandIn.ts"
+import type { AdoptedStore } from "./runRecoveryBroker.ts"
 
 /** For this time only waiting clients move their sessions. So a member that restarts finds the others in its store. */
 const lingerMillis = 10_000
@@ -44,7 +44,7 @@ const open = Effect.fnUntraced(function* ({ access, name: host }: HeldLease, see
     schema: tenure.schema,
     details: { replacedEpoch: seen.epoch },
     ready: Effect.sleep(isLooping ? 0 : lingerMillis),
-    // Dead members count too. Their stores may have messages for this one, so the two stand-ins have to meet.
+    // Dead members count too. Their stores may have messages for this one, so the two recovery brokers have to meet.
     members: ({ table }) =>
       [...watch.members.map(({ name }) => name), ...table.members.keys()]
         .filter((name) => table.get(name)?.status !== "left" || watch.isLost(name)),

@@ -7,7 +7,7 @@ import { until } from "../../../otp/until.ts"
 import type { HeldLease } from "../../../store/shared/HeldLease.ts"
 import type { Broker } from "../../Broker.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
-import { checkMillis } from "./runStandIn.ts"
+import { checkMillis } from "./runRecoveryBroker.ts"
 
 const inMinorityMillis = 15_000
 /** The absent member has more likely failed together with the database. This time allows for a failover. */

@@ -1,4 +1,4 @@
-// Takes a node out of its cluster. `ctl cluster leave`, a stand-in and a former worker all go this way.
+// Takes a node out of its cluster. `ctl cluster leave`, a recovery broker and a former worker all go this way.
 // Invariant: without `force`, a node leaves only in a turn in which it holds nothing. Otherwise it stays a member.
 import { Effect, Record } from "effect"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"

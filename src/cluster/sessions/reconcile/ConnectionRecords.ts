@@ -31,7 +31,7 @@ interface KeptRecord extends ConnectionRecord {
 interface Backlog {
   readonly clientIds: Iterator<string>
   /** Says for each author whether this node sends that author's records on its behalf. */
-  readonly standsIn: Map<string, boolean>
+  readonly relays: Map<string, boolean>
 }
 
 export interface ConnectionRecordsOptions extends ClusterContext {
@@ -229,7 +229,7 @@ export class ConnectionRecords implements BusPart {
   }
 
   private beginBacklog(peer: string): Backlog {
-    const backlog = { clientIds: this.records.keys(), standsIn: new Map() }
+    const backlog = { clientIds: this.records.keys(), relays: new Map() }
     this.backlogs.set(peer, backlog)
     return backlog
   }
@@ -252,18 +252,18 @@ export class ConnectionRecords implements BusPart {
   /**
    * One other node sends each author's records, because the author may be down or have no link to the peer.
    */
-  private isFor(peer: string, { standsIn }: Backlog, clientId: string): boolean {
+  private isFor(peer: string, { relays }: Backlog, clientId: string): boolean {
     const record = this.records.get(clientId)
     if (record === undefined || record.isOwn) return true
     const { author } = record
-    if (!standsIn.has(author)) {
+    if (!relays.has(author)) {
       const { peers, self } = this.options.bus
       const able = [self, ...peers.values()].filter((one) =>
         reconciles(one) && one.name !== peer && one.name !== author
       )
-      standsIn.set(author, author === self.name || rendezvous(able.map(({ name }) => name), author) === self.name)
+      relays.set(author, author === self.name || rendezvous(able.map(({ name }) => name), author) === self.name)
     }
-    return standsIn.get(author) === true
+    return relays.get(author) === true
   }
 
   private write(to: BodyWriter, clientId: string): BodyWriter {

@@ -70,7 +70,7 @@ export const delayed = (run: Run): Load => {
   return {
     beforeFault: (millis, fault) => {
       if (world.chance(0.15)) run.sleep(subscriber)
-      // A stand-in hands its messages over after some 20 s.
+      // A recovery broker hands its messages over after some 20 s.
       publish(/lost|adoption|isolation/.test(fault) ? 30 : 12)
       for (const seconds of [1, 2, 5]) world.after(world.between(0, millis), () => publish(seconds))
       world.after(world.spread(millis, 1_000), () => publish(world.pick([1, 2, 5])))

@@ -1,6 +1,6 @@
-// A stand-in is a second broker in this process, with the name and the store of a dead member and without listeners.
-// The cluster sees it as the returned member. It gets the messages that waited for the dead member, and sends the
-// messages in that member's outboxes. Then it leaves the cluster like any node.
+// A recovery broker is a second broker in this process, with the name and the store of a dead member and without
+// listeners. The cluster sees it as the returned member. It gets the messages that waited for the dead member, and
+// sends the messages in that member's outboxes. Then it leaves the cluster like any node.
 // Invariant: data leaves the adopted store only when another member has it. So a broken adoption can be repeated.
 import { Effect, Schedule } from "effect"
 import { createHash } from "node:crypto"
@@ -19,25 +19,25 @@ import type { Journal } from "../../../store/Journal.ts"
 import { Broker } from "../../Broker.ts"
 import { readLatestRevision } from "../../settings/Revisions.ts"
 import { AdoptedAt } from "../../store/StoredClock.ts"
-import { type ClusteredNode, describeHeld, StandInDetails } from "../ClusteredNode.ts"
+import { type ClusteredNode, describeHeld, RecoveryDetails } from "../ClusteredNode.ts"
 import { localRecords } from "../handOver/localRecords.ts"
 import { nextEpoch } from "../nextEpoch.ts"
-import { standInFolder } from "./standInFolder.ts"
+import { recoveryFolder } from "./recoveryFolder.ts"
 
 export interface AdoptedStore {
   readonly engine: Engine
   readonly schema: string
-  /** The stand-in introduces itself with these. */
+  /** The recovery broker introduces itself with these. */
   readonly details: Partial<NodeDetails> & Pick<NodeDetails, "replacedEpoch">
-  /** The hand-over begins after this. Until then the stand-in only serves the clients that ask for their sessions. */
+  /** The hand-over begins after this. Until then the recovery broker only serves clients that ask for sessions. */
   readonly ready: Effect.Effect<unknown>
-  /** The members that may keep messages for this store. The stand-in leaves only while it has a link to each. */
-  readonly members: (ofStandIn: Membership) => ReadonlyArray<string>
-  /** True if a stand-in that cannot finish has to end, because it keeps its member from starting. */
+  /** The members that may keep messages for this store. The recovery broker leaves only while it has a link to each. */
+  readonly members: (membership: Membership) => ReadonlyArray<string>
+  /** True if a recovery broker that cannot finish has to end, because it keeps its member from starting. */
   readonly givesUp: boolean
   /** True if the member wants its store back. */
   readonly isCalledFor: () => boolean
-  /** Makes the last change of the store. `remove` follows when the stand-in has ended. */
+  /** Makes the last change of the store. `remove` follows when the recovery broker has ended. */
   readonly onEmpty?: (journal: Journal) => void
   readonly remove: Effect.Effect<unknown, StoreFailure>
 }
@@ -48,37 +48,37 @@ const retryMillis = 5_000
 /** After this time without a link to a member, the log says so. */
 const patienceMillis = 20_000
 
-/** Returns the number of sessions that the store had. If it does not get so far, the stand-in stops like any node. */
-export const runStandIn = Effect.fnUntraced(function* (
+/** Returns the number of sessions that the store had. If it does not get so far, the broker stops like any node. */
+export const runRecoveryBroker = Effect.fnUntraced(function* (
   host: Broker,
   hostNode: ClusteredNode,
   name: string,
   store: AdoptedStore
 ) {
-  yield* Effect.acquireRelease(Effect.sync(() => hostNode.standIns++), () => Effect.sync(() => hostNode.standIns--))
+  yield* Effect.acquireRelease(Effect.sync(() => hostNode.recoveries++), () => Effect.sync(() => hostNode.recoveries--))
   // If all nodes have new names, only the dead stores know the stored limits, bridges and message rules.
   const { revisions } = host.nodeSettings
   const stored = yield* readLatestRevision(store.engine)
   if (revisions.latest === noRevision && stored !== noRevision) revisions.add(stored)
   yield* host.nodeSettings.applyLatest()
-  const settings = settingsOfStandIn(host, hostNode.membership, name)
-  yield* standInFolder(settings.node.dataDir)
+  const settings = recoverySettings(host, hostNode.membership, name)
+  yield* recoveryFolder(settings.node.dataDir)
   // The clock of the dead member may have been ahead of this one.
   yield* nextEpoch(settings.node.dataDir, store.details.replacedEpoch)
   const broker = yield* Broker.start(settings, Effect.succeed(store.engine)).pipe(
-    Effect.provideService(StandInDetails, store.details),
+    Effect.provideService(RecoveryDetails, store.details),
     Effect.provideService(AdoptedAt, hostNode.clocks.timeOf(name, store.details.replacedEpoch) ?? 0),
     Effect.annotateLogs({ stand_in_for: name })
   )
   const sessions = broker.sessions.clientCount
-  const crashed = Effect.mapError(broker.run, () => storeFailure("other", "the stand-in has crashed"))
+  const crashed = Effect.mapError(broker.run, () => storeFailure("other", "the recovery broker has crashed"))
   yield* Effect.onError(Effect.raceFirst(emptyStore(broker, hostNode, store), crashed), () => broker.shutdown)
   return sessions
 }, Effect.scoped)
 
-const emptyStore = Effect.fnUntraced(function* (standIn: Broker, host: ClusteredNode, store: AdoptedStore) {
-  const { clusteredNode: node, services: { journal, log } } = standIn
-  invariant(node !== undefined, "a stand-in is in a cluster")
+const emptyStore = Effect.fnUntraced(function* (broker: Broker, host: ClusteredNode, store: AdoptedStore) {
+  const { clusteredNode: node, services: { journal, log } } = broker
+  invariant(node !== undefined, "a recovery broker is in a cluster")
   const { introductions, leaving, links, membership, membership: { self }, routes: { forwarder } } = node
   const hasMet = (name: string) => name === self || (links.peers.has(name) && introductions.details.has(name))
   const isForeign = (name: string) => host.guard?.refusals.some((refusal) => refusal.node === name) === true
@@ -97,7 +97,7 @@ const emptyStore = Effect.fnUntraced(function* (standIn: Broker, host: Clustered
     if (options.mayLeave()) node.cluster.post(forgetFormerMembers)
     const leftovers = options.mayLeave() ? yield* node.leave([], options) : []
     if (node.state === "left") break
-    const unreached = node.guard?.refusals[0]?.reason ?? `the stand-in cannot reach ${unmet() ?? "all members"}`
+    const unreached = node.guard?.refusals[0]?.reason ?? `the recovery broker cannot reach ${unmet() ?? "all members"}`
     const reason = describeHeld(leftovers) || unreached
     if (store.givesUp) return yield* Effect.fail(storeFailure("other", reason))
     if (reason !== reported) log.warning("cluster: the stand-in stays", { node: self, reason })
@@ -106,15 +106,15 @@ const emptyStore = Effect.fnUntraced(function* (standIn: Broker, host: Clustered
   const committed = Effect.retry(Effect.suspend(() => awaitBatch(journal, journal.barrier())), Schedule.spaced(1_000))
   yield* committed
   if ((yield* store.engine.stats).deliveries + leaving.held(options).length > 0) {
-    return yield* Effect.fail(storeFailure("other", "a session or a message has arrived while the stand-in left"))
+    return yield* Effect.fail(storeFailure("other", "a session or message arrived while the recovery broker left"))
   }
-  for (const records of yield* localRecords(standIn)) log.warning("cluster: records not adopted", records)
+  for (const records of yield* localRecords(broker)) log.warning("cluster: records not adopted", records)
   store.onEmpty?.(journal)
   yield* committed
 })
 
-/** The stand-in opens its links itself, so no firewall has to know its port. */
-const settingsOfStandIn = (host: Broker, members: Membership, name: string): Settings => {
+/** The recovery broker opens its links itself, so no firewall has to know its port. */
+const recoverySettings = (host: Broker, members: Membership, name: string): Settings => {
   const settings = host.currentSettings
   // The name is short, because the path of a Unix socket has at most 107 bytes.
   const dataDir = join(settings.node.dataDir, `stand-in-${createHash("sha256").update(name).digest("hex").slice(0, 8)}`)
@@ -124,11 +124,11 @@ const settingsOfStandIn = (host: Broker, members: Membership, name: string): Set
     node: { ...settings.node, name, dataDir, worker: 0, shutdownDelayMillis: 0 },
     admin: { ...settings.admin, socket: "" },
     http: { ...settings.http, enabled: false },
-    // Statistics would add to the streams and queues that the stand-in has to empty.
+    // Statistics would add to the streams and queues that the recovery broker has to empty.
     sys: { ...settings.sys, intervalMillis: 0 },
     http_listeners: [],
     listeners: settings.listeners.map((listener) => ({ ...listener, enabled: false })),
-    // The files of sinks must outlive the data directory of the stand-in.
+    // The files of sinks must outlive the data directory of the recovery broker.
     sinks: settings.sinks.map((sink) =>
       sink.type === "file" && sink.path !== "" ? { ...sink, path: resolve(settings.node.dataDir, sink.path) } : sink
     ),
