@@ -75,7 +75,7 @@ export class DropLog {
   }
 
   /** The socket has room again. */
-  relieved(): void {
+  drained(): void {
     this.congestionLogged = false
   }
 

@@ -354,7 +354,7 @@ export class Outgoing implements MemoryHolder, Sender {
       this.services.journal.wait(this.session)
       return false
     }
-    if (!connection.outlet.congested) this.drops.relieved()
+    if (!connection.outlet.congested) this.drops.drained()
     if (!exchanges.sendWaiting(this.acl)) return false
     while (queue.size > 0) {
       const next = queue.peek()
@@ -426,7 +426,7 @@ export class Outgoing implements MemoryHolder, Sender {
 
   /** At the start of a turn: takes what was read from the store, and asks for more. */
   readBack(): void {
-    if (this.request !== null) this.relieveMemory(this.request)
+    if (this.request !== null) this.reclaimMemory(this.request)
     const { backlog } = this
     if (backlog === null) return
     for (const row of backlog.take() ?? []) {
@@ -585,14 +585,14 @@ export class Outgoing implements MemoryHolder, Sender {
     return stored > fewMessages || (stored > 0 && bytes > littleBytes)
   }
 
-  private relieveMemory(request: number | "rest"): void {
+  private reclaimMemory(request: number | "rest"): void {
     this.request = null
     if (request === "rest") {
       if (this.durable !== null && this.mayRest) this.leaveOnDisk(this.durable, 0)
       return
     }
     try {
-      if (this.durable !== null && this.memory.wantsRelief) {
+      if (this.durable !== null && this.memory.wantsReclaim) {
         this.leaveOnDisk(this.durable, 0)
         if (this.backlog !== null) this.drops.leftOnDisk(this.backlog.size)
       }
@@ -607,7 +607,7 @@ export class Outgoing implements MemoryHolder, Sender {
     const { inflight, memory, queue } = this
     const mayAbandon = this.connection === null && inflight.bytes > littleBytes
     const isAbove = () =>
-      memory.wantsRelief && costOf(queue.bytes + (mayAbandon ? inflight.bytes : 0), queue.size) > keptBytes
+      memory.wantsReclaim && costOf(queue.bytes + (mayAbandon ? inflight.bytes : 0), queue.size) > keptBytes
     while (isAbove()) {
       const dropped = queue.takeExcess(0, 0)
       if (dropped === undefined) break

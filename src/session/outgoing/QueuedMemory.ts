@@ -1,5 +1,5 @@
 // Counts the memory of messages that wait in sessions, in queues, inflight windows and sockets. The node has one such
-// object. Above its limit the largest holders give memory back (planRelief.ts) and pause (Backpressure.ts). Only then
+// object. Above its limit the largest holders give memory back (planReclaim.ts) and pause (Backpressure.ts). Only then
 // are they grouped by owner. Long before that, the sessions of absent clients leave their messages on disk. So the
 // memory does not grow with the store.
 // Invariant: a message counts once, however many sessions hold it. Each session that holds it adds the cost of one
@@ -7,7 +7,7 @@
 import type { Message } from "../../mqtt/Message.ts"
 import { Backpressure, type Sender } from "./Backpressure.ts"
 import { deliveryOverhead, largePacket, type MemoryHolder, messageOverhead, sizeOf } from "./MemoryHolder.ts"
-import { keptShare, planRelief } from "./planRelief.ts"
+import { keptShare, planReclaim } from "./planReclaim.ts"
 import { UnfinishedPackets } from "./UnfinishedPackets.ts"
 
 /** A pass over all holders is repeated when the memory has changed by this share of the limit. */
@@ -39,7 +39,7 @@ export class QueuedMemory {
   /** Bytes that clients have not read yet. */
   private unsent = 0
   /** The lowest value of `bytes` that `watch` has seen since the holders last gave memory back. */
-  private relievedAt = 0
+  private reclaimedAt = 0
   /** The sum of `bytes` and `unsent` at the last review of the backpressure. */
   private reviewedAt = 0
   private nextSecondAt = 0
@@ -69,7 +69,7 @@ export class QueuedMemory {
   }
 
   /** False once a request to give memory back is outdated. */
-  get wantsRelief(): boolean {
+  get wantsReclaim(): boolean {
     return this.bytes + this.unsent > this.limit * keptShare
   }
 
@@ -139,24 +139,24 @@ export class QueuedMemory {
     this.nextSecondAt = now + 1_000
     this.backpressure.onSecond()
     // Clients may have left messages in flight. So a pass follows within four seconds, even without growth.
-    this.relievedAt = Math.max(0, this.relievedAt - this.limit * stepShare / 4)
-    if (this.isFull) this.relieve()
+    this.reclaimedAt = Math.max(0, this.reclaimedAt - this.limit * stepShare / 4)
+    if (this.isFull) this.reclaim()
   }
 
   /** A holder calls this when it holds more than before. */
   watch(): void {
-    if (this.bytes < this.relievedAt) this.relievedAt = this.bytes
-    if (this.isFull) return this.relieve()
+    if (this.bytes < this.reclaimedAt) this.reclaimedAt = this.bytes
+    if (this.isFull) return this.reclaim()
     if (this.bytes < this.lowest) this.lowest = this.bytes
     if (this.bytes - this.lowest < restingGrowth) return
     this.lowest = this.bytes
     for (const holder of this.holders) holder.rest?.()
   }
 
-  private relieve(): void {
-    if (this.asked.size > 0 || this.bytes - this.relievedAt < this.limit * stepShare) return
-    this.relievedAt = this.bytes
-    const plan = planRelief(this.holders, this.limit, this.unsent)
+  private reclaim(): void {
+    if (this.asked.size > 0 || this.bytes - this.reclaimedAt < this.limit * stepShare) return
+    this.reclaimedAt = this.bytes
+    const plan = planReclaim(this.holders, this.limit, this.unsent)
     for (const holder of plan.keys()) this.asked.add(holder)
     for (const [holder, keptBytes] of plan) holder.giveBack(keptBytes)
   }

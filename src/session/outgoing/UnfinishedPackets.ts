@@ -3,7 +3,7 @@
 // Invariant: at the limit the largest owners lose connections, whoever has sent the last bytes.
 import type { Owner } from "../../ledger/Owner.ts"
 import { FairShares, sumOf } from "./FairShares.ts"
-import { keptShare } from "./planRelief.ts"
+import { keptShare } from "./planReclaim.ts"
 
 export interface PacketHolder {
   readonly owner: Owner
@@ -31,7 +31,7 @@ export class UnfinishedPackets {
     this.held.set(holder, bytes)
     this.total += bytes
     const limit = Math.max(this.memory.limit / 2, 4 * countedFrom)
-    if (this.total > limit) this.relieve(limit * keptShare)
+    if (this.total > limit) this.reclaim(limit * keptShare)
   }
 
   claims() {
@@ -44,7 +44,7 @@ export class UnfinishedPackets {
   }
 
   /** An owner loses its silent connections first, so that many small packets do not displace one that is arriving. */
-  private relieve(budget: number): void {
+  private reclaim(budget: number): void {
     const claims = this.claims()
     const shares = new FairShares(claims, budget)
     for (const own of Map.groupBy(claims, ({ owner }) => owner).values()) {

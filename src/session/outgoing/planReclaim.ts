@@ -12,7 +12,7 @@ interface Measured {
 }
 
 /** Returns the holders that have to pay, each with the argument for its `giveBack`. `unsent` bytes cause only spills. */
-export const planRelief = (
+export const planReclaim = (
   holders: Iterable<MemoryHolder>,
   limit: number,
   unsent: number
