@@ -1,9 +1,9 @@
-// Gives the delayed messages of a node that leaves to another member, the heir, and takes those of other nodes. They
-// travel in parcels, one at a time. A part of the cluster.
+// Gives the delayed messages of a node that leaves to another member, the successor, and takes those of other nodes.
+// They travel in parcels, one at a time. A part of the cluster.
 // Invariant: a message is published by one node, also if one of the two crashes. The sender stores its promise before it
-// sends a parcel, and then does not publish these messages. The heir stores them together with the id of the parcel, so
-// it recognises a parcel that comes again. Without a response, the sender takes its promise back after a minute. With
-// QoS 2 it also waits until the heir is no member any more.
+// sends a parcel, and then does not publish these messages. The successor stores them together with the id of the
+// parcel, so it recognises a parcel that comes again. Without a response, the sender takes its promise back after a
+// minute. With QoS 2 it also waits until the successor is no member any more.
 import { randomUUID } from "node:crypto"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
@@ -18,7 +18,7 @@ import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "./Bu
 import type { PeerRequests } from "./requests/PeerRequests.ts"
 import { requestKind } from "./requests/RequestKind.ts"
 
-/** The only record of this kind has the id of the parcel and the ids of its messages. Its key is the heir. */
+/** The only record of this kind has the id of the parcel and the ids of its messages. Its key is the successor. */
 export const promiseKind = "delayed_promise"
 /** A record has the id of the last parcel from the node in its key. The key of an inherited one begins with that id. */
 export const ackKind = "delayed_receipt"
@@ -41,7 +41,7 @@ export interface DelayedHandOverOptions {
 
 interface Parcel {
   readonly id: string
-  readonly heir: string
+  readonly successor: string
   messages: ReadonlyArray<DelayedMessage>
   /** The batch that stores the promise. */
   readonly batch: number
@@ -68,7 +68,7 @@ export class DelayedHandOver implements BusPart {
   /** The takers that have refused a parcel. They are asked again when no other is left. */
   private readonly refusers = new Set<string>()
   private readonly acks = new Map<string, string>()
-  /** The senders of parcels whose heirs have left, by the id of the parcel. */
+  /** The senders of parcels whose successors have left, by the id of the parcel. */
   private readonly inherited = new Map<string, string>()
   /** The last refused parcel of each sender. Its copies are refused too, because the sender takes it back. */
   private readonly refusals = new Map<string, string>()
@@ -82,12 +82,12 @@ export class DelayedHandOver implements BusPart {
   }
 
   /** Call this after the messages are restored. */
-  restorePromise(heir: string, record: Uint8Array): void {
+  restorePromise(successor: string, record: Uint8Array): void {
     const { delayed, now } = this.options
     const [id = "", ...ids] = Buffer.from(record).toString().split(" ")
     const messages = ids.flatMap((one) => delayed.get(one) ?? [])
     for (const message of messages) this.markLeaving(message)
-    this.parcel = { id, heir, messages, batch: 0, promisedAt: now(), sentAt: 0 }
+    this.parcel = { id, successor, messages, batch: 0, promisedAt: now(), sentAt: 0 }
   }
 
   restoreAck(key: string, record: Uint8Array): void {
@@ -119,8 +119,8 @@ export class DelayedHandOver implements BusPart {
     const { journal, log, now } = this.options
     const parcel = this.parcel ??= this.pack()
     if (parcel === undefined) return
-    if (now() - parcel.promisedAt >= patienceMillis && !this.awaitsHeir(parcel)) {
-      const fields = { node: parcel.heir, messages: parcel.messages.length }
+    if (now() - parcel.promisedAt >= patienceMillis && !this.awaitsSuccessor(parcel)) {
+      const fields = { node: parcel.successor, messages: parcel.messages.length }
       log.warning("cluster: a node has not confirmed delayed messages, so both nodes may publish them", fields)
       this.takeBack(parcel)
     } else if (parcel.batch <= journal.committed && now() - parcel.sentAt >= repeatMillis) this.send(parcel)
@@ -129,32 +129,32 @@ export class DelayedHandOver implements BusPart {
   // --- the sender --------------------------------------------------------------------------------------------------
 
   /** A dead member may have the parcel in its store. */
-  private awaitsHeir({ heir, messages }: Parcel): boolean {
-    return this.isInCluster(heir) && messages.some(({ qos }) => qos === 2)
+  private awaitsSuccessor({ successor, messages }: Parcel): boolean {
+    return this.isInCluster(successor) && messages.some(({ qos }) => qos === 2)
   }
 
   private isInCluster(name: string): boolean {
     return (this.options.members.status(name) ?? "left") !== "left"
   }
 
-  /** One heir gets all messages, so they keep their order. */
+  /** One successor gets all messages, so they keep their order. */
   private pack(): Parcel | undefined {
     const { delayed, journal, now, post } = this.options
-    const heir = this.candidates?.().find((name) => this.takers.has(name) && !this.refusers.has(name))
-    if (heir === undefined) this.refusers.clear()
-    if (heir === undefined || delayed.first === undefined) return undefined
+    const successor = this.candidates?.().find((name) => this.takers.has(name) && !this.refusers.has(name))
+    if (successor === undefined) this.refusers.clear()
+    if (successor === undefined || delayed.first === undefined) return undefined
     const messages = delayed.next(parcelSize)
     for (const message of messages) this.markLeaving(message)
     const id = randomUUID()
-    const batch = this.promise({ id, heir, messages })
+    const batch = this.promise({ id, successor, messages })
     whenCommitted(journal, batch, () => post(() => this.tick()))
-    return { id, heir, messages, batch, promisedAt: now(), sentAt: 0 }
+    return { id, successor, messages, batch, promisedAt: now(), sentAt: 0 }
   }
 
-  private promise({ heir, id, messages }: Pick<Parcel, "heir" | "id" | "messages">): number {
+  private promise({ successor, id, messages }: Pick<Parcel, "successor" | "id" | "messages">): number {
     return this.options.journal.putRecord(
       promiseKind,
-      heir,
+      successor,
       Buffer.from([id, ...messages.map((one) => one.id)].join(" "))
     )
   }
@@ -172,7 +172,7 @@ export class DelayedHandOver implements BusPart {
       if (record === undefined) return delayed.load(messages, () => post(() => this.tick()))
       writer.text(id).data(record)
     }
-    if (bus.send(parcel.heir, FrameKind.DelayedParcel, writer.written())) parcel.sentAt = now()
+    if (bus.send(parcel.successor, FrameKind.DelayedParcel, writer.written())) parcel.sentAt = now()
   }
 
   private onResponse(id: string, isTaken: boolean): void {
@@ -181,19 +181,19 @@ export class DelayedHandOver implements BusPart {
     if (!isTaken) return this.takeBack(parcel)
     counters.delayed_handed_over_total += parcel.messages.length
     for (const message of parcel.messages) delayed.remove(message)
-    journal.deleteRecord(promiseKind, parcel.heir)
+    journal.deleteRecord(promiseKind, parcel.successor)
     this.parcel = this.pack()
   }
 
-  private takeBack({ heir, messages }: Parcel): void {
+  private takeBack({ successor, messages }: Parcel): void {
     const { delayed, journal } = this.options
     for (const message of messages) delayed.giveBack(message)
-    journal.deleteRecord(promiseKind, heir)
-    this.refusers.add(heir)
+    journal.deleteRecord(promiseKind, successor)
+    this.refusers.add(successor)
     this.parcel = undefined
   }
 
-  // --- the heir ----------------------------------------------------------------------------------------------------
+  // --- the successor -----------------------------------------------------------------------------------------------
 
   /** A sender may have crashed before it got its response. The members that stay will respond in this node's place. */
   async passAcks(receivers: ReadonlyArray<string>): Promise<void> {
@@ -245,7 +245,8 @@ export class DelayedHandOver implements BusPart {
     const { parcel } = this
     while (!reader.atEnd) {
       const id = reader.text()
-      // A promised message has come back. It replaces the old copy, which the late response of its heir would delete.
+      // A promised message has come back. It replaces the old copy, which the late response of its successor would
+      // delete.
       const promised = parcel?.messages.find((one) => one.id === id)
       if (promised !== undefined) delayed.remove(promised)
       delayed.inherit(id, decodeDelayed(reader.data(), topics, shift))

@@ -53,7 +53,7 @@ describe("delayed messages", () => {
     assert.strictEqual(waiting(b), 1)
   })
 
-  it("with QoS 2 wait for a silent heir, and survive if it gives them back before it responds", async () => {
+  it("with QoS 2 wait for a silent successor, and survive if it gives them back before it responds", async () => {
     const { a, b } = await startTwo()
     await (await a.connect(5)).publish("$delayed/600/t", "once", { qos: 2 })
     const links = b.broker.clusteredNode?.links
@@ -63,7 +63,7 @@ describe("delayed messages", () => {
     links.send = (peer, kind, body) =>
       kind === FrameKind.DelayedAnswer ? responses.push(body) > 0 : send(peer, kind, body)
     const leaving = Effect.runFork(leave(a))
-    await until("the heir has the message", () => responses.length > 0)
+    await until("the successor has the message", () => responses.length > 0)
     leaving.interruptUnsafe()
     await cluster.kill("a")
     const [again] = await cluster.start("a")
@@ -76,7 +76,7 @@ describe("delayed messages", () => {
     assert.isFalse(again.broker.services.delayed.first?.isLeaving)
   })
 
-  it("are not kept twice if the heir leaves while the sender is down", async () => {
+  it("are not kept twice if the successor leaves while the sender is down", async () => {
     const [a, b, c] = await cluster.start("a", "b", "c")
     await (await a.connect(5)).publish("$delayed/600/t", "once", { qos: 2 })
     const links = b.broker.clusteredNode?.links
@@ -84,7 +84,7 @@ describe("delayed messages", () => {
     const send = links.send.bind(links)
     links.send = (peer, kind, body) => kind === FrameKind.DelayedAnswer || send(peer, kind, body)
     const leaving = Effect.runFork(leave(a))
-    await until("the heir has the message", () => waiting(b) === 1)
+    await until("the successor has the message", () => waiting(b) === 1)
     leaving.interruptUnsafe()
     await cluster.kill("a")
     await Effect.runPromise(leave(b))
@@ -104,7 +104,7 @@ describe("delayed messages", () => {
     const send = links.send.bind(links)
     links.send = (peer, kind, body) => kind === FrameKind.DelayedAnswer || send(peer, kind, body)
     const leaving = Effect.runFork(leave(a))
-    await until("the heir has the message", () => waiting(b) === 1)
+    await until("the successor has the message", () => waiting(b) === 1)
     leaving.interruptUnsafe()
     await cluster.kill("a")
     passTime(b.broker, 600)

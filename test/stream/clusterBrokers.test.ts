@@ -1,4 +1,4 @@
-// Readers get the messages of all nodes, and logs move to the heir of their store.
+// Readers get the messages of all nodes, and logs move to the successor of their store.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { NodeFarm } from "../cluster/ClusterNode.ts"

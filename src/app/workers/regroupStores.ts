@@ -28,11 +28,11 @@ export const regroupStores = Effect.fnUntraced(function* (settings: Settings, re
   const log = yield* logSink
   const open = (worker: number) =>
     openEngine(storeOfWorker(settings, worker), workerDirectory(settings.node.dataDir, worker), log)
-  const heir = yield* open(staying[0]?.worker ?? 1)
+  const successor = yield* open(staying[0]?.worker ?? 1)
   for (const { leftovers, owner } of results) {
     yield* Effect.scoped(Effect.flatMap(open(owner.worker), (engine) =>
       // The node goes on using its first store.
-      owner.worker === 1 ? rename(engine, owner) : retire(engine, heir, leftovers)))
+      owner.worker === 1 ? rename(engine, owner) : retire(engine, successor, leftovers)))
   }
 }, Effect.scoped)
 
@@ -42,7 +42,7 @@ const rename = Effect.fnUntraced(function* (engine: Engine, { nextName }: StoreO
   yield* engine.commit({ ...noChanges, records }, engine.highest.committedAt)
 })
 
-const retire = Effect.fnUntraced(function* (engine: Engine, heir: Engine, leftovers: ReadonlyArray<HeldState>) {
+const retire = Effect.fnUntraced(function* (engine: Engine, successor: Engine, leftovers: ReadonlyArray<HeldState>) {
   const store = engine.description
   if (leftovers.length > 0) {
     return yield* Effect.logWarning(
@@ -50,7 +50,7 @@ const retire = Effect.fnUntraced(function* (engine: Engine, heir: Engine, leftov
       { store, reason: describeHeld(leftovers) }
     )
   }
-  const dropped = yield* copyOwnRecords(engine, heir)
+  const dropped = yield* copyOwnRecords(engine, successor)
   yield* emptyStore(engine, yield* Clock.currentTimeMillis)
   yield* Effect.logInfo("workers: the store of a former worker is taken over", {
     store,
@@ -60,20 +60,20 @@ const retire = Effect.fnUntraced(function* (engine: Engine, heir: Engine, leftov
 
 /**
  * Copies the records that no cluster moves or replicates: refused results of former message rules, the state of plugins,
- * and losses. The heir keeps its own value of a key. Returns how many other values are dropped for that.
+ * and losses. The successor keeps its own value of a key. Returns how many other values are dropped for that.
  */
-const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, heir: Engine) {
+const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, successor: Engine) {
   const changes = growingChanges()
   let dropped = 0
   for (const kind of [deadLetterKind, stateKind, lossKind]) {
     const present = new Map<string, Uint8Array>()
-    yield* eachRecord(heir, kind, ({ key, value }) => present.set(key, value))
+    yield* eachRecord(successor, kind, ({ key, value }) => present.set(key, value))
     yield* eachRecord(engine, kind, (record) => {
       const own = present.get(record.key)
       if (own === undefined) changes.records.push(record)
       else if (Buffer.compare(own, record.value) !== 0) dropped++
     })
   }
-  yield* heir.commit(changes, heir.highest.committedAt)
+  yield* successor.commit(changes, successor.highest.committedAt)
   return dropped
 })

@@ -42,7 +42,7 @@ interface Present {
 }
 
 /** The last member of a "$local/" group takes the queue with it to another node. */
-interface Heir {
+interface Successor {
   readonly route: Route
   /** False if its session takes no new messages. Otherwise each move could add another queue to it. */
   readonly takesAll: boolean
@@ -81,7 +81,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   /** When a member here has last taken a message. */
   private givenAt = -Infinity
   private patienceTimer: Timer<Timed> | undefined = undefined
-  private heir: Heir | null = null
+  private successor: Successor | null = null
   private timer: Timer<Timed> | undefined = undefined
   private isDue = false
   private isOver = false
@@ -237,17 +237,17 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const served = connected + others.reachable
     this.countOthers()
     this.keepers.recall()
-    if (served === 0 || isOrphan || this.heir !== null) this.refusals.giveBack()
+    if (served === 0 || isOrphan || this.successor !== null) this.refusals.giveBack()
     const hadMessages = !this.lines.isEmpty
     // A queue without a known member has no limits, so it must not attract new messages.
     if (served === 0 && this.lines.size > 0) this.announce(this.hasMembers)
-    const isWanted = served > 0 || isOrphan || this.heir !== null
+    const isWanted = served > 0 || isOrphan || this.successor !== null
     this.lines.read(isWanted)
     if (isWanted) this.giveOut(present)
     this.settle()
     this.noteLoad(present, hadMessages)
     this.answerOffers(present)
-    if (this.lines.isEmpty) this.releaseHeir()
+    if (this.lines.isEmpty) this.releaseSuccessor()
     const isAsleep = !isWanted && others.connected === 0 && !this.lines.isUntidy &&
       (!this.lines.isEmpty || (this.keepers.size > 0 && !this.isBacklog))
     if (!isAsleep) this.timer ??= this.services.wheel.schedule(this.services.scheduler.now + lookMillis, this)
@@ -313,9 +313,9 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     delivery: Delivery,
     { connected, group, isOrphan, others: { reachable } }: Present
   ): boolean {
-    const { key, heir, others, services: { journal } } = this
+    const { key, successor, others, services: { journal } } = this
     const { message } = delivery
-    if (heir !== null) return this.giveTo(heir.route, line, delivery)
+    if (successor !== null) return this.giveTo(successor.route, line, delivery)
     const isForHere = group !== undefined && connected > 0 && !others.claims(key, message, connected)
     if (isForHere) {
       const member = memberForWaiting(group, message)
@@ -350,7 +350,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
       qosFor(member, message) > 0
     line.removeFirst(isLent)
     this.givenAt = this.services.scheduler.now
-    if (this.heir?.route === member && this.heir.takesAll && isSession(subscriber)) {
+    if (this.successor?.route === member && this.successor.takesAll && isSession(subscriber)) {
       const kept = subscriber.durable?.deliver(message, member, member.retainAsPublished && message.retain)
       subscriber.outgoing.takeOver(message, member, isLent ? record : kept ?? null)
       subscriber.wake()
@@ -380,18 +380,18 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     if (!isSession(session)) return false
     const { key, members } = this
     const subscription = session.subscriptions?.get(members.filterOf(session) ?? "")
-    if (!isLocalGroup(key) || this.heir !== null || subscription?.group === undefined) return false
+    if (!isLocalGroup(key) || this.successor !== null || subscription?.group === undefined) return false
     for (const member of members.all) if (!isSession(member) || !(member.isLeaving || member.isFinished)) return false
     const takesAll = session.outgoing.updateLimits() === undefined
-    this.heir = { route: Route.of(session, subscription, { name: subscription.group }), takesAll, done }
+    this.successor = { route: Route.of(session, subscription, { name: subscription.group }), takesAll, done }
     this.wake()
     return true
   }
 
-  private releaseHeir(): void {
-    const { heir } = this
-    this.heir = null
-    heir?.done()
+  private releaseSuccessor(): void {
+    const { successor } = this
+    this.successor = null
+    successor?.done()
   }
 
   leave(member: Subscriber): void {
@@ -399,7 +399,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     this.lines.main.keepLimits()
     for (const line of this.lines.all) line.forget(member)
     if (isSession(member)) this.keepers.delete(member)
-    if (this.heir?.route.subscriber === member) this.releaseHeir()
+    if (this.successor?.route.subscriber === member) this.releaseSuccessor()
     if (!this.endIfDeserted()) this.membersChanged()
   }
 
@@ -428,7 +428,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     this.isOver = true
     for (const timer of [this.timer, this.patienceTimer]) if (timer?.active === true) this.services.wheel.cancel(timer)
     this.lines.end()
-    this.releaseHeir()
+    this.releaseSuccessor()
     this.list.ended(this)
     this.others.announceBusy(this.key, false)
     this.others.queueChanged(this.key)

@@ -39,7 +39,7 @@ export const sabotages: Record<string, Sabotage> = {
     text: "if (loss !== undefined) return this.lossNotice(reader, loss)",
     replacement: ""
   },
-  // The heir of delayed messages takes their deadlines for times of its own clock.
+  // The successor of delayed messages takes their deadlines for times of its own clock.
   "no-shift": { file: "src/cluster/DelayedHandOver.ts", text: "topics, shift)", replacement: "topics, 0)" },
   // A member of a group that is away gives its messages back to nobody.
   "no-return": {
