@@ -2,7 +2,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { availableParallelism } from "node:os"
 import { PeerRequests } from "../../src/cluster/requests/PeerRequests.ts"
 import { Claims } from "../../src/cluster/sessions/gossip/Claims.ts"
-import { Consultation } from "../../src/cluster/sessions/reconcile/Consultation.ts"
+import { Resync } from "../../src/cluster/sessions/reconcile/Resync.ts"
 import { slowdownOf, tickMillisAt } from "../../src/config/crowding.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { workerSettings } from "../../src/config/workerSettings.ts"
@@ -62,12 +62,12 @@ describe("workers that share their cores", () => {
     const bus = { peers: new Map([["b", { name: "b", version: 2 }]]), send: () => true }
     const requests = new PeerRequests({ bus, now: () => now })
     const absences = { absent: new Set(), missesMembers: false }
-    const consultation = new Consultation({ bus, requests, absences, slowdown, now: () => now })
-    consultation.tick(now)
-    consultation.end()
+    const resync = new Resync({ bus, requests, absences, slowdown, now: () => now })
+    resync.tick(now)
+    resync.end()
     now = millis - 1
-    assert.isFalse(consultation.isOpen)
+    assert.isFalse(resync.isOpen)
     now = millis
-    assert.isTrue(consultation.isOpen)
+    assert.isTrue(resync.isOpen)
   })
 })

@@ -28,7 +28,7 @@ export const prepareStopping = (
       // Slow clients can use up the time for the stop, so a first list goes out now.
       announceStop(clusteredNode, takeover, sessions)
       // Wills that wait for an answer of other nodes are only in memory.
-      clusteredNode.later.reconciler?.consultation.end()
+      clusteredNode.later.reconciler?.resync.end()
     })
     const mostMillis = Math.min(drainTimeoutMillis, settings.node.shutdownTimeoutMillis / 2)
     const bridgesGone = handOverBridges(clusteredNode, sessions, mostMillis)

@@ -1,6 +1,6 @@
 // Carries out the moves of sessions between nodes. The ownership decides which moves take place (Ownership.ts). Sessions
 // of other nodes arrive in parts (Arrivals.ts), and sessions of this node leave on an order (Departures.ts). This code
-// runs in the cluster's turns, but the registry calls `mustConsult`, `sessionEnded` and `post` in its own.
+// runs in the cluster's turns, but the registry calls `mustResync`, `sessionEnded` and `post` in its own.
 // Invariant: a session leaves only when all of its parts have arrived here.
 import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { shortFrames } from "../requests/requestFrames.ts"
@@ -88,7 +88,7 @@ export class Takeover implements BusPart {
     this.departures = new Departures({
       ...shared,
       absent: () => this.hasHandedOver ? nobody : options.reconciler?.absences.absent ?? nobody,
-      isBlocked: (clientId) => this.arrivals.has(clientId) || this.mustConsult(clientId)
+      isBlocked: (clientId) => this.arrivals.has(clientId) || this.mustResync(clientId)
     })
     this.ownership = makeOwnership(this)
   }
@@ -101,17 +101,15 @@ export class Takeover implements BusPart {
   }
 
   /** True if this node has a session of the client, and still waits for its peers' records of that client. */
-  mustConsult(clientId: string): boolean {
+  mustResync(clientId: string): boolean {
     const { reconciler, sessions } = this.options
-    return reconciler?.consultation.isOpen === true && sessions.get(clientId)?.isOfClient === true
+    return reconciler?.resync.isOpen === true && sessions.get(clientId)?.isOfClient === true
   }
 
   /** Runs a claim as soon as this node knows what the client has done while the node was away. */
-  whenConsulted(clientId: string, claim: () => void): void {
-    const consultation = this.options.reconciler?.consultation
-    this.post(() =>
-      this.mustConsult(clientId) || consultation?.followsPause ? consultation?.afterwards(claim) : claim()
-    )
+  whenResynced(clientId: string, claim: () => void): void {
+    const resync = this.options.reconciler?.resync
+    this.post(() => this.mustResync(clientId) || resync?.followsPause ? resync?.afterwards(claim) : claim())
   }
 
   /**

@@ -62,9 +62,9 @@ export class GiveBack {
     outgoing.backlog?.leaveFreshOnDisk()
     const read = () => this.read(durable.number, range, range.after)
     const { inCluster, isFinished, services: { cluster: { reconciler } } } = this.session
-    if (isFinished || inCluster?.mayHaveCopies !== true || reconciler?.isConsulting !== true) return read()
+    if (isFinished || inCluster?.mayHaveCopies !== true || reconciler?.isResyncing !== true) return read()
     // The messages may have moved with the session just before a crash. Only the merge can tell which ones.
-    reconciler.afterConsultation(() => this.isOver || inCluster.isSuperseded ? this.stop() : read())
+    reconciler.afterResync(() => this.isOver || inCluster.isSuperseded ? this.stop() : read())
   }
 
   stop(): void {

@@ -43,12 +43,12 @@ export interface Reconciler {
   /** True while a member is absent, and for a while afterwards. */
   readonly isUnsettled: boolean
   /** True while this node may have missed connection records. */
-  readonly isConsulting: boolean
+  readonly isResyncing: boolean
   /** True if the database decides which session is the current one. */
   readonly hasDatabase: boolean
   readonly windows: DedupWindows
-  /** Calls `run` when `isConsulting` has become false. */
-  afterConsultation(run: () => void): void
+  /** Calls `run` when `isResyncing` has become false. */
+  afterResync(run: () => void): void
   /** The token of a CONNECT that has just been read. After a pause of the process, it may be as old as the pause. */
   arrivalToken(): number
   /** True if a CONNECT with this token has waited so long that its client may have connected to another node. */
@@ -62,7 +62,7 @@ export interface Reconciler {
   connected(clientId: string, token: number, cleanStart: boolean): void
   ended(clientId: string, token: number): void
   willChanged(clientId: string): void
-  /** Calls `publish` now or after the consultation, unless the will is outdated. */
+  /** Calls `publish` now or after the resync, unless the will is outdated. */
   passWill(will: Message, origin: WillOrigin, publish: () => void): void
   /** Identifies the message that the router is delivering. Undefined: it has no position, as with QoS 0. */
   readonly placeOf: (message: Message) => Place | undefined

@@ -135,12 +135,12 @@ export class SessionMove {
    * store and on its executor, and a crash does not lose it.
    */
   get defersDeadlines(): boolean {
-    return this.session.lastWill !== null && this.reconciler?.isConsulting === true
+    return this.session.lastWill !== null && this.reconciler?.isResyncing === true
   }
 
   /** Calls `run` in the session's turn, when `defersDeadlines` has become false. */
   defer(run: () => void): void {
-    this.reconciler?.afterConsultation(() => this.session.command({ _tag: "Step", run }))
+    this.reconciler?.afterResync(() => this.session.command({ _tag: "Step", run }))
   }
 
   // --- the client has been on another node -------------------------------------------------------------------------

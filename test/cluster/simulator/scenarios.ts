@@ -169,7 +169,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     device.terms = { ...device.terms, cleanStart: true, isDurable: false }
     await stage.visit(device, a)
     // After its pause, the node waits in vain for the answers of its peers.
-    a.broker.clusteredNode.later.reconciler.consultation.onResponse = () => {}
+    a.broker.clusteredNode.later.reconciler.resync.onResponse = () => {}
     a.process.frozen = []
     await world.advance(2_000)
     device.leave("close")

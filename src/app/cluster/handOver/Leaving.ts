@@ -75,8 +75,8 @@ export class Leaving {
     this.state = "leaving"
     log.info("cluster: leaving", {})
     // A node that has just started has no links yet, and may have sessions that have ended elsewhere.
-    const consulted = until(() => later.reconciler?.isConsulting !== true)
-    yield* Effect.timeoutOption(consulted, settings.cluster.takeoverTimeoutMillis)
+    const resynced = until(() => later.reconciler?.isResyncing !== true)
+    yield* Effect.timeoutOption(resynced, settings.cluster.takeoverTimeoutMillis)
     this.leftovers = this.plan(options).filter(({ reason }) => reason !== undefined)
     if (this.leftovers.length === 0 || options.force === true || options.mayLeave !== undefined) {
       cluster.post(() => introductions.change({ isLeaving: true }))

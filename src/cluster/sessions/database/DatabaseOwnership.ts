@@ -81,7 +81,7 @@ export class DatabaseOwnership implements Ownership {
 
   claim(request: ClaimRequest, answer: (claimed: Claimed) => void): void {
     const { clientId } = request
-    this.takeover.whenConsulted(clientId, () => {
+    this.takeover.whenResynced(clientId, () => {
       // The CONNECT may have waited in its socket during a pause. Its claim would close the client's later connection.
       if (isSuperseded(this.options.reconciler, request)) answer({ _tag: "Superseded" })
       else this.serveWithoutDatabase(this.open(clientId, { _tag: "Connect", request, answer }))

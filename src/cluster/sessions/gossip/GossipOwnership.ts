@@ -105,7 +105,7 @@ export class GossipOwnership implements Ownership {
 
   holds(clientId: string): boolean {
     const { directory, takeover } = this
-    if (!directory.isSureOf(clientId) || this.ending.has(clientId) || takeover.mustConsult(clientId)) return false
+    if (!directory.isSureOf(clientId) || this.ending.has(clientId) || takeover.mustResync(clientId)) return false
     // If there is a session here already, an arriving one is merged into it.
     const session = this.options.sessions.get(clientId)
     return session === undefined ? !takeover.arrivals.has(clientId) : !session.move.isOutdated
@@ -136,7 +136,7 @@ export class GossipOwnership implements Ownership {
 
   claim(request: ClaimRequest, done: (claimed: Claimed) => void): void {
     const { claimMillis, now } = this.options
-    this.takeover.whenConsulted(
+    this.takeover.whenResynced(
       request.clientId,
       () => this.attempt({ ...request, done, deadline: now() + claimMillis })
     )
@@ -284,7 +284,7 @@ export class GossipOwnership implements Ownership {
 
   private hasResumableSession(clientId: string): boolean {
     const { reconciler, sessions } = this.options
-    return reconciler?.isConsulting === false && sessions.get(clientId)?.move.isOutdated === false
+    return reconciler?.isResyncing === false && sessions.get(clientId)?.move.isOutdated === false
   }
 
   /** True if the directory has the client id, or will learn of it when a claim, a move or an end is complete. */

@@ -15,7 +15,7 @@ import type { Timestamp } from "../../replicas/Timestamps.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
 import { AwaitedMembers } from "./AwaitedMembers.ts"
 import { ConnectionRecords } from "./ConnectionRecords.ts"
-import { Consultation } from "./Consultation.ts"
+import { Resync } from "./Resync.ts"
 import { WillCopies } from "./WillCopies.ts"
 import { WillExecutor, type WillExecutorOptions } from "./WillExecutor.ts"
 
@@ -38,7 +38,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
   readonly absences: Absences
   readonly records: ConnectionRecords
   readonly awaited: AwaitedMembers
-  readonly consultation: Consultation
+  readonly resync: Resync
   readonly windows: DedupWindows
   readonly placeOf: Reconciler["placeOf"]
   private readonly options: ClusterReconcilerOptions
@@ -57,7 +57,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
       onNews: (clientId) => sessions.transfers.reconcile(clientId)
     })
     this.awaited = new AwaitedMembers({ ...options, records })
-    this.consultation = new Consultation({ ...options, absences, records })
+    this.resync = new Resync({ ...options, absences, records })
     this.windows = new DedupWindows(options.now, cluster.maxReceiptBlocks, counters)
     this.copies = new WillCopies({
       ...options,
@@ -69,7 +69,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
       absences,
       publish: (node, clientId, will) => this.execute(node, clientId, will)
     })
-    this.parts = [absences, records, this.awaited, this.consultation, this.copies, executor, this]
+    this.parts = [absences, records, this.awaited, this.resync, this.copies, executor, this]
   }
 
   /** Called when the store has been read, before the first link is up. */
@@ -92,16 +92,16 @@ export class ClusterReconciler implements Reconciler, BusPart {
     return this.absences.isUnsettled
   }
 
-  get isConsulting(): boolean {
-    return this.consultation.isOpen
+  get isResyncing(): boolean {
+    return this.resync.isOpen
   }
 
-  afterConsultation(run: () => void): void {
-    this.consultation.afterwards(run)
+  afterResync(run: () => void): void {
+    this.resync.afterwards(run)
   }
 
   arrivalToken(): number {
-    return this.options.clock.next() - fromMillis(this.consultation.inputAgeMillis)
+    return this.options.clock.next() - fromMillis(this.resync.inputAgeMillis)
   }
 
   hasWaitedLong(token: number): boolean {
@@ -139,8 +139,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
 
   passWill(will: Message, origin: WillOrigin, publish: () => void): void {
     const { node = this.node, token } = origin
-    const hasWaited = this.isConsulting
-    this.consultation.afterwards(() => {
+    const hasWaited = this.isResyncing
+    this.resync.afterwards(() => {
       const { clock, retained, services } = this.options
       if (this.isOutdated(will, origin, hasWaited)) return void services.counters.wills_outdated_total++
       if (this.isUnsettled) {

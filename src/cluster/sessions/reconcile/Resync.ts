@@ -1,6 +1,6 @@
 // After its start and after a pause of its process, a node asks its peers for the connection records that it has
 // missed. Until they have answered, it publishes no will, and neither resumes a session nor gives one away.
-// Invariant: a consultation ends after `longestMillis`, so a node without peers still serves its clients.
+// Invariant: a resync ends after `longestMillis`, so a node without peers still serves its clients.
 import { tickMillisAt } from "../../../config/crowding.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import { shortFrames } from "../../requests/requestFrames.ts"
@@ -18,22 +18,22 @@ const rereadMillis = 200
 /** The response follows all connection records of the peer. */
 const recordsRequest = requestKind<void, void>("facts", {
   frames: shortFrames(FrameKind.ConnectionsQuestion, FrameKind.ConnectionsAnswer),
-  // The consultation ends first.
+  // The resync ends first.
   limitMillis: 2 * longestMillis,
   isUrgent: true
 })
 
-export interface ConsultationOptions extends ClusterContext {
+export interface ResyncOptions extends ClusterContext {
   readonly absences: Pick<Absences, "absent" | "missesMembers">
   readonly records: Pick<ConnectionRecords, "hasSentAll">
 }
 
-export class Consultation implements BusPart {
+export class Resync implements BusPart {
   readonly kinds = []
-  private readonly options: ConsultationOptions
-  /** Numbers the consultations, because an answer from before a pause does not count. */
+  private readonly options: ResyncOptions
+  /** Numbers the resyncs, because an answer from before a pause does not count. */
   private round = 0
-  /** 0: there is no consultation. Infinity: its time runs from the next tick. */
+  /** 0: there is no resync. Infinity: its time runs from the next tick. */
   private endsAt = Infinity
   private tickedAt = Infinity
   private pause = { from: 0, until: -Infinity }
@@ -42,7 +42,7 @@ export class Consultation implements BusPart {
   private readonly owed = new Map<string, () => void>()
   private waiting: Array<() => void> = []
 
-  constructor(options: ConsultationOptions) {
+  constructor(options: ResyncOptions) {
     this.options = options
     options.requests.serveAtOnce(recordsRequest, (_, respond, peer) => this.answer(peer, respond))
   }
@@ -64,7 +64,7 @@ export class Consultation implements BusPart {
     return now - this.pause.until < rereadMillis ? now - this.pause.from : 0
   }
 
-  /** Calls `run` at once if there is no consultation. */
+  /** Calls `run` at once if there is no resync. */
   afterwards(run: () => void): void {
     if (this.isOpen) this.waiting.push(run)
     else run()
@@ -100,7 +100,7 @@ export class Consultation implements BusPart {
       [...absences.absent].every((name) => answered.has(name) || members.status(name) === "dead")
   }
 
-  /** Sockets are read before the first tick after a pause. So each question about the consultation checks the time. */
+  /** Sockets are read before the first tick after a pause. So each question about the resync checks the time. */
   private noticePause(): void {
     const { bus, now, slowdown } = this.options
     if (now() - this.tickedAt < pauseMillis * slowdown) return
