@@ -115,8 +115,8 @@ export const FrameKind = {
   AwaitsMembers: 0x88,
   Absence: 0x89,
   StopNoted: 0x8a,
-  RollCall: 0x8b,
-  RollCallAnswer: 0x8c,
+  SessionQuery: 0x8b,
+  SessionQueryAnswer: 0x8c,
   /** DelayedHandOver.ts: the delayed messages of a node that leaves. 0xc8 to 0xcf */
   TakesDelayed: 0xc8,
   DelayedParcel: 0xc9,

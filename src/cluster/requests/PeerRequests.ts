@@ -102,8 +102,8 @@ export class PeerRequests implements BusPart {
     FrameKind.StreamRequest,
     FrameKind.StreamAnswer,
     FrameKind.StreamCancel,
-    FrameKind.RollCall,
-    FrameKind.RollCallAnswer,
+    FrameKind.SessionQuery,
+    FrameKind.SessionQueryAnswer,
     FrameKind.ConnectionsQuestion,
     FrameKind.ConnectionsAnswer
   ]

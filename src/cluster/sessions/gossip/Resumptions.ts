@@ -23,10 +23,10 @@ const meetMillis = 10_000
  * Asks a peer whether it may have the session of a client. Unlike the directory, the response does not depend on the
  * members that each node sees. If the peer has a link to a member in `absent`, the session may have gone there.
  */
-const rollCall = requestKind<{ readonly clientId: string; readonly absent: ReadonlyArray<string> }, boolean>(
+const sessionQuery = requestKind<{ readonly clientId: string; readonly absent: ReadonlyArray<string> }, boolean>(
   "roll call",
   {
-    frames: shortFrames(FrameKind.RollCall, FrameKind.RollCallAnswer),
+    frames: shortFrames(FrameKind.SessionQuery, FrameKind.SessionQueryAnswer),
     request: {
       write: ({ absent, clientId }) => new BodyWriter().text(clientId).texts(absent).written(),
       read: (bytes) => {
@@ -63,8 +63,8 @@ export class Resumptions {
 
   constructor(options: ResumptionsOptions) {
     this.options = options
-    options.requests.serveAtOnce(rollCall, ({ absent, clientId }, respond) => {
-      respond(this.answerRollCall(clientId) || absent.some((name) => options.bus.peers.has(name)))
+    options.requests.serveAtOnce(sessionQuery, ({ absent, clientId }, respond) => {
+      respond(this.answerQuery(clientId) || absent.some((name) => options.bus.peers.has(name)))
     })
   }
 
@@ -102,7 +102,7 @@ export class Resumptions {
     let open = peers.length
     if (open === 0) return done(true)
     for (const peer of peers) {
-      requests.send(rollCall, peer, { clientId, absent }, (result) => {
+      requests.send(sessionQuery, peer, { clientId, absent }, (result) => {
         if (open === 0) return
         const mayExist = "error" in result || result.response
         open = mayExist ? 0 : open - 1
@@ -136,10 +136,10 @@ export class Resumptions {
     else this.postpone(claim, member)
   }
 
-  /** True if the session may be where a roll call does not find it. */
+  /** True if the session may be where a session query does not find it. */
   private mayBeOutOfSight(clientId: string): boolean {
     const { bus, directory, members, takeover } = this.options
-    // A peer of an earlier release answers no roll call, so the directory has to know its sessions.
+    // A peer of an earlier release answers no session query, so the directory has to know its sessions.
     const isKnown = (peer: string) => members.takesPart(peer) || directory.view.hasAnnounced(peer)
     return members.holderOf(clientId) !== undefined || takeover.isMoving(clientId) ||
       ![...bus.peers.keys()].every(isKnown)
@@ -159,7 +159,7 @@ export class Resumptions {
     serve()
   }
 
-  private answerRollCall(clientId: string): boolean {
+  private answerQuery(clientId: string): boolean {
     const { directory, takeover } = this.options
     if (!this.isResumable(clientId)) return takeover.isMoving(clientId)
     // The next attempt finds the session only if the directory lists it.
