@@ -119,7 +119,7 @@ export const FrameKind = {
   SessionQueryAnswer: 0x8c,
   /** DelayedHandOver.ts: the delayed messages of a node that leaves. 0xc8 to 0xcf */
   TakesDelayed: 0xc8,
-  DelayedParcel: 0xc9,
+  DelayedChunk: 0xc9,
   DelayedAnswer: 0xca,
   /** OwnerCounts.ts: quotas. 0xd0 to 0xd7 */
   OwnerCounts: 0xd0,

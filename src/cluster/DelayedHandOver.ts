@@ -1,8 +1,8 @@
 // Gives the delayed messages of a node that leaves to another member, the successor, and takes those of other nodes.
-// They travel in parcels, one at a time. A part of the cluster.
+// They travel in chunks, one at a time. A part of the cluster.
 // Invariant: a message is published by one node, also if one of the two crashes. The sender stores its promise before it
-// sends a parcel, and then does not publish these messages. The successor stores them together with the id of the
-// parcel, so it recognises a parcel that comes again. Without a response, the sender takes its promise back after a
+// sends a chunk, and then does not publish these messages. The successor stores them together with the id of the
+// chunk, so it recognises a chunk that comes again. Without a response, the sender takes its promise back after a
 // minute. With QoS 2 it also waits until the successor is no member any more.
 import { randomUUID } from "node:crypto"
 import type { Counters } from "../metrics/Counters.ts"
@@ -18,9 +18,9 @@ import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "./Bu
 import type { PeerRequests } from "./requests/PeerRequests.ts"
 import { requestKind } from "./requests/RequestKind.ts"
 
-/** The only record of this kind has the id of the parcel and the ids of its messages. Its key is the successor. */
+/** The only record of this kind has the id of the chunk and the ids of its messages. Its key is the successor. */
 export const promiseKind = "delayed_promise"
-/** A record has the id of the last parcel from the node in its key. The key of an inherited one begins with that id. */
+/** A record has the id of the last chunk from the node in its key. The key of an inherited one begins with that id. */
 export const ackKind = "delayed_receipt"
 
 export interface DelayedHandOverOptions {
@@ -39,7 +39,7 @@ export interface DelayedHandOverOptions {
   readonly isMember: () => boolean
 }
 
-interface Parcel {
+interface Chunk {
   readonly id: string
   readonly successor: string
   messages: ReadonlyArray<DelayedMessage>
@@ -53,28 +53,28 @@ type Ack = readonly [id: string, sender: string]
 
 const keepAcks = requestKind<ReadonlyArray<Ack>, void>("delayed receipts")
 
-const parcelSize = { messages: 500, bytes: 256 * 1024 }
-/** A parcel without an answer is sent again after the first time, and taken back after the second one, in ms. */
+const chunkSize = { messages: 500, bytes: 256 * 1024 }
+/** A chunk without an answer is sent again after the first time, and taken back after the second one, in ms. */
 const repeatMillis = 2_000
 const patienceMillis = 60_000
 
 export class DelayedHandOver implements BusPart {
-  readonly kinds = [FrameKind.TakesDelayed, FrameKind.DelayedParcel, FrameKind.DelayedAnswer]
+  readonly kinds = [FrameKind.TakesDelayed, FrameKind.DelayedChunk, FrameKind.DelayedAnswer]
   /** While this node leaves: the members that may get its messages. */
   candidates: (() => ReadonlyArray<string>) | undefined
   private readonly options: DelayedHandOverOptions
   /** The linked peers that take delayed messages. Earlier releases do not. */
   private readonly takers = new Set<string>()
-  /** The takers that have refused a parcel. They are asked again when no other is left. */
+  /** The takers that have refused a chunk. They are asked again when no other is left. */
   private readonly refusers = new Set<string>()
   private readonly acks = new Map<string, string>()
-  /** The senders of parcels whose successors have left, by the id of the parcel. */
+  /** The senders of chunks whose successors have left, by the id of the chunk. */
   private readonly inherited = new Map<string, string>()
-  /** The last refused parcel of each sender. Its copies are refused too, because the sender takes it back. */
+  /** The last refused chunk of each sender. Its copies are refused too, because the sender takes it back. */
   private readonly refusals = new Map<string, string>()
-  /** How far this node's clock is ahead of a sender's. All its parcels get the same shift, which keeps their order. */
+  /** How far this node's clock is ahead of a sender's. All its chunks get the same shift, which keeps their order. */
   private readonly shifts = new Map<string, number>()
-  private parcel: Parcel | undefined
+  private chunk: Chunk | undefined
 
   constructor(options: DelayedHandOverOptions) {
     this.options = options
@@ -87,7 +87,7 @@ export class DelayedHandOver implements BusPart {
     const [id = "", ...ids] = Buffer.from(record).toString().split(" ")
     const messages = ids.flatMap((one) => delayed.get(one) ?? [])
     for (const message of messages) this.markLeaving(message)
-    this.parcel = { id, successor, messages, batch: 0, promisedAt: now(), sentAt: 0 }
+    this.chunk = { id, successor, messages, batch: 0, promisedAt: now(), sentAt: 0 }
   }
 
   restoreAck(key: string, record: Uint8Array): void {
@@ -111,25 +111,25 @@ export class DelayedHandOver implements BusPart {
   receive({ name }: Peer, kind: FrameKind, body: Buffer): void {
     const reader = new BodyReader(body)
     if (kind === FrameKind.TakesDelayed) this.takers.add(name)
-    else if (kind === FrameKind.DelayedParcel) this.onParcel(name, reader)
+    else if (kind === FrameKind.DelayedChunk) this.onChunk(name, reader)
     else this.onResponse(reader.text(), reader.uint8() !== 0)
   }
 
   tick(): void {
     const { journal, log, now } = this.options
-    const parcel = this.parcel ??= this.pack()
-    if (parcel === undefined) return
-    if (now() - parcel.promisedAt >= patienceMillis && !this.awaitsSuccessor(parcel)) {
-      const fields = { node: parcel.successor, messages: parcel.messages.length }
+    const chunk = this.chunk ??= this.pack()
+    if (chunk === undefined) return
+    if (now() - chunk.promisedAt >= patienceMillis && !this.awaitsSuccessor(chunk)) {
+      const fields = { node: chunk.successor, messages: chunk.messages.length }
       log.warning("cluster: a node has not confirmed delayed messages, so both nodes may publish them", fields)
-      this.takeBack(parcel)
-    } else if (parcel.batch <= journal.committed && now() - parcel.sentAt >= repeatMillis) this.send(parcel)
+      this.takeBack(chunk)
+    } else if (chunk.batch <= journal.committed && now() - chunk.sentAt >= repeatMillis) this.send(chunk)
   }
 
   // --- the sender --------------------------------------------------------------------------------------------------
 
-  /** A dead member may have the parcel in its store. */
-  private awaitsSuccessor({ successor, messages }: Parcel): boolean {
+  /** A dead member may have the chunk in its store. */
+  private awaitsSuccessor({ successor, messages }: Chunk): boolean {
     return this.isInCluster(successor) && messages.some(({ qos }) => qos === 2)
   }
 
@@ -138,12 +138,12 @@ export class DelayedHandOver implements BusPart {
   }
 
   /** One successor gets all messages, so they keep their order. */
-  private pack(): Parcel | undefined {
+  private pack(): Chunk | undefined {
     const { delayed, journal, now, post } = this.options
     const successor = this.candidates?.().find((name) => this.takers.has(name) && !this.refusers.has(name))
     if (successor === undefined) this.refusers.clear()
     if (successor === undefined || delayed.first === undefined) return undefined
-    const messages = delayed.next(parcelSize)
+    const messages = delayed.next(chunkSize)
     for (const message of messages) this.markLeaving(message)
     const id = randomUUID()
     const batch = this.promise({ id, successor, messages })
@@ -151,7 +151,7 @@ export class DelayedHandOver implements BusPart {
     return { id, successor, messages, batch, promisedAt: now(), sentAt: 0 }
   }
 
-  private promise({ successor, id, messages }: Pick<Parcel, "successor" | "id" | "messages">): number {
+  private promise({ successor, id, messages }: Pick<Chunk, "successor" | "id" | "messages">): number {
     return this.options.journal.putRecord(
       promiseKind,
       successor,
@@ -164,33 +164,33 @@ export class DelayedHandOver implements BusPart {
     message.isLeaving = true
   }
 
-  private send(parcel: Parcel): void {
+  private send(chunk: Chunk): void {
     const { bus, delayed, now, post } = this.options
-    const writer = new BodyWriter().text(parcel.id).float64(now())
-    const messages = parcel.messages.filter((message) => delayed.has(message))
+    const writer = new BodyWriter().text(chunk.id).float64(now())
+    const messages = chunk.messages.filter((message) => delayed.has(message))
     for (const { id, record } of messages) {
       if (record === undefined) return delayed.load(messages, () => post(() => this.tick()))
       writer.text(id).data(record)
     }
-    if (bus.send(parcel.successor, FrameKind.DelayedParcel, writer.written())) parcel.sentAt = now()
+    if (bus.send(chunk.successor, FrameKind.DelayedChunk, writer.written())) chunk.sentAt = now()
   }
 
   private onResponse(id: string, isTaken: boolean): void {
-    const { options: { counters, delayed, journal }, parcel } = this
-    if (parcel?.id !== id) return
-    if (!isTaken) return this.takeBack(parcel)
-    counters.delayed_handed_over_total += parcel.messages.length
-    for (const message of parcel.messages) delayed.remove(message)
-    journal.deleteRecord(promiseKind, parcel.successor)
-    this.parcel = this.pack()
+    const { options: { counters, delayed, journal }, chunk } = this
+    if (chunk?.id !== id) return
+    if (!isTaken) return this.takeBack(chunk)
+    counters.delayed_handed_over_total += chunk.messages.length
+    for (const message of chunk.messages) delayed.remove(message)
+    journal.deleteRecord(promiseKind, chunk.successor)
+    this.chunk = this.pack()
   }
 
-  private takeBack({ successor, messages }: Parcel): void {
+  private takeBack({ successor, messages }: Chunk): void {
     const { delayed, journal } = this.options
     for (const message of messages) delayed.giveBack(message)
     journal.deleteRecord(promiseKind, successor)
     this.refusers.add(successor)
-    this.parcel = undefined
+    this.chunk = undefined
   }
 
   // --- the successor -----------------------------------------------------------------------------------------------
@@ -224,7 +224,7 @@ export class DelayedHandOver implements BusPart {
     this.options.bus.send(sender, FrameKind.DelayedAnswer, new BodyWriter().text(id).uint8(Number(isTaken)).written())
   }
 
-  private onParcel(sender: string, reader: BodyReader): void {
+  private onChunk(sender: string, reader: BodyReader): void {
     const { isMember, journal, post } = this.options
     const id = reader.text()
     if (this.acks.get(sender) !== id) {
@@ -242,17 +242,17 @@ export class DelayedHandOver implements BusPart {
     const sentAt = reader.float64()
     const shift = this.shifts.get(sender) ?? now() - sentAt
     this.shifts.set(sender, shift)
-    const { parcel } = this
+    const { chunk } = this
     while (!reader.atEnd) {
       const id = reader.text()
       // A promised message has come back. It replaces the old copy, which the late response of its successor would
       // delete.
-      const promised = parcel?.messages.find((one) => one.id === id)
+      const promised = chunk?.messages.find((one) => one.id === id)
       if (promised !== undefined) delayed.remove(promised)
       delayed.inherit(id, decodeDelayed(reader.data(), topics, shift))
     }
-    if (parcel === undefined) return
-    parcel.messages = parcel.messages.filter((message) => delayed.has(message))
-    this.promise(parcel)
+    if (chunk === undefined) return
+    chunk.messages = chunk.messages.filter((message) => delayed.has(message))
+    this.promise(chunk)
   }
 }

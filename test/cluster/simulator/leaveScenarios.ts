@@ -10,7 +10,7 @@ const payloads = Array.from({ length: 8 }, (_, index) => `job0#${index}`)
 const carriers = [
   ["sessions", FrameKind.SessionPart, 12],
   ["group queues", FrameKind.Messages, 1],
-  ["delayed messages", FrameKind.DelayedParcel, 1],
+  ["delayed messages", FrameKind.DelayedChunk, 1],
   ["streams", FrameKind.Request, 1]
 ] as const
 
