@@ -1,8 +1,8 @@
 // Gives the delayed messages of a node that leaves to another member, the successor, and takes those of other nodes.
 // They travel in chunks, one at a time. A part of the cluster.
-// Invariant: a message is published by one node, also if one of the two crashes. The sender stores its promise before it
+// Invariant: a message is published by one node, also if one of the two crashes. The sender stores its intent before it
 // sends a chunk, and then does not publish these messages. The successor stores them together with the id of the
-// chunk, so it recognises a chunk that comes again. Without a response, the sender takes its promise back after a
+// chunk, so it recognises a chunk that comes again. Without a response, the sender takes the chunk back after a
 // minute. With QoS 2 it also waits until the successor is no member any more.
 import { randomUUID } from "node:crypto"
 import type { Counters } from "../metrics/Counters.ts"
@@ -19,7 +19,7 @@ import type { PeerRequests } from "./requests/PeerRequests.ts"
 import { requestKind } from "./requests/RequestKind.ts"
 
 /** The only record of this kind has the id of the chunk and the ids of its messages. Its key is the successor. */
-export const promiseKind = "delayed_promise"
+export const intentKind = "delayed_promise"
 /** A record has the id of the last chunk from the node in its key. The key of an inherited one begins with that id. */
 export const ackKind = "delayed_receipt"
 
@@ -43,9 +43,9 @@ interface Chunk {
   readonly id: string
   readonly successor: string
   messages: ReadonlyArray<DelayedMessage>
-  /** The batch that stores the promise. */
+  /** The batch that stores the intent. */
   readonly batch: number
-  readonly promisedAt: number
+  readonly packedAt: number
   sentAt: number
 }
 
@@ -82,12 +82,12 @@ export class DelayedHandOver implements BusPart {
   }
 
   /** Call this after the messages are restored. */
-  restorePromise(successor: string, record: Uint8Array): void {
+  restoreIntent(successor: string, record: Uint8Array): void {
     const { delayed, now } = this.options
     const [id = "", ...ids] = Buffer.from(record).toString().split(" ")
     const messages = ids.flatMap((one) => delayed.get(one) ?? [])
     for (const message of messages) this.markLeaving(message)
-    this.chunk = { id, successor, messages, batch: 0, promisedAt: now(), sentAt: 0 }
+    this.chunk = { id, successor, messages, batch: 0, packedAt: now(), sentAt: 0 }
   }
 
   restoreAck(key: string, record: Uint8Array): void {
@@ -119,7 +119,7 @@ export class DelayedHandOver implements BusPart {
     const { journal, log, now } = this.options
     const chunk = this.chunk ??= this.pack()
     if (chunk === undefined) return
-    if (now() - chunk.promisedAt >= patienceMillis && !this.awaitsSuccessor(chunk)) {
+    if (now() - chunk.packedAt >= patienceMillis && !this.awaitsSuccessor(chunk)) {
       const fields = { node: chunk.successor, messages: chunk.messages.length }
       log.warning("cluster: a node has not confirmed delayed messages, so both nodes may publish them", fields)
       this.takeBack(chunk)
@@ -146,14 +146,14 @@ export class DelayedHandOver implements BusPart {
     const messages = delayed.next(chunkSize)
     for (const message of messages) this.markLeaving(message)
     const id = randomUUID()
-    const batch = this.promise({ id, successor, messages })
+    const batch = this.storeIntent({ id, successor, messages })
     whenCommitted(journal, batch, () => post(() => this.tick()))
-    return { id, successor, messages, batch, promisedAt: now(), sentAt: 0 }
+    return { id, successor, messages, batch, packedAt: now(), sentAt: 0 }
   }
 
-  private promise({ successor, id, messages }: Pick<Chunk, "successor" | "id" | "messages">): number {
+  private storeIntent({ successor, id, messages }: Pick<Chunk, "successor" | "id" | "messages">): number {
     return this.options.journal.putRecord(
-      promiseKind,
+      intentKind,
       successor,
       Buffer.from([id, ...messages.map((one) => one.id)].join(" "))
     )
@@ -181,14 +181,14 @@ export class DelayedHandOver implements BusPart {
     if (!isTaken) return this.takeBack(chunk)
     counters.delayed_handed_over_total += chunk.messages.length
     for (const message of chunk.messages) delayed.remove(message)
-    journal.deleteRecord(promiseKind, chunk.successor)
+    journal.deleteRecord(intentKind, chunk.successor)
     this.chunk = this.pack()
   }
 
   private takeBack({ successor, messages }: Chunk): void {
     const { delayed, journal } = this.options
     for (const message of messages) delayed.giveBack(message)
-    journal.deleteRecord(promiseKind, successor)
+    journal.deleteRecord(intentKind, successor)
     this.refusers.add(successor)
     this.chunk = undefined
   }
@@ -245,14 +245,13 @@ export class DelayedHandOver implements BusPart {
     const { chunk } = this
     while (!reader.atEnd) {
       const id = reader.text()
-      // A promised message has come back. It replaces the old copy, which the late response of its successor would
-      // delete.
-      const promised = chunk?.messages.find((one) => one.id === id)
-      if (promised !== undefined) delayed.remove(promised)
+      // A sent message has come back. It replaces the old copy, which the successor's late response would delete.
+      const sent = chunk?.messages.find((one) => one.id === id)
+      if (sent !== undefined) delayed.remove(sent)
       delayed.inherit(id, decodeDelayed(reader.data(), topics, shift))
     }
     if (chunk === undefined) return
     chunk.messages = chunk.messages.filter((message) => delayed.has(message))
-    this.promise(chunk)
+    this.storeIntent(chunk)
   }
 }

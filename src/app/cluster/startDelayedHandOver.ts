@@ -1,6 +1,6 @@
 // Adds the part of the cluster that moves delayed messages, and returns their hand-over.
 import { Effect } from "effect"
-import { ackKind, DelayedHandOver, promiseKind } from "../../cluster/DelayedHandOver.ts"
+import { ackKind, DelayedHandOver, intentKind } from "../../cluster/DelayedHandOver.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import { untilNone } from "../../otp/until.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
@@ -26,7 +26,7 @@ export const startDelayedHandOver = Effect.fnUntraced(function* (
     isMember: () => node.state === "member"
   })
   if (engine !== undefined) {
-    yield* eachRecord(engine, promiseKind, ({ key, value }) => part.restorePromise(key, value))
+    yield* eachRecord(engine, intentKind, ({ key, value }) => part.restoreIntent(key, value))
     yield* eachRecord(engine, ackKind, ({ key, value }) => part.restoreAck(key, value))
   }
   cluster.add(part)
