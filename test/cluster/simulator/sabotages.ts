@@ -16,7 +16,7 @@ export const sabotages: Record<string, Sabotage> = {
   // No node publishes the wills of a lost node.
   "no-executor": {
     file: "src/cluster/sessions/reconcile/WillExecutor.ts",
-    text: "this.options.publish(estate.peer.name, clientId, will)",
+    text: "this.options.publish(lost.peer.name, clientId, will)",
     replacement: ""
   },
   // A late will replaces what its client has published since.

@@ -24,7 +24,7 @@ interface KeptCopy {
 }
 
 /** The wills of a node whose link has broken. Each start of that node has its own set. */
-interface Estate {
+interface LostNode {
   readonly peer: Peer
   readonly wills: Map<string, KeptCopy>
   readonly lostAt: number
@@ -43,7 +43,7 @@ export class WillExecutor implements BusPart {
   readonly kinds = [FrameKind.Wills]
   private readonly options: WillExecutorOptions
   private readonly copies = new Map<string, Map<string, KeptCopy>>()
-  private readonly estates = new Set<Estate>()
+  private readonly lostNodes = new Set<LostNode>()
 
   constructor(options: WillExecutorOptions) {
     this.options = options
@@ -54,10 +54,10 @@ export class WillExecutor implements BusPart {
    * the wills first.
    */
   linkUp({ epoch, name }: Peer): void {
-    for (const estate of this.estates) {
-      if (estate.peer.name !== name) continue
-      if (estate.peer.epoch === epoch) this.estates.delete(estate)
-      else estate.doubtedAt = this.options.now()
+    for (const lost of this.lostNodes) {
+      if (lost.peer.name !== name) continue
+      if (lost.peer.epoch === epoch) this.lostNodes.delete(lost)
+      else lost.doubtedAt = this.options.now()
     }
   }
 
@@ -66,7 +66,7 @@ export class WillExecutor implements BusPart {
     if (wills === undefined) return
     this.copies.delete(peer.name)
     const lostAt = this.options.now()
-    this.estates.add({ peer, wills, lostAt, doubtedAt: lostAt, unchecked: wills.entries() })
+    this.lostNodes.add({ peer, wills, lostAt, doubtedAt: lostAt, unchecked: wills.entries() })
   }
 
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
@@ -87,28 +87,28 @@ export class WillExecutor implements BusPart {
 
   tick(now: number): void {
     const { absences, bus, hasLease, members } = this.options
-    for (const estate of this.estates) {
-      const { name } = estate.peer
+    for (const lost of this.lostNodes) {
+      const { name } = lost.peer
       const status = members.status(name)
       const mayRun = !bus.peers.has(name) && (status === "alive" || status === "suspect" || hasLease?.(name) === true)
-      if (mayRun || absences.absent.size > bus.peers.size + 1) estate.doubtedAt = now
-      if (now - estate.doubtedAt >= graceMillis) this.publishDue(estate, now)
-      const isReplaced = mayRun && status === "alive" && now - estate.lostAt >= replacedMillis
-      if (isReplaced || estate.wills.size === 0) this.estates.delete(estate)
+      if (mayRun || absences.absent.size > bus.peers.size + 1) lost.doubtedAt = now
+      if (now - lost.doubtedAt >= graceMillis) this.publishDue(lost, now)
+      const isReplaced = mayRun && status === "alive" && now - lost.lostAt >= replacedMillis
+      if (isReplaced || lost.wills.size === 0) this.lostNodes.delete(lost)
     }
   }
 
-  private publishDue(estate: Estate, now: number): void {
+  private publishDue(lost: LostNode, now: number): void {
     // A node that has come back may have the will too. The margin lets that node publish the will first.
-    const margin = this.options.bus.peers.has(estate.peer.name) ? 2 * graceMillis : 0
+    const margin = this.options.bus.peers.has(lost.peer.name) ? 2 * graceMillis : 0
     for (let left = willsPerTick; left > 0; left--) {
-      const { done, value } = estate.unchecked.next()
-      if (done === true) return void (estate.unchecked = estate.wills.entries())
+      const { done, value } = lost.unchecked.next()
+      if (done === true) return void (lost.unchecked = lost.wills.entries())
       const [clientId, { bytes, receivedAt }] = value
       const will = readWill(Buffer.from(bytes, "latin1"))
-      if (now < (will.isArmed ? receivedAt : estate.lostAt) + will.delayMillis + margin) continue
-      estate.wills.delete(clientId)
-      this.options.publish(estate.peer.name, clientId, will)
+      if (now < (will.isArmed ? receivedAt : lost.lostAt) + will.delayMillis + margin) continue
+      lost.wills.delete(clientId)
+      this.options.publish(lost.peer.name, clientId, will)
     }
   }
 }
