@@ -3,8 +3,8 @@
 import { describe, expect, it } from "vitest"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
 import { ConnectionRecords } from "../../src/cluster/sessions/reconcile/ConnectionRecords.ts"
+import { WillBackup } from "../../src/cluster/sessions/reconcile/WillBackup.ts"
 import { WillCopies } from "../../src/cluster/sessions/reconcile/WillCopies.ts"
-import { WillExecutor } from "../../src/cluster/sessions/reconcile/WillExecutor.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { DedupWindow } from "../../src/session/move/DedupWindow.ts"
 import { DedupWindows } from "../../src/session/move/DedupWindows.ts"
@@ -77,7 +77,7 @@ describe("DedupWindow", () => {
   })
 })
 
-describe("the executor of a dead node", () => {
+describe("the backup node of a dead node", () => {
   const afterDeath = (absent: Set<string>) => {
     const network = new MemoryNetwork({ delayMillis: 1 })
     const [a, b] = [busOf(network, "a"), busOf(network, "b")]
@@ -96,7 +96,7 @@ describe("the executor of a dead node", () => {
     }
     a.add(copies)
     b.add(
-      new WillExecutor({
+      new WillBackup({
         bus: b,
         members: { status: () => "dead" },
         absences: { absent },

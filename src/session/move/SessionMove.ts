@@ -132,7 +132,7 @@ export class SessionMove {
 
   /**
    * True until the node knows whether the will is still valid. The session keeps the will meanwhile, so it stays in the
-   * store and on its executor, and a crash does not lose it.
+   * store and on its backup node, and a crash does not lose it.
    */
   get defersDeadlines(): boolean {
     return this.session.lastWill !== null && this.reconciler?.isResyncing === true

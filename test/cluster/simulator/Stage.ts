@@ -36,7 +36,7 @@ export class Stage {
   }
 
   /** Returns the two other machines. The first one keeps the wills of this one. */
-  executorFirst(machine: Machine): ReadonlyArray<Machine> {
+  backupFirst(machine: Machine): ReadonlyArray<Machine> {
     const others = this.machines.filter((other) => other !== machine)
     return rendezvous(others.map(({ name }) => name), machine.name) === others[0].name ? others : others.reverse()
   }

@@ -14,8 +14,8 @@ export const sabotages: Record<string, Sabotage> = {
     replacement: "this.records.record = () => {}; const record = { node: this.node"
   },
   // No node publishes the wills of a lost node.
-  "no-executor": {
-    file: "src/cluster/sessions/reconcile/WillExecutor.ts",
+  "no-will-backup": {
+    file: "src/cluster/sessions/reconcile/WillBackup.ts",
     text: "this.options.publish(lost.peer.name, clientId, will)",
     replacement: ""
   },

@@ -95,32 +95,32 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.ok(!clients.some(({ isConnected }) => isConnected))
   },
 
-  "an executor that misses the records keeps an old will from a later status": async (stage) => {
+  "a backup node that misses the records keeps an old will from a later status": async (stage) => {
     const { a } = stage
-    const [executor, other] = stage.executorFirst(a)
+    const [backup, other] = stage.backupFirst(a)
     const device = stage.device()
     await stage.visit(device, a)
     await stage.restart(a)
-    stage.network.cut([[other.name, executor.name]])
+    stage.network.cut([[other.name, backup.name]])
     await stage.restart(a)
     await stage.visit(device, other, 60_000)
     assert.deepEqual(stage.statuses, ["online", "online", "online"])
   },
 
-  "a device renews its status after an executor has published the will of its former connection": async (stage) => {
+  "a device renews its status after a backup node has published the will of its former connection": async (stage) => {
     const { a, network, world } = stage
-    const [executor, other] = stage.executorFirst(a)
+    const [backup, other] = stage.backupFirst(a)
     const device = stage.device()
     // The start of the cluster has to be so long ago that the nodes keep no connection records.
     await world.advance(40_000)
     await stage.visit(device, a)
-    // The executor misses the new will, but gets the new status.
+    // The backup node misses the new will, but gets the new status.
     const { copies } = a.broker.clusteredNode.later.reconciler
     copies.willChanged = () => {}
     await stage.visit(device, a)
     delete copies.willChanged
     Object.assign(device, { reconnects: true, nodes: [a.name] })
-    const heal = network.cut([executor, other].flatMap(({ name }) => [[a.name, name], [name, a.name]]))
+    const heal = network.cut([backup, other].flatMap(({ name }) => [[a.name, name], [name, a.name]]))
     await world.advance(25_000)
     assert.equal(stage.statuses[1], "offline")
     heal()
@@ -128,16 +128,18 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual(stage.statuses, ["online", "online", "online"])
   },
 
-  "a device renews its status after an executor that only missed its node has published an old will": async (stage) => {
+  "a device renews its status after a backup node that only missed its node has published an old will": async (
+    stage
+  ) => {
     const { a, network, world } = stage
-    const [executor, other] = stage.executorFirst(a)
+    const [backup, other] = stage.backupFirst(a)
     const device = stage.device()
     device.terms = { ...device.terms, cleanStart: true, isDurable: false }
     await stage.visit(device, a)
-    // The executor gets the new status through the third node, but not the news that the device's node is alive.
-    const { membership } = executor.broker.clusteredNode
+    // The backup node gets the new status through the third node, but not the news that the device's node is alive.
+    const { membership } = backup.broker.clusteredNode
     membership.status = (name) => name === a.name ? "dead" : membership.table.get(name)?.status
-    const heal = network.cut([[a.name, executor.name], [executor.name, a.name]])
+    const heal = network.cut([[a.name, backup.name], [backup.name, a.name]])
     await world.advance(11_000)
     await stage.visit(device, a)
     Object.assign(device, { reconnects: true, nodes: [a.name] })
@@ -184,7 +186,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const { a, b, c, network, world } = stage
     const device = stage.device()
     device.terms = { ...device.terms, cleanStart: true, isDurable: false }
-    // No executor gets a copy of the will.
+    // No backup node gets a copy of the will.
     for (const { broker } of [b, c]) broker.clusteredNode.later.reconciler.parts.at(-2).receive = () => {}
     await stage.visit(device, a)
     await stage.restart(a)

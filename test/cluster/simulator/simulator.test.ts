@@ -29,7 +29,7 @@ describe("a simulated cluster", suiteOptions, () => {
     isFound("no-records", "gossip", "crash", /: (revived|status) /))
 
   it.each([
-    ["no-executor", "gossip", "lost machine", /: status .* wrongly online/],
+    ["no-will-backup", "gossip", "lost machine", /: status .* wrongly online/],
     ["no-dedup", "gossip", "freeze", /: duplicate /],
     ["early-ack", "gossip", "crash", /: lost /],
     ["late-wills", "gossip", "split", /: status .* wrongly offline/],

@@ -16,10 +16,10 @@ import { Absences, type AbsencesOptions } from "./Absences.ts"
 import { AwaitedMembers } from "./AwaitedMembers.ts"
 import { ConnectionRecords } from "./ConnectionRecords.ts"
 import { Resync } from "./Resync.ts"
+import { WillBackup, type WillBackupOptions } from "./WillBackup.ts"
 import { WillCopies } from "./WillCopies.ts"
-import { WillExecutor, type WillExecutorOptions } from "./WillExecutor.ts"
 
-export interface ClusterReconcilerOptions extends AbsencesOptions, Pick<WillExecutorOptions, "hasLease"> {
+export interface ClusterReconcilerOptions extends AbsencesOptions, Pick<WillBackupOptions, "hasLease"> {
   readonly services: SessionServices
   readonly retained: () => RetainedReplica | undefined
   readonly placeOf: (message: Message) => Place | undefined
@@ -64,12 +64,12 @@ export class ClusterReconciler implements Reconciler, BusPart {
       clientIds: () => sessions.clientIds(),
       willOf: (clientId) => sessions.get(clientId)?.move.willCopy
     })
-    const executor = new WillExecutor({
+    const backup = new WillBackup({
       ...options,
       absences,
       publish: (node, clientId, will) => this.execute(node, clientId, will)
     })
-    this.parts = [absences, records, this.awaited, this.resync, this.copies, executor, this]
+    this.parts = [absences, records, this.awaited, this.resync, this.copies, backup, this]
   }
 
   /** Called when the store has been read, before the first link is up. */
@@ -170,8 +170,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
       return record.willsBefore <= record.token || status?.node !== node
     }
     if (status === undefined) return record.willsBefore > token
-    // The client's own retained message is still in force. An executor may have missed it. The message may also be from
-    // a later connection on an unreachable node, because third nodes pass retained messages on.
+    // The client's own retained message is still in force. A backup node may have missed it. The message may also be
+    // from a later connection on an unreachable node, because third nodes pass retained messages on.
     if (status.node === node || status.time <= token + fromMillis(takeoverMillis)) return false
     // A linked node would have reported a later connection. So it has only been late with the status of an earlier one.
     const peer = this.options.bus.peers.get(status.node)

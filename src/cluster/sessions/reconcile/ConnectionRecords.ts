@@ -24,7 +24,7 @@ interface KeptRecord extends ConnectionRecord {
   /** The timestamp of the change that has raised `willsBefore` last. It is not sent. */
   readonly willTime?: number
   /** A will from this node may have replaced the status of connections before this time. It is stored, but not sent. */
-  readonly executedAt?: number
+  readonly publishedAt?: number
 }
 
 /** Records that a peer still has to get. */
@@ -102,7 +102,7 @@ export class ConnectionRecords implements BusPart {
   }
 
   private save(clientId: string): void {
-    const body = this.write(this.body.reset(), clientId).uint64(this.records.get(clientId)?.executedAt ?? 0)
+    const body = this.write(this.body.reset(), clientId).uint64(this.records.get(clientId)?.publishedAt ?? 0)
     this.options.journal.putRecordLazily(connectionRecordKind, clientId, body.written().slice())
   }
 
@@ -111,16 +111,16 @@ export class ConnectionRecords implements BusPart {
     this.unsent.add(clientId)
   }
 
-  /** This node has published the will of the connection with this token. It counts as a change at `executedAt`. */
-  recordWill(clientId: string, token: number, executedAt: number): void {
-    this.record(clientId, { willsBefore: token + 1, executedAt })
+  /** This node has published the will of the connection with this token. It counts as a change at `publishedAt`. */
+  recordWill(clientId: string, token: number, publishedAt: number): void {
+    this.record(clientId, { willsBefore: token + 1, publishedAt })
   }
 
   /** Takes a record of the store. Returns false if it is damaged. */
   restore(_: string, value: Uint8Array): boolean {
     try {
       const reader = new BodyReader(Buffer.from(value))
-      this.join(reader.text(), { ...readRecord(reader, true), executedAt: reader.atEnd ? 0 : reader.uint64() })
+      this.join(reader.text(), { ...readRecord(reader, true), publishedAt: reader.atEnd ? 0 : reader.uint64() })
       return true
     } catch {
       return false
@@ -162,7 +162,7 @@ export class ConnectionRecords implements BusPart {
    */
   private checkExecutedWill(clientId: string, peer: string): void {
     const record = this.records.get(clientId)
-    if (record?.node !== peer || record.token >= (record.executedAt ?? 0)) return
+    if (record?.node !== peer || record.token >= (record.publishedAt ?? 0)) return
     this.record(clientId, { willsBefore: record.token + 1 })
   }
 
@@ -184,10 +184,10 @@ export class ConnectionRecords implements BusPart {
   private join(clientId: string, news: KeptRecord): boolean {
     const { clock, counts, mostRecords } = this.options
     const known = this.get(clientId)
-    const executedBefore = this.records.get(clientId)?.executedAt ?? 0
-    const executedAt = Math.max(news.executedAt ?? 0, executedBefore)
+    const publishedBefore = this.records.get(clientId)?.publishedAt ?? 0
+    const publishedAt = Math.max(news.publishedAt ?? 0, publishedBefore)
     const isNew = news.token > known.token || news.endedBefore > known.endedBefore ||
-      news.willsBefore > known.willsBefore || executedAt > executedBefore
+      news.willsBefore > known.willsBefore || publishedAt > publishedBefore
     if (!isNew || !clock.observe(news.time)) return false
     const isOwn = news.isOwn || this.records.get(clientId)?.isOwn === true
     const { node, token } = news.token > known.token ? news : known
@@ -196,7 +196,7 @@ export class ConnectionRecords implements BusPart {
     const { author, time } = news
     const willTime = willsBefore > known.willsBefore ? time : this.willTimeOf(clientId)
     this.records.delete(clientId)
-    this.records.set(clientId, { node, token, endedBefore, willsBefore, author, time, isOwn, willTime, executedAt })
+    this.records.set(clientId, { node, token, endedBefore, willsBefore, author, time, isOwn, willTime, publishedAt })
     if (this.records.size <= mostRecords) return true
     // One percent is dropped at once, because finding the start of a large map is slow after many deletions.
     for (const [oldest, record] of this.records) {

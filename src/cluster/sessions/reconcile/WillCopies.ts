@@ -1,5 +1,6 @@
-// Copies the wills of this node's clients to one peer, its executor (WillExecutor.ts). One frame has all changes of a
-// turn, and no client waits for it. Invariant: a new executor gets all wills, and the former one is told to drop its copies.
+// Copies the wills of this node's clients to one peer, its backup node (WillBackup.ts). One frame has all changes of
+// a turn, and no client waits for it. Invariant: a new backup node gets all wills, and the former one is told to drop
+// its copies.
 import type { WillCopy } from "../../../session/move/Reconciler.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
@@ -15,7 +16,7 @@ export interface WillCopiesOptions {
 }
 
 const frameBytes = 32 * 1024
-/** How many sessions one tick checks for a new executor. */
+/** How many sessions one tick checks for a new backup node. */
 const sessionsPerTick = 2_000
 /** Limit of changes that wait for a congested link. Above it, all wills are copied again later. */
 const mostChanged = 100_000
@@ -29,10 +30,8 @@ export class WillCopies implements BusPart {
   readonly kinds = []
   private readonly options: WillCopiesOptions
   /** "": there is no peer. */
-  private executor = ""
-  /**
-   * The sessions that the executor has not got yet. "all" means that the executor also has to drop its current copies.
-   */
+  private backup = ""
+  /** The sessions that the backup node has not got yet. With "all", it also has to drop its current copies. */
   private uncopied: Iterator<string> | "all" | null = null
   private readonly changed = new Set<string>()
   private readonly body = new BodyWriter()
@@ -42,7 +41,7 @@ export class WillCopies implements BusPart {
   }
 
   willChanged(clientId: string): void {
-    if (this.executor === "" || this.uncopied === "all") return
+    if (this.backup === "" || this.uncopied === "all") return
     if (this.changed.size === 0) this.options.post(() => this.flush())
     if (this.changed.add(clientId).size > mostChanged) this.beginAgain()
   }
@@ -59,9 +58,9 @@ export class WillCopies implements BusPart {
 
   tick(): void {
     const { bus, clientIds, willOf } = this.options
-    if (this.executor === "" || bus.isCongested(this.executor)) return
+    if (this.backup === "" || bus.isCongested(this.backup)) return
     if (this.uncopied === "all") {
-      if (!bus.send(this.executor, FrameKind.Wills, Uint8Array.of(1))) return
+      if (!bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))) return
       this.uncopied = clientIds()[Symbol.iterator]()
     }
     for (let left = sessionsPerTick; left > 0 && this.uncopied !== null; left--) {
@@ -77,10 +76,10 @@ export class WillCopies implements BusPart {
     const { bus } = this.options
     const able = [...bus.peers.values()].filter(reconciles).map(({ name }) => name)
     const distant = able.filter((name) => hostOf(name) !== hostOf(bus.self.name))
-    const executor = able.length === 0 ? "" : rendezvous(distant.length > 0 ? distant : able, bus.self.name)
-    if (executor === this.executor) return
-    bus.send(this.executor, FrameKind.Wills, Uint8Array.of(1))
-    this.executor = executor
+    const backup = able.length === 0 ? "" : rendezvous(distant.length > 0 ? distant : able, bus.self.name)
+    if (backup === this.backup) return
+    bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))
+    this.backup = backup
     this.beginAgain()
     this.tick()
   }
@@ -91,15 +90,15 @@ export class WillCopies implements BusPart {
   }
 
   private flush(): void {
-    const { body, changed, executor, options: { bus, willOf } } = this
-    while (changed.size > 0 && !bus.isCongested(executor)) {
+    const { body, changed, backup, options: { bus, willOf } } = this
+    while (changed.size > 0 && !bus.isCongested(backup)) {
       body.reset().uint8(0)
       for (const clientId of changed) {
         changed.delete(clientId)
         writeWill(body, clientId, willOf(clientId))
         if (body.length >= frameBytes) break
       }
-      if (!bus.send(executor, FrameKind.Wills, body.written())) this.beginAgain()
+      if (!bus.send(backup, FrameKind.Wills, body.written())) this.beginAgain()
     }
   }
 }

@@ -9,7 +9,7 @@ import type { ClusterContext } from "../ClusterContext.ts"
 import type { Absences } from "./Absences.ts"
 import { readWill } from "./WillCopies.ts"
 
-export interface WillExecutorOptions extends ClusterContext {
+export interface WillBackupOptions extends ClusterContext {
   readonly absences: Pick<Absences, "absent">
   /** True if the member renews its lease in the shared database. Then it is only cut off, and still has its clients. */
   readonly hasLease?: (name: string) => boolean
@@ -35,17 +35,17 @@ interface LostNode {
 
 /** The clients of a dead node have this long to connect to another one, in ms. */
 const graceMillis = 10_000
-/** If a node is still alive this long after its link broke, that node has chosen another executor. In ms. */
+/** If a node is still alive this long after its link broke, that node has chosen another backup node. In ms. */
 const replacedMillis = 30_000
 const willsPerTick = 500
 
-export class WillExecutor implements BusPart {
+export class WillBackup implements BusPart {
   readonly kinds = [FrameKind.Wills]
-  private readonly options: WillExecutorOptions
+  private readonly options: WillBackupOptions
   private readonly copies = new Map<string, Map<string, KeptCopy>>()
   private readonly lostNodes = new Set<LostNode>()
 
-  constructor(options: WillExecutorOptions) {
+  constructor(options: WillBackupOptions) {
     this.options = options
   }
 
