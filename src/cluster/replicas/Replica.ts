@@ -30,7 +30,7 @@ export interface ReplicaOptions<A> {
   readonly now: () => number
   /** Pause between two comparisons of digests, in ms. */
   readonly digestMillis: number
-  /** How long a deletion is remembered. A node must not be offline for longer. */
+  /** How long a tombstone is kept. A node must not be offline for longer. */
   readonly rememberMillis: number
   /** Requests a call of `flush` in the cluster's turn. */
   readonly wake: () => void
@@ -50,7 +50,7 @@ export interface ReplicaOptions<A> {
 const maxFresh = 100_000
 /** Limit of keys that wait for a congested or new peer. Digests find the others later. */
 const maxPending = 1_000_000
-/** Number of keys that one tick checks for old deletions. */
+/** Number of keys that one tick checks for old tombstones. */
 const sweptPerTick = 2_000
 
 export class Replica<A> implements BusPart {
@@ -85,7 +85,7 @@ export class Replica<A> implements BusPart {
   changed(key: string, content: A | null, asOf?: number): void {
     const { bus, clock, rememberMillis, wake } = this.options
     const now = clock.next()
-    // The peers would ignore a deletion whose timestamp is older than `rememberMillis`.
+    // The peers would ignore a tombstone whose timestamp is older than `rememberMillis`.
     const oldest = now - fromMillis(rememberMillis / 2)
     const at = asOf === undefined ? now : Math.max(asOf, oldest, (this.timestamps.get(key)?.time ?? 0) + 1)
     const timestamp = { time: at, node: bus.self.name }
@@ -281,7 +281,7 @@ export class Replica<A> implements BusPart {
   private sweep(): void {
     const before = this.options.clock.millis - this.options.rememberMillis
     let looked = 0
-    for (let buckets = 0; buckets < bucketCount && looked < sweptPerTick && this.timestamps.deleted > 0; buckets++) {
+    for (let buckets = 0; buckets < bucketCount && looked < sweptPerTick && this.timestamps.tombstones > 0; buckets++) {
       for (const [key, { deleted, time }] of [...this.timestamps.bucket(this.sweepBucket)]) {
         looked++
         if (!deleted || millisOf(time) >= before) continue

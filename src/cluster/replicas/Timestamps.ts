@@ -1,4 +1,4 @@
-// Knows the last change of each replicated key on all nodes: a time and a node name, also for deleted keys. Each
+// Knows the last change of each replicated key on all nodes: a time and a node name, also for tombstones. Each
 // bucket of keys has a checksum, so two nodes can compare all their data with 2 KB. Plain class.
 // Invariant: the digest of a bucket covers exactly its keys.
 import { fnv1a, fnvBasis, mixed } from "../../router/textHash.ts"
@@ -18,8 +18,7 @@ interface Held extends Timestamp {
 export class Timestamps {
   private readonly byKey: ReadonlyArray<Map<string, Held>> = Array.from({ length: bucketCount }, () => new Map())
   private readonly sums = new Uint32Array(bucketCount * 2)
-  /** Number of deleted keys. */
-  deleted = 0
+  tombstones = 0
 
   get(key: string): (Timestamp & { readonly deleted: boolean }) | undefined {
     return this.byKey[bucketOf(key)]?.get(key)
@@ -36,10 +35,10 @@ export class Timestamps {
     const bucket = bucketOf(key)
     this.byKey[bucket]?.set(key, { time: timestamp.time, node: timestamp.node, deleted })
     this.count(bucket, key, timestamp)
-    if (deleted) this.deleted++
+    if (deleted) this.tombstones++
   }
 
-  /** Removes a key, such as an old deletion that all nodes know. */
+  /** Removes a key, such as an old tombstone that all nodes know. */
   remove(key: string): void {
     const bucket = bucketOf(key)
     const held = this.byKey[bucket]?.get(key)
@@ -47,7 +46,7 @@ export class Timestamps {
     this.byKey[bucket]?.delete(key)
     // The checksum uses exclusive or, so adding the same value again removes it.
     this.count(bucket, key, held)
-    if (held.deleted) this.deleted--
+    if (held.deleted) this.tombstones--
   }
 
   bucket(bucket: number): IterableIterator<[string, Held]> {
@@ -71,7 +70,7 @@ export const bucketOf = (key: string): number => hash(key, 0x2f0b4a37) & (bucket
 
 const hash = (text: string, seed: number): number => mixed(fnv1a(text, seed))
 
-/** A stored timestamp has 8 bytes and a flag for deletions. The node's name follows. */
+/** A stored timestamp has 8 bytes and a flag for tombstones. The node's name follows. */
 export const timestampBytes = 9
 
 /** Returns undefined if the stored timestamp is unreadable. */
