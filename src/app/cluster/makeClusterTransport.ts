@@ -1,18 +1,18 @@
 // Makes the transport of the links between nodes: plain TCP, or TLS with limits for handshakes.
 import { Effect } from "effect"
 import { Socket } from "node:net"
-import { networkKey } from "../../platform/addresses.ts"
-import { mostNewcomers, tooManyHandshakes } from "../../cluster/links/Links.ts"
-import { Newcomers } from "../../cluster/links/Newcomers.ts"
+import { mostHandshakes, tooManyHandshakes } from "../../cluster/links/Links.ts"
+import { PendingHandshakes } from "../../cluster/links/PendingHandshakes.ts"
 import { RepeatedLines } from "../../cluster/links/RepeatedLines.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
+import { expiriesOf, type Expiry } from "../../listener/expiring.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { networkKey } from "../../platform/addresses.ts"
 import type { ClientTls } from "../../platform/connect.ts"
 import { tcp } from "../../platform/runtimeTcp.ts"
 import type { Tcp } from "../../platform/Tcp.ts"
 import { makeTls } from "../../platform/Tls.ts"
-import { expiriesOf, type Expiry } from "../../listener/expiring.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
 import { readTls } from "./readClusterFiles.ts"
 
@@ -35,7 +35,7 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
 ): Effect.fn.Return<ClusterTransport, ClusterFailed> {
   if (!settings.tls) return { tcp, tls: undefined, exchange: () => Effect.void, expiries: () => [] }
   const tls = yield* readTls(settings)
-  const newcomers = new Newcomers<object>(settings.maxHandshakesPerAddress, mostNewcomers)
+  const pending = new PendingHandshakes<object>(settings.maxHandshakesPerAddress, mostHandshakes)
   const repeated = new RepeatedLines(log, clock)
   const secured = yield* Effect.mapError(
     makeTls({
@@ -44,7 +44,7 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
       versions: ["1.2", "1.3"],
       handshakeTimeoutMillis: settings.connectTimeoutMillis,
       // `handshakeLimit` closes the oldest handshake before this limit is reached.
-      maxHandshakes: 2 * mostNewcomers,
+      maxHandshakes: 2 * mostHandshakes,
       onFailed: (reason, address) => {
         counters.cluster_links_refused_total++
         repeated.warn("cluster: TLS handshake failed", { address, node: undefined, reason })
@@ -52,14 +52,14 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
       onRefused: () => counters.cluster_links_refused_total++,
       handshakeLimit: {
         begins: (connection, address) => {
-          const leaver = newcomers.add(connection, networkKey(address), clock())
+          const leaver = pending.add(connection, networkKey(address), clock())
           if (leaver === undefined) return true
           counters.cluster_handshakes_dropped_total++
           repeated.warn(tooManyHandshakes.line, { address, node: undefined, reason: tooManyHandshakes.reason })
           if (leaver instanceof Socket) leaver.destroy()
           return true
         },
-        ended: (connection) => newcomers.remove(connection)
+        ended: (connection) => pending.remove(connection)
       }
     }, certificatesOf(tls)),
     invalid

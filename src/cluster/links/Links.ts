@@ -1,13 +1,13 @@
 // The links to all other nodes, incoming and outgoing. Implements the cluster's `Bus`.
 // Invariant: there is at most one link to each node. Parts get `linkUp` and `linkDown` in turn. The number and the
-// duration of unauthenticated connections are limited (Newcomers.ts).
+// duration of unauthenticated connections are limited (PendingHandshakes.ts).
 import { randomBytes } from "node:crypto"
-import { networkKey } from "../../platform/addresses.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import type { Scheduler, Task } from "../../otp/Scheduler.ts"
 import { invariant } from "../../otp/invariant.ts"
+import type { Scheduler, Task } from "../../otp/Scheduler.ts"
+import { networkKey } from "../../platform/addresses.ts"
 import { type ClientTls, connect } from "../../platform/connect.ts"
 import { hostPort, type TcpHandlers, type TcpSocket } from "../../platform/Tcp.ts"
 import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
@@ -16,14 +16,14 @@ import { Dialer, keyOf, type Target } from "./Dialer.ts"
 import { type Identity, nonceBytes, reasonOf, Refusal, type Role, type Versions, versionsSpoken } from "./handshake.ts"
 import { lastBytesMillis, Link, type LinkGuard, type LinkOwner } from "./Link.ts"
 import { type LocalSecret, readLocalSecret } from "./localSecret.ts"
-import { Newcomers } from "./Newcomers.ts"
+import { PendingHandshakes } from "./PendingHandshakes.ts"
 import { RepeatedLines } from "./RepeatedLines.ts"
 import { WritePacer } from "./WritePacer.ts"
 
 /** Number of heartbeat intervals without any input after which a link is closed. */
 const silentHeartbeats = 5
 /** Limit of unauthenticated incoming connections from all networks together. */
-export const mostNewcomers = 512
+export const mostHandshakes = 512
 /**
  * A node sends its Hello as soon as it is connected. An incoming connection is closed if it is silent for longer than
  * this, in ms.
@@ -92,7 +92,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   invited: LinkOwner["invited"] = undefined
   private readonly options: LinksOptions
   private readonly all = new Set<Link>()
-  private readonly newcomers: Newcomers<Link>
+  private readonly pending: PendingHandshakes<Link>
   private readonly byName = new Map<string, Link>()
   private readonly targets = new Map<Link, Target>()
   private toWork: Array<Link> = []
@@ -110,7 +110,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     this.secrets = options.secrets
     this.localSecret = options.localSecret.text
     this.repeated = new RepeatedLines(options.log, () => options.scheduler.now)
-    this.newcomers = new Newcomers(settings.maxHandshakesPerAddress, mostNewcomers)
+    this.pending = new PendingHandshakes(settings.maxHandshakesPerAddress, mostHandshakes)
     this.tls = options.tls
     this.maxFrameBytes = settings.maxFrameBytes
     this.maxSendQueueBytes = settings.maxSendQueueBytes
@@ -374,7 +374,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       this.closed(before, parts)
     }
     invariant(!this.peers.has(peer.name), "the parts learn that a link is down before the next one is up")
-    this.newcomers.remove(link)
+    this.pending.remove(link)
     this.byName.set(peer.name, link)
     this.peers.set(peer.name, peer)
     this.options.counters.cluster_links_opened_total++
@@ -423,12 +423,12 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   }
 
   greeted(link: Link): void {
-    this.newcomers.spoke(link)
+    this.pending.spoke(link)
   }
 
   private accepted(socket: TcpSocket): Link {
     const link = this.begin("acceptor", socket)
-    const toClose = this.newcomers.add(link, networkKey(socket.remoteAddress), link.openedAt)
+    const toClose = this.pending.add(link, networkKey(socket.remoteAddress), link.openedAt)
     if (toClose !== undefined) this.displaced(toClose)
     return link
   }
@@ -443,7 +443,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
 
   private forget(link: Link): void {
     this.all.delete(link)
-    this.newcomers.remove(link)
+    this.pending.remove(link)
   }
 
   private begin(role: "acceptor" | "initiator", socket: TcpSocket): Link {

@@ -1,7 +1,7 @@
 // Unproven connections to the cluster port displace each other, and a node can still connect.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { connect, type Socket } from "node:net"
-import { Newcomers } from "../../src/cluster/links/Newcomers.ts"
+import { PendingHandshakes } from "../../src/cluster/links/PendingHandshakes.ts"
 import { LinkedNode, until } from "./LinkedNode.ts"
 
 const nodes: Array<LinkedNode> = []
@@ -12,34 +12,34 @@ afterEach(async () => {
   for (const node of nodes.splice(0)) await node.close()
 })
 
-describe("Newcomers", () => {
+describe("PendingHandshakes", () => {
   it("each network has its own limit, above which its oldest silent connection is closed", () => {
-    const newcomers = new Newcomers<string>(3, 100)
-    for (const one of ["a1", "a2", "a3"]) assert.isUndefined(newcomers.add(one, "a", 0))
-    assert.isUndefined(newcomers.add("b1", "b", 1_000))
-    newcomers.spoke("a1")
-    assert.strictEqual(newcomers.add("a4", "a", 1_000), "a2")
-    newcomers.remove("a3")
-    assert.isUndefined(newcomers.add("a5", "a", 1_000))
-    for (const one of ["a4", "a5"]) newcomers.spoke(one)
-    assert.strictEqual(newcomers.add("a6", "a", 2_000), "a1", "all have spoken: the oldest")
-    assert.strictEqual(newcomers["slots"].size, 4)
+    const pending = new PendingHandshakes<string>(3, 100)
+    for (const one of ["a1", "a2", "a3"]) assert.isUndefined(pending.add(one, "a", 0))
+    assert.isUndefined(pending.add("b1", "b", 1_000))
+    pending.spoke("a1")
+    assert.strictEqual(pending.add("a4", "a", 1_000), "a2")
+    pending.remove("a3")
+    assert.isUndefined(pending.add("a5", "a", 1_000))
+    for (const one of ["a4", "a5"]) pending.spoke(one)
+    assert.strictEqual(pending.add("a6", "a", 2_000), "a1", "all have spoken: the oldest")
+    assert.strictEqual(pending["slots"].size, 4)
   })
 
   it("a new connection has time to send its Hello, as long as others have slots", () => {
-    const newcomers = new Newcomers<number>(3, 6)
-    for (let one = 1; one <= 6; one++) assert.isUndefined(newcomers.add(one, "a", one))
-    assert.strictEqual(newcomers.add(7, "a", 7), 1)
-    assert.strictEqual(newcomers.add(8, "b", 8), 2)
-    assert.strictEqual(newcomers.add(9, "a", 1_000), 3)
-    assert.strictEqual(newcomers["slots"].size, 6)
+    const pending = new PendingHandshakes<number>(3, 6)
+    for (let one = 1; one <= 6; one++) assert.isUndefined(pending.add(one, "a", one))
+    assert.strictEqual(pending.add(7, "a", 7), 1)
+    assert.strictEqual(pending.add(8, "b", 8), 2)
+    assert.strictEqual(pending.add(9, "a", 1_000), 3)
+    assert.strictEqual(pending["slots"].size, 6)
   })
 
   it("when all slots are taken, the network with the most connections loses its oldest", () => {
-    const newcomers = new Newcomers<string>(10, 6)
-    for (const one of ["a1", "b1", "b2", "b3", "c1", "c2"]) assert.isUndefined(newcomers.add(one, one.slice(0, 1), 0))
-    assert.strictEqual(newcomers.add("d1", "d", 0), "b1")
-    assert.strictEqual(newcomers["slots"].size, 6)
+    const pending = new PendingHandshakes<string>(10, 6)
+    for (const one of ["a1", "b1", "b2", "b3", "c1", "c2"]) assert.isUndefined(pending.add(one, one.slice(0, 1), 0))
+    assert.strictEqual(pending.add("d1", "d", 0), "b1")
+    assert.strictEqual(pending["slots"].size, 6)
   })
 })
 

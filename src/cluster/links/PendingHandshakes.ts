@@ -16,7 +16,7 @@ interface Slot<C> {
   isSilent: boolean
 }
 
-export class Newcomers<C> {
+export class PendingHandshakes<C> {
   private readonly slots = new Map<C, Slot<C>>()
   private readonly networks = new Map<string, Set<Slot<C>>>()
   private readonly perNetwork: number
