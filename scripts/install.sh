@@ -106,7 +106,7 @@ checksum_of() { # file
   fi
 }
 
-# The files of the archive besides the executable, each with its place below the prefix.
+# The files of the archive besides the executable, each with its path below the prefix.
 papers='LICENSE share/doc/emqttd/LICENSE
 THIRD-PARTY-LICENSES share/doc/emqttd/THIRD-PARTY-LICENSES
 emqttd.toml share/doc/emqttd/emqttd.toml
@@ -146,7 +146,7 @@ fi
 
 if [ -n "$uninstall" ]; then
   rm -f "$prefix/bin/emqttd"
-  echo "$papers" | while read -r _ place; do rm -f "$prefix/$place"; done
+  echo "$papers" | while read -r _ relative; do rm -f "$prefix/$relative"; done
   rmdir "$prefix/share/doc/emqttd" 2>/dev/null || true
   echo "removed emqttd from $prefix. Settings and data are still there"
   exit 0
@@ -184,9 +184,9 @@ mkdir -p "$prefix/bin" || fail "cannot create $prefix/bin"
 cp "$unpacked/emqttd" "$prefix/bin/.emqttd.new" 2>/dev/null || fail "cannot write to $prefix/bin"
 chmod 755 "$prefix/bin/.emqttd.new"
 mv -f "$prefix/bin/.emqttd.new" "$prefix/bin/emqttd"
-echo "$papers" | while read -r paper place; do
+echo "$papers" | while read -r paper relative; do
   [ -e "$unpacked/$paper" ] || continue
-  mkdir -p "$prefix/${place%/*}" && cp "$unpacked/$paper" "$prefix/$place" && chmod 644 "$prefix/$place"
+  mkdir -p "$prefix/${relative%/*}" && cp "$unpacked/$paper" "$prefix/$relative" && chmod 644 "$prefix/$relative"
 done
 
 echo "installed $said as $prefix/bin/emqttd"

@@ -109,8 +109,8 @@ const measure = async (clients: number, requests: number): Promise<void> => {
       )
       if (number % 1_000 === 0) await new Promise((resolve) => setImmediate(resolve))
     }
-    const place = [String(broker.addresses[0]?.port), join(dataDir, "emqttd.sock")]
-    const script = [import.meta.filename, "--clients", ...place, String(clients)]
+    const addressArgs = [String(broker.addresses[0]?.port), join(dataDir, "emqttd.sock")]
+    const script = [import.meta.filename, "--clients", ...addressArgs, String(clients)]
     const running = child = spawn(process.execPath, script, { stdio: ["pipe", "pipe", "inherit"] })
     const lines = createInterface({ input: running.stdout })[Symbol.asyncIterator]()
     const nextLine = async () => {

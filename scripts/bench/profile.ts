@@ -18,7 +18,7 @@ interface Profile {
   readonly timeDeltas: ReadonlyArray<number> // µs
 }
 
-const placeOf = (url: string): string => {
+const pathOf = (url: string): string => {
   const file = url.replace(/^file:\/\//, "")
   const inside = path.relative(projectRoot, file)
   return file.startsWith("/") && !inside.startsWith("..") ? inside.replace(/^node_modules\//, "") : file || "[native]"
@@ -43,11 +43,11 @@ const spent = (profile: Profile, skipMicros: number) => {
     for (let id: number | undefined = sample; id !== undefined; id = parent.get(id)) {
       const frame = byId.get(id)?.callFrame
       if (frame === undefined || frame.functionName === "(root)") continue
-      const name = `${frame.functionName || "(anonymous)"}  ${placeOf(frame.url)}`
+      const name = `${frame.functionName || "(anonymous)"}  ${pathOf(frame.url)}`
       const entry = functions.get(name) ?? { self: 0, total: 0 }
       if (id === sample) {
         entry.self += micros
-        files.set(placeOf(frame.url), (files.get(placeOf(frame.url)) ?? 0) + micros)
+        files.set(pathOf(frame.url), (files.get(pathOf(frame.url)) ?? 0) + micros)
       }
       if (!seen.has(name)) entry.total += micros
       seen.add(name)

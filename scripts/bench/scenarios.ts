@@ -110,9 +110,9 @@ const loopFigures: ReadonlyArray<Figure> = [
   }
 ]
 
-const offline = (id: string, place: string, keeping: Keeping): Scenario => ({
+const offline = (id: string, storage: string, keeping: Keeping): Scenario => ({
   id,
-  title: `100,000 messages for 1,000 absent clients, ${place}`,
+  title: `100,000 messages for 1,000 absent clients, ${storage}`,
   keeping,
   load: ["offline", ..."--conns 1000 --count 100 --qos 1 --window 2000".split(" ")],
   timed: false,

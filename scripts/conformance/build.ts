@@ -20,7 +20,7 @@ const statements = ["mqtt-5.0", "mqtt-3.1.1", "mqtt-3.1"]
   .flatMap((name): Array<Statement> => JSON.parse(read(`scripts/conformance/${name}.json`)))
 
 const conformance = new Conformance(statements)
-for (const file of filesUnder("src", ".ts")) conformance.addPlaces(scanSource(file, read(file)))
+for (const file of filesUnder("src", ".ts")) conformance.addLocations(scanSource(file, read(file)))
 for (const file of filesUnder("test", ".test.ts")) conformance.addProofs(scanTest(file, read(file)))
 
 const gaps = conformance.gaps()

@@ -3,7 +3,7 @@
 // Invariant: every row has four cells, and none is empty.
 
 import type { Results } from "./runPairs.ts"
-import type { Conformance, Place, Proof, Row } from "./scan.ts"
+import type { Conformance, Location, Proof, Row } from "./scan.ts"
 
 export interface Version {
   readonly name: string
@@ -51,7 +51,7 @@ const chapterOf = (number: string): string => {
 const numberOf = (row: Row): string => row.statement.id.replace(/^MQTT\d*-/, "")
 const escaped = (text: string): string =>
   text.replace(/\|/g, "\\|").replace(/</g, "&lt;").replace(/\[/g, "\\[").replace(/\*/g, "\\*").replace(/\$/g, "&#36;")
-const link = (text: string, place: Place): string => `[${escaped(text)}](../${place.file}#L${place.line})`
+const link = (text: string, location: Location): string => `[${escaped(text)}](../${location.file}#L${location.line})`
 const shortFile = (file: string): string => file.replace(/^(?:src|test)\//, "")
 
 /** Shows the first `most` links, and the number of the others. */
@@ -60,8 +60,8 @@ const cell = (links: ReadonlyArray<string>, most: number): string =>
     ? "**missing**"
     : links.slice(0, most).join("<br>") + (links.length > most ? `<br>and ${links.length - most} more` : "")
 
-const places = (found: ReadonlyArray<Place>): string =>
-  cell(found.map((place) => link(`${shortFile(place.file)}:${place.line}`, place)), 3)
+const locations = (found: ReadonlyArray<Location>): string =>
+  cell(found.map((location) => link(`${shortFile(location.file)}:${location.line}`, location)), 3)
 
 const proofs = (found: ReadonlyArray<Proof>): string =>
   cell(
@@ -77,12 +77,12 @@ const tableOf = (rows: ReadonlyArray<Row>): string =>
       const { statement } = row
       const evidence = statement.reason !== undefined
         ? `does not apply | ${escaped(statement.reason)}`
-        : `${places(row.places)} | ${proofs(row.proofs)}`
+        : `${locations(row.locations)} | ${proofs(row.proofs)}`
       return `| ${numberOf(row)} | ${escaped(statement.text)} | ${evidence} |`
     })
   ].join("\n")
 
-const proven = (row: Row): boolean => row.places.length > 0 && row.proofs.length > 0
+const proven = (row: Row): boolean => row.locations.length > 0 && row.proofs.length > 0
 const applies = (row: Row): boolean => row.statement.reason === undefined
 
 const resultsTable = (results: Results): ReadonlyArray<string> => {

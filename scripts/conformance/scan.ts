@@ -14,18 +14,18 @@ export interface Statement {
   readonly reason?: string
 }
 
-export interface Place {
+export interface Location {
   readonly file: string
   readonly line: number
 }
 
-export interface Proof extends Place {
+export interface Proof extends Location {
   readonly title: string
 }
 
-export interface TaggedPlace {
+export interface TaggedLocation {
   readonly tag: string
-  readonly place: Place
+  readonly location: Location
 }
 
 export interface TaggedProof {
@@ -46,11 +46,11 @@ const lineOf = (text: string, index: number): number => {
 }
 
 /** Finds all tags in a source file. Equal tags on one line count once. */
-export const scanSource = (file: string, text: string): Array<TaggedPlace> => {
-  const found: Array<TaggedPlace> = []
+export const scanSource = (file: string, text: string): Array<TaggedLocation> => {
+  const found: Array<TaggedLocation> = []
   text.split("\n").forEach((line, index) => {
     for (const tag of new Set(Array.from(line.matchAll(tagPattern), (match) => match[1] ?? ""))) {
-      found.push({ tag, place: { file, line: index + 1 } })
+      found.push({ tag, location: { file, line: index + 1 } })
     }
   })
   return found
@@ -75,7 +75,7 @@ export const scanTest = (file: string, text: string): Array<TaggedProof> => {
 
 export interface Row {
   readonly statement: Statement
-  readonly places: Array<Place>
+  readonly locations: Array<Location>
   readonly proofs: Array<Proof>
 }
 
@@ -83,8 +83,8 @@ export interface Row {
  * Skips a line that is already in the list, because a line can name a statement with both a plain tag and a tag for its
  * version.
  */
-const pushNew = <A extends Place>(list: Array<A>, place: A): void => {
-  if (!list.some(({ file, line }) => file === place.file && line === place.line)) list.push(place)
+const pushNew = <A extends Location>(list: Array<A>, location: A): void => {
+  if (!list.some(({ file, line }) => file === location.file && line === location.line)) list.push(location)
 }
 
 /**
@@ -97,7 +97,7 @@ export class Conformance {
   readonly unknown: Array<string> = []
 
   constructor(statements: Iterable<Statement>) {
-    for (const statement of statements) this.rows.set(statement.id, { statement, places: [], proofs: [] })
+    for (const statement of statements) this.rows.set(statement.id, { statement, locations: [], proofs: [] })
   }
 
   named(tag: string): Array<Row> {
@@ -109,8 +109,8 @@ export class Conformance {
     return rows.filter((row) => row !== undefined)
   }
 
-  addPlaces(tagged: ReadonlyArray<TaggedPlace>): void {
-    for (const { place, tag } of tagged) this.#add(tag, place, (row) => pushNew(row.places, place))
+  addLocations(tagged: ReadonlyArray<TaggedLocation>): void {
+    for (const { location, tag } of tagged) this.#add(tag, location, (row) => pushNew(row.locations, location))
   }
 
   addProofs(tagged: ReadonlyArray<TaggedProof>): void {
@@ -120,17 +120,17 @@ export class Conformance {
   /** Returns one line for each unknown tag and each statement without code or test. */
   gaps(): Array<string> {
     const gaps = [...this.unknown]
-    for (const { places, proofs, statement } of this.rows.values()) {
+    for (const { locations, proofs, statement } of this.rows.values()) {
       if (statement.reason !== undefined) continue
-      if (places.length === 0) gaps.push(`[${statement.id}] has no line in src: ${statement.text}`)
+      if (locations.length === 0) gaps.push(`[${statement.id}] has no line in src: ${statement.text}`)
       if (proofs.length === 0) gaps.push(`[${statement.id}] has no test: ${statement.text}`)
     }
     return gaps
   }
 
-  #add(tag: string, place: Place, add: (row: Row) => void): void {
+  #add(tag: string, location: Location, add: (row: Row) => void): void {
     const rows = this.named(tag)
-    if (rows.length === 0) this.unknown.push(`${place.file}:${place.line} [${tag}] names no statement`)
+    if (rows.length === 0) this.unknown.push(`${location.file}:${location.line} [${tag}] names no statement`)
     rows.forEach(add)
   }
 }

@@ -4,7 +4,7 @@ import { targets } from "./targets.ts"
 const releases = "https://github.com/emqttd/emqttd/releases/download"
 
 /** Homebrew's names for system and processor, and the name of our target. */
-const places = [
+const platforms = [
   ["macos", "arm", "macos-arm64"],
   ["macos", "intel", "macos-x64"],
   ["linux", "arm", "linux-arm64"],
@@ -17,7 +17,7 @@ export const formulaOf = (version: string, checksums: string): string | undefine
   const blocks: Array<string> = []
   for (const system of ["macos", "linux"]) {
     const inner: Array<string> = []
-    for (const [on, processor, name] of places) {
+    for (const [on, processor, name] of platforms) {
       if (on !== system || !targets.some((target) => target.name === name)) continue
       const archive = `emqttd-${version}-${name}.tar.gz`
       const sum = sums.get(archive)

@@ -8,15 +8,15 @@ import type { Paper } from "./papers.ts"
 
 export interface PackagedFile {
   /** The absolute path on the installed system. */
-  readonly place: string
+  readonly target: string
   readonly content: string | Buffer
   readonly mode: number
 }
 
-export const settingsPlace = "/etc/emqttd/emqttd.toml"
-export const rulesPlace = "/etc/emqttd/acl.config"
+export const settingsPath = "/etc/emqttd/emqttd.toml"
+export const rulesPath = "/etc/emqttd/acl.config"
 /** Configuration files. An upgrade does not replace them if the operator has changed them. */
-export const operatorsPlaces: ReadonlyArray<string> = [rulesPlace, settingsPlace]
+export const operatorsPaths: ReadonlyArray<string> = [rulesPath, settingsPath]
 
 /** Returns the text of etc/emqttd.toml with the data directory of the packages. This is the only difference. */
 export const packagedSettings = (manual: string): string => {
@@ -32,12 +32,12 @@ export const packageTree = (executable: string, papers: ReadonlyArray<Paper>): R
     return found[1]
   }
   const read = (file: string): Buffer => fs.readFileSync(path.join(root, file))
-  const text = (place: string, content: string | Buffer): PackagedFile => ({ place, content, mode: 0o644 })
+  const text = (target: string, content: string | Buffer): PackagedFile => ({ target, content, mode: 0o644 })
   return [
-    { place: "/usr/bin/emqttd", content: fs.readFileSync(executable), mode: 0o755 },
+    { target: "/usr/bin/emqttd", content: fs.readFileSync(executable), mode: 0o755 },
     text("/usr/lib/systemd/system/emqttd.service", read("packaging/emqttd.service")),
-    text(rulesPlace, paper("acl.config")),
-    text(settingsPlace, packagedSettings(paper("emqttd.toml"))),
+    text(rulesPath, paper("acl.config")),
+    text(settingsPath, packagedSettings(paper("emqttd.toml"))),
     text("/usr/share/man/man8/emqttd.8.gz", gzipSync(paper("man/emqttd.8"), { level: 9 })),
     text("/usr/share/man/man5/emqttd.toml.5.gz", gzipSync(paper("man/emqttd.toml.5"), { level: 9 })),
     text("/usr/share/bash-completion/completions/emqttd", paper("completions/emqttd.bash")),
@@ -53,8 +53,8 @@ export const packageTree = (executable: string, papers: ReadonlyArray<Paper>): R
 
 /** Writes the files below `folder`. */
 export const writeTree = (tree: ReadonlyArray<PackagedFile>, folder: string): void => {
-  for (const { content, mode, place } of tree) {
-    const file = path.join(folder, place)
+  for (const { content, mode, target } of tree) {
+    const file = path.join(folder, target)
     fs.mkdirSync(path.dirname(file), { recursive: true, mode: 0o755 })
     fs.writeFileSync(file, content)
     fs.chmodSync(file, mode)

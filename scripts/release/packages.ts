@@ -6,7 +6,7 @@ import * as path from "node:path"
 import packageJson from "../../package.json" with { type: "json" }
 import { sourceDate } from "./buildDate.ts"
 import { root } from "./compile.ts"
-import { operatorsPlaces, type PackagedFile, packageTree, writeTree } from "./packageTree.ts"
+import { operatorsPaths, type PackagedFile, packageTree, writeTree } from "./packageTree.ts"
 import { papers } from "./papers.ts"
 
 export type Architecture = "x64" | "arm64"
@@ -70,7 +70,7 @@ export const writeDeb = (
       ` ${description}`
     ]
     fs.writeFileSync(path.join(control, "control"), fields.join("\n") + "\n")
-    fs.writeFileSync(path.join(control, "conffiles"), operatorsPlaces.map((place) => `${place}\n`).join(""))
+    fs.writeFileSync(path.join(control, "conffiles"), operatorsPaths.map((target) => `${target}\n`).join(""))
     for (const script of ["preinst", "postinst", "prerm", "postrm"]) {
       fs.copyFileSync(path.join(root, "packaging/debian", script), path.join(control, script))
       fs.chmodSync(path.join(control, script), 0o755)
@@ -91,10 +91,10 @@ export const writeRpm = (
   withFolder((staging) => {
     const source = path.join(staging, "tree")
     writeTree(tree, source)
-    const files = tree.map(({ mode, place }) =>
+    const files = tree.map(({ mode, target }) =>
       `%attr(${mode.toString(8).padStart(4, "0")}, root, root) ${
-        operatorsPlaces.includes(place) ? "%config(noreplace) " : ""
-      }${place}`
+        operatorsPaths.includes(target) ? "%config(noreplace) " : ""
+      }${target}`
     )
     const spec = fs.readFileSync(path.join(root, "packaging/rpm/emqttd.spec"), "utf8")
       .replace("@EPOCH@", String(packageEpoch))

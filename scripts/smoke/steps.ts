@@ -72,10 +72,10 @@ const ctl: Step = ["answers ctl", async (broker) => {
 
 const privateSocket: Step = ["keeps other users away from ctl", async (broker) => {
   if (process.platform !== "win32") return assert.equal(fs.statSync(socketFile(broker)).mode & 0o777, 0o600)
-  for (const place of [pipeOf(broker), socketFile(broker), path.join(broker.folder, "data")]) {
+  for (const file of [pipeOf(broker), socketFile(broker), path.join(broker.folder, "data")]) {
     // The system and the administrators may have access. LA is the short name of the first local user.
-    const others = usersWithAccess(place).filter((user) => user !== "SY" && user !== "BA")
-    assert.match(others.join(), /^(?:LA|S-1-5-21-[\d-]+)$/, `${place} is open to ${others.join()}`)
+    const others = usersWithAccess(file).filter((user) => user !== "SY" && user !== "BA")
+    assert.match(others.join(), /^(?:LA|S-1-5-21-[\d-]+)$/, `${file} is open to ${others.join()}`)
   }
 }]
 

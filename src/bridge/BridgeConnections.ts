@@ -40,7 +40,7 @@ export class BridgeConnections {
   private readonly spread: BridgeSpread
   private wanted = 0
   /** Says whether the sessions of the bridge are on this node. */
-  private place: "elsewhere" | "opening" | "here" = "elsewhere"
+  private placement: "elsewhere" | "opening" | "here" = "elsewhere"
   /** The callbacks of `open`. */
   private readonly awaiting = new Set<() => void>()
   private bar: Bar | undefined = { state: "stopped", reason: "it was not started yet" }
@@ -57,17 +57,17 @@ export class BridgeConnections {
    * of reach, or when another node runs the bridge. Returns false without calling `done` if they were here already.
    */
   open(done: () => void): boolean {
-    if (this.place === "here") return false
+    if (this.placement === "here") return false
     this.awaiting.add(done)
-    if (this.place === "opening") return true
-    this.place = "opening"
+    if (this.placement === "opening") return true
+    this.placement = "opening"
     const { name, sessions } = this.parts
     const before = sessions.bridges.sizeOf(name).connections
     this.spread.connections = before
     this.fill(Math.max(this.wanted, before))
     this.openFrom(0, () => {
-      if (this.place !== "opening") return
-      this.place = "here"
+      if (this.placement !== "opening") return
+      this.placement = "here"
       this.use(before)
       this.answer()
     })
@@ -82,7 +82,7 @@ export class BridgeConnections {
 
   /** Another node runs the bridge, and takes the sessions. */
   close(): void {
-    this.place = "elsewhere"
+    this.placement = "elsewhere"
     this.spread.onTurn = null
     this.shorten(this.wanted)
     this.answer()
@@ -100,7 +100,7 @@ export class BridgeConnections {
   }
 
   end(): Effect.Effect<void> {
-    this.place = "elsewhere"
+    this.placement = "elsewhere"
     this.spread.onTurn = null
     this.answer()
     return Effect.forEach(this.all.splice(0), (connection) => this.endConnection(connection), { discard: true })
@@ -121,11 +121,11 @@ export class BridgeConnections {
     this.wanted = connections
     const before = this.all.length
     this.fill(connections)
-    if (this.place === "elsewhere") return this.shorten(connections)
-    if (this.place === "opening") return
+    if (this.placement === "elsewhere") return this.shorten(connections)
+    if (this.placement === "opening") return
     if (connections <= before) return this.look()
     this.openFrom(before, () => {
-      if (this.place === "here") this.use(before)
+      if (this.placement === "here") this.use(before)
     })
   }
 
@@ -157,7 +157,7 @@ export class BridgeConnections {
   /** The session may be on a node that is down. Then this asks again until the session is here. */
   private openSessionOf(one: BridgeConnection, opened: () => void, formerFailure?: string): void {
     const { run, supervisor } = this.parts
-    const isWanted = () => this.place !== "elsewhere" && this.all.includes(one)
+    const isWanted = () => this.placement !== "elsewhere" && this.all.includes(one)
     openSession(one.consumer, supervisor, ({ failure }) => {
       if (failure === undefined) return opened()
       if (!isWanted()) return

@@ -105,7 +105,7 @@ export const FrameKind = {
   ApiRequest: 0x71,
   ApiAnswer: 0x72,
   ApiCancel: 0x73,
-  /** BridgePlaces.ts: the bridges of a node */
+  /** BridgePlacement.ts: the bridges of a node */
   Bridges: 0x74,
   /** StreamRequests.ts: readers of streams. 0xb0 to 0xb7 */
   StreamRequest: 0xb0,
@@ -146,7 +146,7 @@ export interface Peer {
   readonly version: number
 }
 
-/** Nodes of protocol 1 do not support connection records, copies of wills, or the places of stored messages. */
+/** Nodes of protocol 1 do not support connection records, copies of wills, or the ids of stored messages. */
 export const reconciles = (peer: Peer | undefined): boolean => peer !== undefined && peer.version >= 2
 
 export interface Bus {

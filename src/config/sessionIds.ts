@@ -17,7 +17,7 @@ const kindBefore = (separator: string) => {
   const rule = `rule${separator}`
   const code = separator.charCodeAt(0)
   return (id: string): SessionKind => {
-    // Each client passes here a dozen times, and hardly any id has the separator at one of these places.
+    // Each client passes here a dozen times, and hardly any id has the separator at one of these positions.
     if (id.length < rule.length || (id.charCodeAt(4) !== code && (id.length < 7 || id.charCodeAt(6) !== code))) {
       return "client"
     }

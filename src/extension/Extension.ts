@@ -58,7 +58,7 @@ export class LazyExtension<A extends Extension = Extension> {
     this.scope = scope
   }
 
-  /** The extension ends at this place among the parts of the scope, however late it is loaded. */
+  /** The extension ends at this position among the parts of the scope, however late it is loaded. */
   static make<A extends Extension>(
     definition: ExtensionDefinition<A>
   ): Effect.Effect<LazyExtension<A>, never, Scope.Scope> {

@@ -1,16 +1,16 @@
 // Serves HTTP/1 on the sockets of platform/Tcp.ts, with web standard requests and responses. So TLS, the PROXY protocol
 // and Unix sockets work as for MQTT clients, and the limits are the same on both runtimes.
-// Invariant: there are limits for connections, for concurrent requests and for the size of a request. Places.ts divides
+// Invariant: there are limits for connections, for concurrent requests and for the size of a request. Slots.ts divides
 // them among the callers.
 import { isLoopback } from "../platform/addresses.ts"
 import { type TcpHandlers, type TcpSocket, unknownAddress } from "../platform/Tcp.ts"
+import type { Holder } from "./callerLimits.ts"
 import { comesFromElsewhere, forwardedFor } from "./forwardedClient.ts"
 import { type ConnectionHost, HttpConnection } from "./HttpConnection.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
 import type { HttpRequest } from "./parseRequest.ts"
-import { Places, tooManyConnections } from "./Places.ts"
 import type { RequestFault } from "./RequestFault.ts"
-import type { Holder } from "./callerLimits.ts"
+import { Slots, tooManyConnections } from "./Slots.ts"
 
 /** The client of a request. */
 export interface HttpPeer {
@@ -74,7 +74,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
   private readonly connections = new Set<HttpConnection>()
   /** Connections above the limit, each with the function that cancels its time limit. */
   private readonly extras = new Map<HttpConnection, () => void>()
-  private readonly places = new Places<HttpConnection>(() => this.limits)
+  private readonly slots = new Slots<HttpConnection>(() => this.limits)
   private isClosing = false
 
   constructor(options: HttpServerOptions, rules: HttpServerRules) {
@@ -93,12 +93,12 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
 
   /** The bytes of all bodies in memory. */
   get heldBytes(): number {
-    return this.places.bodyBytes
+    return this.slots.bodyBytes
   }
 
   /** True while a handler works. */
   get isBusy(): boolean {
-    return this.places.isBusy
+    return this.slots.isBusy
   }
 
   open(socket: TcpSocket): HttpConnection | null {
@@ -109,7 +109,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     if (this.connections.size < this.limits.maxConnections || this.makeRoom(socket.remoteAddress)) {
       const connection = new HttpConnection(socket, this)
       this.connections.add(connection)
-      this.places.open(connection, socket.remoteAddress)
+      this.slots.open(connection, socket.remoteAddress)
       return connection
     }
     if (this.extras.size >= maximumExtras && !this.makeExtraRoom()) {
@@ -134,7 +134,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     if (connection === null) return
     this.connections.delete(connection)
     this.forgetExtra(connection)
-    this.places.close(connection)
+    this.slots.close(connection)
     connection.onSocketClosed()
   }
 
@@ -167,17 +167,17 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     const stopTimer = this.extras.get(connection)
     stopTimer?.()
     if (stopTimer !== undefined && caller === undefined) return tooManyConnections
-    return this.places.begin(connection, caller, address)
+    return this.slots.begin(connection, caller, address)
   }
 
   hold(connection: HttpConnection, bytes: number): RequestFault | undefined {
-    return this.places.hold(connection, bytes)
+    return this.slots.hold(connection, bytes)
   }
 
   end(connection: HttpConnection): void {
     // A connection above the limit has no second request, so it cannot make room for others.
-    if (this.extras.has(connection)) this.places.close(connection)
-    else this.places.end(connection)
+    if (this.extras.has(connection)) this.slots.close(connection)
+    else this.slots.end(connection)
   }
 
   keeps({ header, version }: HttpRequest, connection: HttpConnection): boolean {
@@ -189,7 +189,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
   async answer(head: HttpRequest, body: Buffer, connection: HttpConnection, signal: AbortSignal): Promise<Response> {
     const { socket } = connection
     const hasCredentials = head.headers.has("authorization")
-    const done = this.places.work(connection, hasCredentials || body.length > 0)
+    const done = this.slots.work(connection, hasCredentials || body.length > 0)
     if (typeof done !== "function") {
       this.onRefused(done, socket)
       return refusal(503, `${done.reason} (${done.limit})`, { "retry-after": "1" })
@@ -206,10 +206,10 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
       if (request === undefined) return refusal(501, "this method or path is not supported")
       const peer = this.peerOf(head, socket)
       const response = await this.options.handler(request, peer)
-      if (hasCredentials && !signal.aborted && !this.places.isKnown(connection)) {
+      if (hasCredentials && !signal.aborted && !this.slots.isKnown(connection)) {
         // The handler may have found the password right. Then strangers cannot end this answer, which may be a stream.
         const caller = this.options.recognize(head, peer.address)
-        if (caller !== undefined) this.places.begin(connection, caller, peer.address)
+        if (caller !== undefined) this.slots.begin(connection, caller, peer.address)
       }
       return response
     } catch (defect) {
@@ -238,16 +238,16 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
    * false if all connections are busy.
    */
   private makeRoom(address: string): boolean {
-    const connection = this.places.firstToGo(address)
+    const connection = this.slots.firstToGo(address)
     if (connection === undefined) return false
     this.connections.delete(connection)
-    this.places.close(connection)
+    this.slots.close(connection)
     this.crowdOut(connection)
     return true
   }
 
   private makeExtraRoom(): boolean {
-    const connection = [...this.extras.keys()].find((one) => !this.places.isKnown(one))
+    const connection = [...this.extras.keys()].find((one) => !this.slots.isKnown(one))
     if (connection === undefined) return false
     this.forgetExtra(connection)
     this.crowdOut(connection)

@@ -624,7 +624,7 @@ export interface BrokerSettings {
     /** The claim with access rules for this client. They are asked before all other rules (docs/authorization.md). If they are invalid, the token is rejected. */
     readonly claim_acl?: string | undefined
   } | undefined
-  /** The authenticator and the rule source "http" ask an HTTP service. Parameters, paths and header values may have these placeholders: %u user name, %c client id, %P password, %a address, %l listener, %C common name and %d subject of the certificate. acl_req has %t topic, %A (1 subscribe, 2 publish), %q QoS and %r RETAIN, but not %P. %% is a percent sign. Values are escaped as their place requires. */
+  /** The authenticator and the rule source "http" ask an HTTP service. Parameters, paths and header values may have these placeholders: %u user name, %c client id, %P password, %a address, %l listener, %C common name and %d subject of the certificate. acl_req has %t topic, %A (1 subscribe, 2 publish), %q QoS and %r RETAIN, but not %P. %% is a percent sign. Values are escaped as their context requires. */
   readonly auth_http?: {
     /** The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next authenticator. The answer may also be JSON with a "result": {"result": "allow", "deny" or "ignore", "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. */
     readonly auth_req?: string | undefined

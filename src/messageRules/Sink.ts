@@ -88,11 +88,11 @@ export type OpenSink = (settings: SinkSettings, host: SinkHost) => Effect.Effect
  */
 export const failureOfDefect = (defect: unknown): SinkFailed => {
   const { message = String(defect), name = "Error", stack = "" } = defect instanceof Error ? defect : {}
-  const place = /^\s+at .*?([\w.-]+:\d+):\d+\)?$/m.exec(stack.replace(message, ""))?.[1]
+  const location = /^\s+at .*?([\w.-]+:\d+):\d+\)?$/m.exec(stack.replace(message, ""))?.[1]
   return new SinkFailed({
     trouble: "data",
     isDoubtful: true,
-    message: `the sink has failed with a defect (${name}${place === undefined ? "" : ` at ${place}`})`,
+    message: `the sink has failed with a defect (${name}${location === undefined ? "" : ` at ${location}`})`,
     answer: message.replace(/\s+/g, " ").slice(0, 300)
   })
 }

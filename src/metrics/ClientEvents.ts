@@ -75,7 +75,7 @@ const comparedEvents = 3
 const textBytes = ({ by, peer, reason, topic, userName }: EventInfo): number =>
   2 * ((by?.length ?? 0) + (peer?.length ?? 0) + (reason?.length ?? 0) + (topic?.length ?? 0) + (userName?.length ?? 0))
 
-/** These events belong to one connection, so each of them keeps its own place. */
+/** These events belong to one connection, so each of them keeps its own entry. */
 const unmerged: ReadonlySet<EventName> = new Set([
   "connected",
   "disconnected",

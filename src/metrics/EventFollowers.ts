@@ -4,11 +4,11 @@ import type { Counters } from "./Counters.ts"
 import type { EventFollower } from "./EventFollower.ts"
 
 export class EventFollowers {
-  private readonly place: Pick<Counters, "follower">
+  private readonly counters: Pick<Counters, "follower">
   private readonly byOwner = new Map<object, EventFollower>()
 
-  constructor(place: Pick<Counters, "follower">) {
-    this.place = place
+  constructor(counters: Pick<Counters, "follower">) {
+    this.counters = counters
   }
 
   /** Replaces the former follower of this owner. Null removes it. */
@@ -16,7 +16,7 @@ export class EventFollowers {
     if (follower === null) this.byOwner.delete(owner)
     else this.byOwner.set(owner, follower)
     const all = [...this.byOwner.values()]
-    this.place.follower = all.length > 1 ? together(all) : all[0] ?? null
+    this.counters.follower = all.length > 1 ? together(all) : all[0] ?? null
   }
 }
 

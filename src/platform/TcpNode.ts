@@ -134,8 +134,8 @@ export const listenServer = (server: Server, options: TcpListenOptions): Effect.
     try {
       const { address, backlog, port, reusePort = false } = options
       const path = unixPath(address)
-      const place = path === undefined ? { host: address, port, backlog, reusePort } : { path, backlog }
-      keepingOthersOut(options, () => server.listen(place))
+      const endpoint = path === undefined ? { host: address, port, backlog, reusePort } : { path, backlog }
+      keepingOthersOut(options, () => server.listen(endpoint))
     } catch (error) {
       // node:net throws for an invalid port instead of emitting an error.
       resume(Effect.fail(listenFailed(options, error)))

@@ -8,7 +8,7 @@ export interface Call {
 }
 
 export interface Batch {
-  /** Messages without properties, as JSON. The payloads are missing there. Null marks the place of another call. */
+  /** Messages without properties, as JSON. The payloads are missing there. Null marks the position of another call. */
   readonly messages: string
   /** All their payloads, one after the other. */
   readonly payloads: Uint8Array

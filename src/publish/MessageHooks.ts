@@ -68,10 +68,10 @@ export interface MessagePreparer {
 }
 
 /** Waits for the hook that has kept a message of this source back. Returns undefined if there is none. */
-export const whenHookAnswers = (hooks: HookPlace, source: object, done: () => void): (() => void) | undefined =>
+export const whenHookAnswers = (hooks: Hooks, source: object, done: () => void): (() => void) | undefined =>
   hooks.messages?.whenAnswered(source, done) ?? hooks.preparer?.whenPrepared(source, done)
 
-export interface HookPlace {
+export interface Hooks {
   /** The last message whose topic had a control character, for `emqttd ctl attention`. */
   lastWithControl?: Pick<Message, "publisher" | "receivedAt" | "topic">
   /** Null until the core has started. */

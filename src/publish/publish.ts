@@ -18,7 +18,7 @@ import { hasDurableSubscriber } from "../router/hasDurableSubscriber.ts"
 import { noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Router } from "../router/Router.ts"
 import type { Journal } from "../store/Journal.ts"
-import { type HookPlace, type HookResult, whenHookAnswers } from "./MessageHooks.ts"
+import { type HookResult, type Hooks, whenHookAnswers } from "./MessageHooks.ts"
 import { Answer, type Source } from "./Source.ts"
 
 /** Says whether a message was accepted, and what its acknowledgement has to wait for. */
@@ -50,7 +50,7 @@ export interface Publish {
    */
   (message: Message, source: Source, hookResult?: HookResult, keep?: () => PublishResult): PublishResult
   /** The plugins and the topic tree put their hooks here. */
-  readonly hooks: HookPlace
+  readonly hooks: Hooks
 }
 
 export const refusedWith = (reasonCode: number, denied?: Decision): PublishResult => ({
@@ -125,7 +125,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     isRepeated: false,
     recorded: undefined as Recorded | undefined
   }
-  const hooks: HookPlace = { messages: null, counter: null, preparer: null, births: null }
+  const hooks: Hooks = { messages: null, counter: null, preparer: null, births: null }
 
   const publish = (
     message: Message,

@@ -22,10 +22,10 @@ export const RouteLevel = {
 export type RouteLevel = (typeof RouteLevel)[keyof typeof RouteLevel]
 
 /**
- * Position of a message among all that its publisher's node has published: `epoch` stands for the start of the node,
- * and `sequence` counts from 1.
+ * A message's identity in the cluster: its publisher's node and its position there. `epoch` stands for the start of
+ * the node, and `sequence` counts from 1.
  */
-export interface Place {
+export interface MessageId {
   readonly node: string
   readonly epoch: number
   readonly sequence: number
@@ -46,13 +46,13 @@ export interface RemoteRoutes {
    */
   readonly origin: string | null | undefined
   /** The position of the last message from each node that has arrived here, and the last position of this node. */
-  places(): ReadonlyArray<Place>
-  /** Returns `places` while a node is away, and null while all nodes are reachable. */
-  placesInTrouble(): ReadonlyArray<Place> | null
+  lastIds(): ReadonlyArray<MessageId>
+  /** Returns `lastIds` while a node is away, and null while all nodes are reachable. */
+  lastIdsInTrouble(): ReadonlyArray<MessageId> | null
   /** Returns the positions that this node has not reached yet. */
-  behind(places: ReadonlyArray<Place>): ReadonlyArray<Place>
+  behind(ids: ReadonlyArray<MessageId>): ReadonlyArray<MessageId>
   /** Whether the message that is being delivered comes before one of these positions. */
-  wasSeen(places: ReadonlyArray<Place>): boolean
+  wasSeen(ids: ReadonlyArray<MessageId>): boolean
   /**
    * Hands the message to each peer that has a matching filter, or a shared group without a member here. It never blocks
    * and never throws. The result is one object, used again for the next message: read it at once. `storeFirst`: the
@@ -85,8 +85,8 @@ const forwardedToNone: ForwardResult = { receivers: 0, forward: null }
 
 export const noRemoteRoutes: RemoteRoutes = {
   origin: null,
-  places: () => [],
-  placesInTrouble: () => null,
+  lastIds: () => [],
+  lastIdsInTrouble: () => null,
   behind: () => [],
   wasSeen: () => false,
   publish: () => forwardedToNone,

@@ -19,12 +19,12 @@ export interface Subscription {
   /** 0: the subscription has no identifier. */
   readonly subscriptionIdentifier: number
   /** Set if the subscription reads a stream. It has no route then, because its messages come from the stream. */
-  readonly stream?: StreamPlace
+  readonly stream?: StreamBookmark
   /** Set if `[auto_subscribe]` has made it, and so may replace it. */
   readonly isAutomatic?: true
 }
 
-export interface StreamPlace {
+export interface StreamBookmark {
   /** It changes if another stream takes the topics of a `$s/` filter over. */
   name: string
   /** The start, and perhaps the end, as the client wrote them. */

@@ -137,14 +137,14 @@ export class TrieNode<V> {
         return
       }
       const table = emptyTable<V>(smallestTable)
-      place(table, only)
-      place(table, node)
+      insert(table, only)
+      insert(table, node)
       this.only = undefined
       this.slots = table
       return
     }
     if (this.count * 4 > slots.length * 3) this.slots = moved(slots, slots.length * 2)
-    place(this.slots ?? slots, node)
+    insert(this.slots ?? slots, node)
   }
 
   /** Removes a child, which has to exist. */
@@ -244,7 +244,7 @@ const emptyTable = <V>(length: number): Array<TrieNode<V> | undefined> => {
   return table
 }
 
-const place = <V>(table: Array<TrieNode<V> | undefined>, node: TrieNode<V>): void => {
+const insert = <V>(table: Array<TrieNode<V> | undefined>, node: TrieNode<V>): void => {
   const mask = table.length - 1
   let slot = node.hash & mask
   while (table[slot] !== undefined) slot = (slot + 1) & mask
@@ -263,6 +263,6 @@ const moved = <V>(
   length: number
 ): Array<TrieNode<V> | undefined> => {
   const table = emptyTable<V>(length)
-  for (const node of slots) if (node !== undefined) place(table, node)
+  for (const node of slots) if (node !== undefined) insert(table, node)
   return table
 }

@@ -61,7 +61,7 @@ export interface SubscriptionRow {
   /** 0 = none. */
   readonly subscriptionIdentifier: number
   /** For a subscription that reads a stream: its filter and position. Only `session/` reads this text. */
-  readonly streamPlace?: string
+  readonly bookmark?: string
   readonly isAutomatic?: true
 }
 
@@ -72,7 +72,7 @@ export interface MessageRow {
   readonly packet: Uint8Array
   /** `Message.shape`, which says how to read the packet. */
   readonly shape: number
-  /** The client id. The place of the message (messagePlace.ts) or its owner (storedOrigin.ts) may follow it. */
+  /** The client id. The id of the message (messageId.ts) or its owner (storedOrigin.ts) may follow it. */
   readonly publisher: string
   readonly receivedAt: number
   /** 0 = never. */

@@ -3,11 +3,11 @@
 // Invariant: `take` returns plain rows that no later change modifies.
 import type { Message, Recorded } from "../mqtt/Message.ts"
 import { invariant } from "../otp/invariant.ts"
-import type { Changes, DeliveryRow, MessageRow, SessionRow, SubscriptionRow } from "./Engine.ts"
 import type { DurableDelivery } from "./DurableDelivery.ts"
+import type { Changes, DeliveryRow, MessageRow, SessionRow, SubscriptionRow } from "./Engine.ts"
+import { recordedId, withId } from "./messageId.ts"
 import { contentOf, type StoredContent } from "./storedMessage.ts"
 import { publisherWithOwner } from "./storedOrigin.ts"
-import { recordedPlace, withPlace } from "./messagePlace.ts"
 
 const noIdentifiers: ReadonlyArray<number> = []
 /** Number of finished deliveries at which the arrays are compacted. */
@@ -125,7 +125,7 @@ export class FormingBatch {
     this.deliveries = this.deliveries.filter((one) => !one.done)
     this.messages = this.messages.filter(({ message, recorded }) => {
       if (recorded.users > 0) return true
-      // A new delivery has to record the message again. A moving session still recognises the message by its place.
+      // A new delivery has to record the message again. A moving session still recognises the message by its id.
       if (message.recorded === recorded) message.recorded = { ...recorded, batch: 0 }
       this.bytes -= sizeOf(message)
       return false
@@ -236,9 +236,9 @@ const messageRowOf = (
   recorded: Recorded,
   { expiresAt, packet, publisher, receivedAt, shape }: StoredContent
 ): MessageRow => {
-  const place = recordedPlace(recorded)
-  const placed = place === undefined ? publisher : withPlace(publisher, place)
-  return { message: recorded.number, packet, shape, publisher: placed, receivedAt, expiresAt }
+  const id = recordedId(recorded)
+  const tagged = id === undefined ? publisher : withId(publisher, id)
+  return { message: recorded.number, packet, shape, publisher: tagged, receivedAt, expiresAt }
 }
 
 const rowOf = (delivery: DurableDelivery): DeliveryRow => ({

@@ -7,6 +7,7 @@ import type { Counters } from "../metrics/Counters.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
 import { invariant } from "../otp/invariant.ts"
 import type { Scheduler, Task } from "../otp/Scheduler.ts"
+import { DurableDelivery } from "./DurableDelivery.ts"
 import {
   type Changes,
   DeliveryState,
@@ -17,8 +18,7 @@ import {
 } from "./Engine.ts"
 import { FormingBatch } from "./FormingBatch.ts"
 import { GatheredRetained } from "./GatheredRetained.ts"
-import { DurableDelivery } from "./DurableDelivery.ts"
-import type { PlacedRecord } from "./messagePlace.ts"
+import type { RecordedWithId } from "./messageId.ts"
 import { Outage } from "./Outage.ts"
 
 /**
@@ -222,11 +222,11 @@ export class Journal implements Task {
     topicFilter: string,
     subscriptionIdentifiers: ReadonlyArray<number> | undefined
   ): DurableDelivery {
-    let recorded: PlacedRecord | undefined = message.recorded
+    let recorded: RecordedWithId | undefined = message.recorded
     if (recorded === undefined || recorded.batch !== this.batch) {
       // The message is kept until the commit, so it must not keep the received chunk in memory.
       message.detach()
-      recorded = { batch: this.batch, number: ++this.lastMessage, users: 0, withdrawn: false, place: recorded?.place }
+      recorded = { batch: this.batch, number: ++this.lastMessage, users: 0, withdrawn: false, id: recorded?.id }
       message.recorded = recorded
       this.forming.message(recorded, message)
     }

@@ -1,6 +1,6 @@
 // Keeps the owner of a retained or delayed message in its row, after the publisher's client id and U+0000. Earlier
-// releases cut that off, as they do with the place of a queued message (messagePlace.ts).
-// Invariant: a row has an owner or a place, never both. No node name looks like an owner, because it has no space.
+// releases cut that off, as they do with the id of a queued message (messageId.ts).
+// Invariant: a row has an owner or a message id, never both. No node name looks like an owner, because it has no space.
 import { messageOwner, originWithOwner } from "../ledger/messageOwner.ts"
 import { noOwner, parseOwner } from "../ledger/Owner.ts"
 import type { Message } from "../mqtt/Message.ts"

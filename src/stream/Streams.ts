@@ -24,7 +24,7 @@ import { Sources } from "./reading/Sources.ts"
 import { type CursorOptions, StreamCursor } from "./reading/StreamCursor.ts"
 import { Stream, type StreamParts } from "./Stream.ts"
 import { forever, type Start } from "./streamFilter.ts"
-import { markLosses, readNewLosses } from "./unplacedLosses.ts"
+import { markLosses, readNewLosses } from "./unlocatedLosses.ts"
 
 export interface StreamsOptions extends Pick<StreamParts, "now" | "steadyNow"> {
   readonly node: string

@@ -31,7 +31,7 @@ const holderOf = (key: ApiKey | undefined): Holder | undefined => key && { name:
 export class KnownCallers {
   private readonly parts: KnownCallersParts
   private readonly secret = randomBytes(32)
-  /** MQTT users whose password was right, by `placeOf`. */
+  /** MQTT users whose password was right, by `userKeyOf`. */
   private readonly users = new Map<string, { readonly proof: string; readonly holder: Holder }>()
   /** Counts the wrong secrets for one name from one network, in its table of client ids. */
   private readonly guesses: FailureGuard
@@ -62,13 +62,13 @@ export class KnownCallers {
     const { keys, settings } = this.parts
     const key = keys.check(credentials.name, credentials.secret, Date.now())
     if (key !== undefined && key.isGuessable !== true) return holderOf(key)
-    const place = this.placeOf(credentials, address)
+    const userKey = this.userKeyOf(credentials, address)
     const named = keys.find(credentials.name)
-    const user = named === undefined ? this.users.get(place) : undefined
+    const user = named === undefined ? this.users.get(userKey) : undefined
     if (named?.isGuessable !== true && user === undefined) return undefined
     const limits = settings().authentication
     this.guesses.change({ ...limits, failuresPerAddress: 0, failuresPerClientId: limits.failuresPerAddress })
-    const [guesser, now] = [{ address, clientId: place }, performance.now()]
+    const [guesser, now] = [{ address, clientId: userKey }, performance.now()]
     if (this.guesses.pauseOf(guesser, now) !== undefined) return undefined
     if (key !== undefined) return holderOf(key)
     const proof = this.digest(credentials.secret)
@@ -79,20 +79,20 @@ export class KnownCallers {
 
   /** Called when the password of an MQTT user was right. */
   remember(credentials: NameAndSecret, address: string, { name, role }: Holder): void {
-    const place = this.placeOf(credentials, address)
-    this.users.delete(place)
+    const userKey = this.userKeyOf(credentials, address)
+    this.users.delete(userKey)
     const [oldest] = this.users.keys()
     if (oldest !== undefined && this.users.size >= mostUsers) this.users.delete(oldest)
-    this.users.set(place, { proof: this.digest(credentials.secret), holder: { name, role } })
+    this.users.set(userKey, { proof: this.digest(credentials.secret), holder: { name, role } })
   }
 
   /** Called when a password that was right before has become wrong. */
   forget(credentials: NameAndSecret, address: string): void {
-    this.users.delete(this.placeOf(credentials, address))
+    this.users.delete(this.userKeyOf(credentials, address))
   }
 
   /** A digest keeps the entries small, however long the names are. */
-  private placeOf({ name }: NameAndSecret, address: string): string {
+  private userKeyOf({ name }: NameAndSecret, address: string): string {
     return this.digest(`${networkKey(address)} ${name}`)
   }
 

@@ -32,7 +32,7 @@ describe("connected clients lose nothing", () => {
     assert.isTrue(flood.status.health.ok)
   }, timeout)
 
-  it("while 1,000 connections are opened and left silent, of which 500 have a place", async () => {
+  it("while 1,000 connections are opened and left silent, of which 500 have a slot", async () => {
     const halfOpen = await measured({
       attack: "half-open",
       connections: 1_000,

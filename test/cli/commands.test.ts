@@ -153,7 +153,7 @@ describe("emqttd check", () => {
     assert.match(lines[2] ?? "", /listener s: /)
   })
 
-  it("tells every fault on a line of its own with its place, exit 78", async () => {
+  it("tells every fault on a line of its own with its location, exit 78", async () => {
     const file = write("bad.toml", "[listeners.tcp]\nport = 70000\nprot = 1\n\n[log]\nlevel = 5\n")
     const { code, stderr, stdout } = await run(["check", "--config", file, "--port", "x"], {
       cwd: directory,

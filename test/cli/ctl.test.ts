@@ -273,7 +273,7 @@ describe("emqttd ctl", () => {
     assert.match(stderr, /^emqttd: the settings have faults .*\n$/)
   })
 
-  it("settings that name the node's place wrongly end with 78, flags with 2", async () => {
+  it("settings that name the node's address wrongly end with 78, flags with 2", async () => {
     fs.writeFileSync(path.join(directory, "nowhere.toml"), "[node]\ndata_dir = 5\n")
     const [file, flag] = await Promise.all([
       ctl("status", "--config", "nowhere.toml"),

@@ -41,7 +41,7 @@ describe.skipIf(terminalMissing !== undefined)("a new user or access rule", () =
     assert.isTrue((await broker.connect("local")).connected)
   })
 
-  it("names the place if the file sets the key, and takes effect once the key is free", async () => {
+  it("names the location if the file sets the key, and takes effect once the key is free", async () => {
     const { code, stderr } = await ctl("acl enable --yes")
     assert.strictEqual(code, 1)
     assert.include(stderr, "authorization.sources is set by emqttd.toml:2")

@@ -64,7 +64,7 @@ describe("a data directory of another user", onlyIf(isRoot), () => {
       assert.strictEqual(yield* claimDataDirectory(data, false, here), data)
     }))
 
-  it("with a link in the place of the store ends the start with 74 and names it", async () => {
+  it("with a link in place of the store ends the start with 74 and names it", async () => {
     for (const name of ["store.sqlite", "store.sqlite.lock"]) {
       const data = foreignData(`with-${name}`, [name])
       const { code, stderr } = await run(args(data), { cwd: directory, environment })

@@ -16,14 +16,14 @@ type Fields = Readonly<Record<string, string>>
 
 const fieldsOf = (answer: unknown): Fields => {
   const found = new Map<string, Set<string>>()
-  const look = (value: unknown, place: string): void => {
+  const look = (value: unknown, keyPath: string): void => {
     const type = value === null ? "null" : Array.isArray(value) ? "array" : typeof value
     // A part of the supervision tree looks the same at every depth.
-    const name = place.replace(/(children\[\]\.)+/, "children[].")
+    const name = keyPath.replace(/(children\[\]\.)+/, "children[].")
     found.set(name, (found.get(name) ?? new Set()).add(type))
-    if (Array.isArray(value)) { for (const one of value) look(one, `${place}[]`) }
+    if (Array.isArray(value)) { for (const one of value) look(one, `${keyPath}[]`) }
     else if (typeof value === "object" && value !== null) {
-      for (const [key, one] of Object.entries(value)) look(one, place === "" ? key : `${place}.${key}`)
+      for (const [key, one] of Object.entries(value)) look(one, keyPath === "" ? key : `${keyPath}.${key}`)
     }
   }
   look(answer, "")

@@ -47,7 +47,7 @@ describe("emqttd ctl reload", () => {
     assert.deepStrictEqual(json, { faults: [], need_restart: ["router.topic_cache"] })
   })
 
-  it("faults are printed with their place, exit 1, and all of it is in the log as well", async () => {
+  it("faults are printed with their location, exit 1, and all of it is in the log as well", async () => {
     settings("[session]", "max_inflight = 70000")
     const broken = await reload()
     assert.deepInclude(broken, { code: 1, stdout: "" })

@@ -17,11 +17,11 @@ describe("a reload", () => {
   it.effect("that crashes, while it reads or while the broker changes, says so and leaves the next one to work", () =>
     Effect.gen(function* () {
       const crashes = ["read", "change"]
-      const crashIn = (place: string) =>
+      const crashIn = (step: string) =>
         Effect.sync(() => {
-          if (crashes[0] !== place) return
+          if (crashes[0] !== step) return
           crashes.shift()
-          throw new RangeError(`crash in ${place}`)
+          throw new RangeError(`crash in ${step}`)
         })
       const manager = yield* systemd({ notifySocket: undefined, watchdogMillis: undefined })
       const reload = reloadSettings(

@@ -30,7 +30,7 @@ export class ChaosRun extends ClusterRun {
   protected readonly away = new Set<string>()
   readonly updater = new RetainedUpdater(true)
   /** Where each client is. */
-  protected readonly places = new Map<string, string>()
+  protected readonly nodeOfClient = new Map<string, string>()
   /** The number of clients that lost their node, or moved out of its reach. */
   protected orphaned = 0
   /** The actions of the run, each with the progress of the publishers. */
@@ -38,8 +38,8 @@ export class ChaosRun extends ClusterRun {
 
   override async begin(count: number): Promise<void> {
     await super.begin(count)
-    for (const [index, { name }] of this.publishers.entries()) this.places.set(name, this.node(index).name)
-    for (const [index, { name }] of this.subscribers.entries()) this.places.set(name, this.node(index).name)
+    for (const [index, { name }] of this.publishers.entries()) this.nodeOfClient.set(name, this.node(index).name)
+    for (const [index, { name }] of this.subscribers.entries()) this.nodeOfClient.set(name, this.node(index).name)
   }
 
   protected get clients(): ReadonlyArray<Roamer> {
@@ -82,7 +82,7 @@ export class ChaosRun extends ClusterRun {
   /** Its clients have seen that it is gone, and go elsewhere. */
   async evacuate(node: ClusterNode): Promise<void> {
     for (const client of this.clients) {
-      if (this.places.get(client.name) !== node.name) continue
+      if (this.nodeOfClient.get(client.name) !== node.name) continue
       this.orphaned++
       await client.client?.ended
       await this.move(client)
@@ -122,7 +122,7 @@ export class ChaosRun extends ClusterRun {
     // A node may refuse the client or die. Then the client tries another one.
     for (let attempt = 1;; attempt++) {
       const node = this.pick()
-      this.places.set(client.name, node.name)
+      this.nodeOfClient.set(client.name, node.name)
       this.tell(`${client.name} to ${node.name}`)
       try {
         await client.connect(node.door)
@@ -132,7 +132,7 @@ export class ChaosRun extends ClusterRun {
         if (attempt === attempts) throw error
       }
     }
-    const node = this.places.get(client.name)
+    const node = this.nodeOfClient.get(client.name)
     this.tell(`${client.name} at ${node}, session present ${client.client?.sessionPresent}`)
     if ("subscribeAnew" in client && client.client?.sessionPresent === false) await client.subscribeAnew()
   }
@@ -207,7 +207,9 @@ export class ChaosRun extends ClusterRun {
 
   private shown(client: Roamer): string {
     const open = "open" in client ? `, ${client.open} exchanges open` : ""
-    return `${client.name} at ${this.places.get(client.name)}${open}${client.client?.closed === true ? ", closed" : ""}`
+    return `${client.name} at ${this.nodeOfClient.get(client.name)}${open}${
+      client.client?.closed === true ? ", closed" : ""
+    }`
   }
 
   /** Describes the run for the report of a failure. */

@@ -8,7 +8,7 @@ import { runInProcess } from "../cli/runInProcess.ts"
 import { eventually } from "../support/eventually.ts"
 
 /** Where a node runs, if it is not to share this machine's network. */
-export interface Place {
+export interface NodeHost {
   /** The command that runs a program there. */
   readonly within: ReadonlyArray<string>
   readonly environment: { readonly [name: string]: string }
@@ -27,14 +27,20 @@ export class NodeFarm {
 
   /** Returns when the node listens for nodes and clients. */
   async start(name: string, ...args: ReadonlyArray<string>): Promise<ClusterNode> {
-    const node = new ClusterNode(this.directory, name, [...this.args, ...args], await this.place(name), this.executable)
+    const node = new ClusterNode(
+      this.directory,
+      name,
+      [...this.args, ...args],
+      await this.hostFor(name),
+      this.executable
+    )
     this.nodes.push(node)
     await node.process.told(/is ready/)
     return node
   }
 
   /** Undefined: the node uses the network of this machine. */
-  protected place(_name: string): Promise<Place | undefined> {
+  protected hostFor(_name: string): Promise<NodeHost | undefined> {
     return Promise.resolve(undefined)
   }
 
@@ -50,10 +56,10 @@ export class ClusterNode {
   private readonly data: string
   private readonly socket: string | undefined
 
-  constructor(directory: string, name: string, args: ReadonlyArray<string>, place?: Place, executable?: string) {
+  constructor(directory: string, name: string, args: ReadonlyArray<string>, host?: NodeHost, executable?: string) {
     this.name = name
     this.data = join(directory, name)
-    this.socket = place && join(directory, `${name}.sock`)
+    this.socket = host && join(directory, `${name}.sock`)
     const named = args.includes("--node-name") ? [] : ["--node-name", name]
     const own = [
       "--data",
@@ -64,11 +70,11 @@ export class ClusterNode {
       "--port",
       "0"
     ]
-    const listen = args.includes("--cluster-listen") ? [] : ["--cluster-listen", place?.listen ?? "127.0.0.1:0"]
+    const listen = args.includes("--cluster-listen") ? [] : ["--cluster-listen", host?.listen ?? "127.0.0.1:0"]
     // Time-outs have their defaults, except those that a test has to wait for.
     const soon = ["--set", "cluster.suspicion_timeout=1s", "--set", "cluster.max_backoff=500ms"]
-    const all = [...own, ...listen, ...soon, "--log-format", "logfmt", ...place?.args ?? [], ...args]
-    this.process = new EmqttdProcess(all, { ...place, cwd: directory, executable })
+    const all = [...own, ...listen, ...soon, "--log-format", "logfmt", ...host?.args ?? [], ...args]
+    this.process = new EmqttdProcess(all, { ...host, cwd: directory, executable })
   }
 
   /** host:port for other nodes. */

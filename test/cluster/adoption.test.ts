@@ -2,15 +2,15 @@
 // FORMER names the executable of a release that adopts and writes store version 2, for the tests of a rolling upgrade.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { noChanges } from "../../src/store/Engine.ts"
 import { readMemberStores } from "../../src/store/postgres/MemberStores.ts"
 import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
-import { noChanges } from "../../src/store/Engine.ts"
 import { exportStore } from "../../src/store/transfer/exportStore.ts"
-import { onlyIf } from "../support/applicable.ts"
-import { importStore } from "../support/importStore.ts"
 import { Publisher, Subscriber } from "../crash/clients.ts"
-import { PostgresPlace } from "../store/places.ts"
+import { PostgresStore } from "../store/TestStore.ts"
+import { onlyIf } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
+import { importStore } from "../support/importStore.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
@@ -74,27 +74,27 @@ const getsAll = async (subscriber: Subscriber, node: ClusterNode, publisher: Pub
   assert.deepStrictEqual(subscriber.order, [...publisher.acknowledged])
 }
 
-const sessionsIn = async ({ read }: PostgresPlace): Promise<number> =>
+const sessionsIn = async ({ read }: PostgresStore): Promise<number> =>
   (await Effect.runPromise(Effect.scoped(Effect.flatMap(read, ({ stats }) => stats)))).sessions
 
 /** Gives the store of a dead node the format that the former release would have left. */
-const rewriteInFormat2 = Effect.fnUntraced(function* (place: PostgresPlace) {
+const rewriteInFormat2 = Effect.fnUntraced(function* (store: PostgresStore) {
   const lines: Array<string> = []
   yield* Effect.scoped(
     Effect.flatMap(
-      place.read,
+      store.read,
       (reader) =>
         exportStore(reader, (some) => Effect.sync(() => lines.push(...some.map((line) => JSON.stringify(line)))))
     )
   )
-  shared.query(`DROP SCHEMA ${place.schema} CASCADE`)
-  yield* importStore(yield* place.emptyFormat2(), lines, Date.now())
+  shared.query(`DROP SCHEMA ${store.schema} CASCADE`)
+  yield* importStore(yield* store.emptyFormat2(), lines, Date.now())
 }, Effect.scoped)
 
 const adoptsAtOnce = ["--set", "cluster.adopt_after=0s"]
 
 /** Starts the adopting node, and kills it when the session is on its way. Its own store refuses the session till then. */
-const interruptAdoption = async (own: PostgresPlace, start: () => Promise<ClusterNode>) => {
+const interruptAdoption = async (own: PostgresStore, start: () => Promise<ClusterNode>) => {
   const table = own.version === 2 ? "subscription" : "log"
   own.sql(
     "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE disk_full; END $$; " +
@@ -131,7 +131,7 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await publisher.idle()
       await publish(publisher, 100)
       await getsAll(subscriber, a, publisher)
-      assert.strictEqual(await sessionsIn(new PostgresPlace(shared, "killed_b")), 0)
+      assert.strictEqual(await sessionsIn(new PostgresStore(shared, "killed_b")), 0)
       assert.strictEqual(JSON.parse((await a.ctlInProcess("delayed", "list", "later", "--json")).stdout).total, 1)
 
       const back = await start("b", "--cluster", a.address)
@@ -181,19 +181,19 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await publish(publisher, 100)
       await b.kill()
       await publish(publisher, 100)
-      const place = new PostgresPlace(shared, `${test}_b`)
-      if (place.version > 2) await Effect.runPromise(rewriteInFormat2(place))
+      const store = new PostgresStore(shared, `${test}_b`)
+      if (store.version > 2) await Effect.runPromise(rewriteInFormat2(store))
       await a.kill()
-      const own = new PostgresPlace(shared, `${test}_a`)
+      const own = new PostgresStore(shared, `${test}_a`)
       await interruptAdoption(own, () => start(names.first, ...adoptsAtOnce))
-      assert.isAbove(place.count("delivery"), 0)
+      assert.isAbove(store.count("delivery"), 0)
       if (names.finisher === "old a") await Effect.runPromise(rewriteInFormat2(own))
 
       const finisher = await start(names.finisher, ...adoptsAtOnce)
       await finisher.logged("cluster: member adopted", "node=b@test")
       await getsAll(subscriber, finisher, publisher)
-      assert.deepStrictEqual([place.version, place.sql("SELECT to_regclass('log')")], [2, ""])
-      assert.deepStrictEqual([place.count("session"), place.count("delivery")], [0, 0])
+      assert.deepStrictEqual([store.version, store.sql("SELECT to_regclass('log')")], [2, ""])
+      assert.deepStrictEqual([store.count("session"), store.count("delivery")], [0, 0])
 
       const back = await start(names.dead, "--cluster", finisher.address)
       await back.linkedTo("a@test")

@@ -241,7 +241,7 @@ describe("messages between nodes", { timeout: 300_000 }, () => {
     assert.strictEqual(back.broker.sessions.get("s")?.owed, count)
   })
 
-  it("a session moves to a node that a publisher's node has no link to: what is published there follows by way of the old place", async () => {
+  it("a session moves to a node that a publisher's node has no link to: what is published there follows by way of the old node", async () => {
     const [a, b, c] = await nodes("a", "b", "c")
     if (a === undefined || b === undefined || c === undefined) return
     const clientId = lookedAfterBy("a")
@@ -256,7 +256,7 @@ describe("messages between nodes", { timeout: 300_000 }, () => {
     assert.isTrue(again.connack.sessionPresent)
     // This is longer than the former node waits for the barriers.
     await until(
-      "the old place only passes on",
+      "the old node only passes on",
       () => a.broker.clusteredNode?.later.takeover?.departures.has(clientId) === false
     )
     for (let n = 0; n < 20; n++) {

@@ -62,8 +62,8 @@ describe("a crowd of new clients", { timeout: 240_000 }, () => {
   ])("is served by $count workers on $where although one dies, and gets its messages", async ({ count, within }) => {
     farm = new NodeFarm()
     const port = await freePort()
-    const place = ["--host", "127.0.0.1", "--port", `${port}`, "--data", farm.directory, "--log-format", "logfmt"]
-    parent = new EmqttdProcess(["--workers", `${count}`, ...place, ...patient], { cwd: farm.directory, within })
+    const addressArgs = ["--host", "127.0.0.1", "--port", `${port}`, "--data", farm.directory, "--log-format", "logfmt"]
+    parent = new EmqttdProcess(["--workers", `${count}`, ...addressArgs, ...patient], { cwd: farm.directory, within })
     const linksUp = (links: number) => new RegExp(`(?:cluster: link up[^]*?){${links}}`)
     await parent.told(linksUp(count * (count - 1)))
     await parent.told(/all workers are ready/)

@@ -23,7 +23,7 @@ class FailureRun extends ChaosRun {
   /** The clients of the node give up and connect to other nodes. */
   async desert(node: ClusterNode): Promise<void> {
     this.away.add(node.name)
-    for (const { client, name } of this.clients) if (this.places.get(name) === node.name) client?.drop()
+    for (const { client, name } of this.clients) if (this.nodeOfClient.get(name) === node.name) client?.drop()
     await this.evacuate(node)
   }
 
@@ -52,7 +52,7 @@ class FailureRun extends ChaosRun {
     await Promise.all(this.nodes.map((node) => node.kill()))
     for (const node of [...this.nodes]) await this.start(node)
     for (const publisher of this.publishers) {
-      await publisher.connect(this.nodes.find(({ name }) => name === this.places.get(publisher.name)).door)
+      await publisher.connect(this.nodes.find(({ name }) => name === this.nodeOfClient.get(publisher.name)).door)
     }
     for (const subscriber of this.subscribers) await this.move(subscriber)
   }

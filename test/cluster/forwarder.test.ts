@@ -3,7 +3,7 @@
 import { describe, it } from "@effect/vitest"
 import { noGroupKeys, type Target, toRoutes } from "../../src/cluster/forward/Entry.ts"
 import { packetAt } from "../../src/cluster/forward/forwardFrames.ts"
-import { outboxKey, outboxKind, outboxPlace, positionKind } from "../../src/cluster/forward/outboxRecords.ts"
+import { outboxKey, outboxKind, parseOutboxKey, positionKind } from "../../src/cluster/forward/outboxRecords.ts"
 import type { StreamLimits } from "../../src/cluster/forward/PeerStream.ts"
 import { type ForwardCounts, Forwarder } from "../../src/cluster/forward/Forwarder.ts"
 import { RouteLevel } from "../../src/router/RemoteRoutes.ts"
@@ -510,15 +510,15 @@ describe("Forwarder", () => {
     assert.deepStrictEqual(seen?.target, toRoutes)
   })
 
-  it("keys of the outbox are read as they were written and sort by place, whatever the peer is called", () => {
+  it("keys of the outbox are read as they were written and sort by position, whatever the peer is called", () => {
     const keys = [[1, 255], [1, 256], [2, 1], [1_700_000_000_000, 3]].map(([epoch = 0, sequence = 0]) => {
       const position = { epoch, sequence }
       const key = outboxKey("a b 00 \n", position)
-      assert.deepStrictEqual(outboxPlace(key), { peer: "a b 00 \n", position })
+      assert.deepStrictEqual(parseOutboxKey(key), { peer: "a b 00 \n", position })
       return key
     })
     assert.deepStrictEqual([...keys].sort(), keys)
-    assert.isUndefined(outboxPlace("x"))
+    assert.isUndefined(parseOutboxKey("x"))
   })
 
   it("links that break, congest and stall, crashes of both nodes: nothing acknowledged lost, QoS 2 once, in order (300 runs)", () => {

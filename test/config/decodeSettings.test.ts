@@ -44,16 +44,16 @@ describe("valid settings", () => {
   })
 
   it("the WebSocket listener exists as long as no listener is configured", () => {
-    const placed = (layers: Layers) =>
+    const endpoints = (layers: Layers) =>
       settings(layers).listeners.map(({ address, name, path, port, type }) =>
         `${name} ${type} ${address}:${port} ${path}`
       )
     const both = ["tcp tcp 0.0.0.0:1883 /mqtt,/", "ws ws 0.0.0.0:8083 /mqtt,/"]
-    assert.deepStrictEqual(placed({}), both)
-    assert.deepStrictEqual(placed({ toml: "[listeners.ws]\n[node]\nname = 'a@b'" }), both)
+    assert.deepStrictEqual(endpoints({}), both)
+    assert.deepStrictEqual(endpoints({ toml: "[listeners.ws]\n[node]\nname = 'a@b'" }), both)
     assert.strictEqual(settings({}).listeners[1], defaultWebSocketListener)
-    assert.deepStrictEqual(placed({ flags: [portFlag("1884")] }), ["tcp tcp 0.0.0.0:1884 /mqtt,/"])
-    assert.deepStrictEqual(placed({ toml: "[listeners.ws]\npath = '/m'" }), [
+    assert.deepStrictEqual(endpoints({ flags: [portFlag("1884")] }), ["tcp tcp 0.0.0.0:1884 /mqtt,/"])
+    assert.deepStrictEqual(endpoints({ toml: "[listeners.ws]\npath = '/m'" }), [
       "tcp tcp 0.0.0.0:1883 /mqtt,/",
       "ws ws 0.0.0.0:8083 /m"
     ])

@@ -1,4 +1,4 @@
-// Each setting in force stands in the list with the place that set it.
+// Each setting in force stands in the list with the location that set it.
 import { assert, describe, it } from "@effect/vitest"
 import { Redacted } from "effect"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
@@ -26,7 +26,7 @@ describe("listSettings", () => {
     })
   })
 
-  it("names the place of the start for a setting that a reload could not change", () => {
+  it("names the location of the start for a setting that a reload could not change", () => {
     const loaded = [
       read(withCapacity(6), { "queue.capacity": "a.toml:9" }),
       read(withCapacity(5), { "queue.capacity": "a.toml:3" })

@@ -27,7 +27,7 @@ describe("the client's Receive Maximum", () => {
     client.send({ cmd: "puback", messageId: zero?.messageId ?? 0 })
     const three = await client.receive("publish", { payload: "3" })
     await client.expectNothing()
-    // QoS 2 holds its place until PUBCOMP, PUBREC is not enough.
+    // QoS 2 holds its slot until PUBCOMP, PUBREC is not enough.
     client.send({ cmd: "pubrec", messageId: one?.messageId ?? 0 })
     await client.receive("pubrel", { messageId: one?.messageId })
     await client.expectNothing()

@@ -18,8 +18,8 @@ describe("scanSource", () => {
   it("finds every tag with its line, several in one comment, each once a line", () => {
     const text = `const a = 1\n// ${tag("MQTT-3.1.0-2")} ${tag("MQTT5-4.2-1")} and ${tag("MQTT-3.1.0-2")}\n`
     expect(scanSource("src/a.ts", text)).toEqual([
-      { tag: "MQTT-3.1.0-2", place: { file: "src/a.ts", line: 2 } },
-      { tag: "MQTT5-4.2-1", place: { file: "src/a.ts", line: 2 } }
+      { tag: "MQTT-3.1.0-2", location: { file: "src/a.ts", line: 2 } },
+      { tag: "MQTT5-4.2-1", location: { file: "src/a.ts", line: 2 } }
     ])
   })
 })
@@ -61,21 +61,24 @@ describe("Conformance", () => {
 
   it("counts a line once that names a statement by both its tags", () => {
     const conformance = new Conformance(statements)
-    const place = { file: "src/a.ts", line: 7 }
-    conformance.addPlaces(["MQTT-3.1.0-2", "MQTT5-3.1.0-2"].map((tag) => ({ tag, place })))
-    expect(conformance.rows.get("MQTT5-3.1.0-2")?.places).toEqual([place])
+    const location = { file: "src/a.ts", line: 7 }
+    conformance.addLocations(["MQTT-3.1.0-2", "MQTT5-3.1.0-2"].map((tag) => ({ tag, location })))
+    expect(conformance.rows.get("MQTT5-3.1.0-2")?.locations).toEqual([location])
   })
 
-  it("lists what has no place, what has no test and what names nothing, but not what does not apply", () => {
+  it("lists what has no location, what has no test and what names nothing, but not what does not apply", () => {
     const conformance = new Conformance(statements)
-    const place = { file: "src/a.ts", line: 7 }
-    conformance.addPlaces(
-      ["MQTT-3.1.0-2", "MQTT-3.1.2-4", "MQTT5-3.1.2-4", "MQTT5-3.3.2-18", "MQTT-9.9.9-9"].map((tag) => ({ tag, place }))
+    const location = { file: "src/a.ts", line: 7 }
+    conformance.addLocations(
+      ["MQTT-3.1.0-2", "MQTT-3.1.2-4", "MQTT5-3.1.2-4", "MQTT5-3.3.2-18", "MQTT-9.9.9-9"].map((tag) => ({
+        tag,
+        location
+      }))
     )
     conformance.addProofs(
       ["MQTT-3.1.0-2", "MQTT-3.1.2-4", "MQTT5-3.1.2-4", "MQTT31-1"].map((tag) => ({
         tag,
-        proof: { ...place, title: "t" }
+        proof: { ...location, title: "t" }
       }))
     )
     expect(conformance.gaps()).toEqual([

@@ -71,9 +71,9 @@ interface Work {
 }
 
 const cleanUp: Work = {
-  prepare: ({ place }, model) =>
+  prepare: ({ location }, model) =>
     Effect.scoped(Effect.gen(function* () {
-      for (const engine of [model, yield* openForTest(place, new Random(seed))]) {
+      for (const engine of [model, yield* openForTest(location, new Random(seed))]) {
         yield* engine.commit({ ...stored, messages: [], deliveries: [] }, 1)
         for (const messages of Map.groupBy(stored.messages, (row) => Math.floor(row.message / 200)).values()) {
           const numbers = new Set(messages.map((row) => row.message))
@@ -119,7 +119,7 @@ const round = Effect.fnUntraced(
       runs.push(ended)
     }
 
-    const engine = yield* openForTest(store.place, new Random(seed))
+    const engine = yield* openForTest(store.location, new Random(seed))
     const { committedAt, message, session } = engine.highest
     assert.deepStrictEqual([session, message], [others.at(-1), stored.messages.at(-1)?.message])
     assert.isAtLeast(committedAt, reported, "a batch that was reported as committed is lost")

@@ -10,7 +10,7 @@ import { RecordedDisk, someSectors } from "./RecordedDisk.ts"
 
 export interface KillableStore {
   /** The file or the address. */
-  readonly place: string
+  readonly location: string
   readonly writeFormat2: (moreRows: MoreRows) => void
   /** Runs compaction.ts with this input until it ends, or until it is killed at the given step. */
   readonly run: (input: string, killAt?: number) => Promise<Ended & { readonly steps: number }>
@@ -22,14 +22,14 @@ const program = "test/crash/compaction.ts"
 export const killableSqlite = (folder: string, random: (below: number) => number): KillableStore => {
   const data = path.join(folder, "data")
   const disk = new RecordedDisk(data, folder)
-  const place = path.join(data, "store.sqlite")
+  const location = path.join(data, "store.sqlite")
   return {
-    place,
+    location,
     writeFormat2: (moreRows) => writeSqlite2(data, moreRows),
     run: async (input, killAt) => {
       disk.begin()
       if (killAt !== undefined) disk.killAt(killAt)
-      const ended = await new EmqttdProcess([place], { program, input, environment: disk.environment }).ended
+      const ended = await new EmqttdProcess([location], { program, input, environment: disk.environment }).ended
       if (random(2) === 0) disk.cutPower(someSectors(random))
       return { ...ended, steps: disk.steps }
     }
@@ -41,13 +41,13 @@ let schemas = 0
 /** The process reaches the server through a relay. The server still gets the data of the last step. */
 export const killablePostgres = (folder: string, server: PostgresDatabase): KillableStore => {
   const schema = `killed_${++schemas}`
-  const place = server.url(schema)
-  const relayed = new URL(place)
+  const location = server.url(schema)
+  const relayed = new URL(location)
   const socketName = ".s.PGSQL.5432"
   const serverSocket = path.join(relayed.searchParams.get("host") ?? "", socketName)
   relayed.searchParams.set("host", folder)
   return {
-    place,
+    location,
     writeFormat2: (moreRows) => writePostgres2(server, schema, moreRows),
     run: async (input, killAt) => {
       let steps = 0

@@ -1,4 +1,4 @@
-// Examples that would reach another place than the broker of the test are found before they run.
+// Examples that would reach another address than the broker of the test are found before they run.
 import { assert, describe, it } from "@effect/vitest"
 import { exampleFault } from "./exampleFault.ts"
 

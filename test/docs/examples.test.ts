@@ -10,7 +10,7 @@
 //
 // `curl -N` follows a stream without end, so it stops after two seconds.
 // The client meter-17 is connected, and `emqttd` finds the broker by itself.
-// Invariant: an example reaches no other machine and no other port. One that names another place fails before it runs
+// Invariant: an example reaches no other machine and no other port. One that names another address fails before it runs
 // (exampleFault.ts).
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { spawn } from "node:child_process"

@@ -170,7 +170,9 @@ describe("secrets in the settings", () => {
           assert.include(seen.get("config dump"), `password_command = ["sh", "********"`)
           assert.include(seen.get("bridge test command"), "wrong token ********")
           assert.include(seen.get("store check --set store.engine=postgres"), away)
-          const found = [...seen].flatMap(([place, text]) => secretsIn(text).map((secret) => `${place}: ${secret}`))
+          const found = [...seen].flatMap(([location, text]) =>
+            secretsIn(text).map((secret) => `${location}: ${secret}`)
+          )
           assert.deepStrictEqual(found, [])
         } finally {
           broker.kill()

@@ -89,8 +89,8 @@ fiberHistory("an HTTP server keeps its limits, and reads one request of a client
       for (const { resolve } of handlers) resolve(new Response("ok"))
       yield* othersRun
       same([sockets.size, timers.size, server.heldBytes, server.isBusy].join(), "0,0,0,false", "what is left")
-      const { connections, idle, unknown, unknownWithBody, visits } = server.places
-      same(connections.total + idle.size + unknown.size + unknownWithBody.size + visits.size, 0, "the places in use")
+      const { connections, idle, unknown, unknownWithBody, visits } = server.slots
+      same(connections.total + idle.size + unknown.size + unknownWithBody.size + visits.size, 0, "the slots in use")
     }
   }
 }, { steps: 150 })

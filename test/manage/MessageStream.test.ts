@@ -39,7 +39,7 @@ const setUp = (maxBytes: number) => {
 }
 
 describe("MessageStream", () => {
-  it("drops new messages when it is full, and says at which place", () => {
+  it("drops new messages when it is full, and says at which position", () => {
     const { all, clock, deliver, stream } = setUp(1_000)
     for (const topic of ["a", "b", "c"]) deliver(topic, 380)
     deliver("d", 380)

@@ -64,17 +64,20 @@ describe("the calls to a thread that is lost", () => {
     assert.deepStrictEqual(model.answers, ["a Late", "client Pass", "other Pass", "b Late", "c Pass"])
   })
 
-  it.each([0, 1, 500, 999])("fail only if they are the cause, which is found among 1,000 at place %i", (place) => {
-    const model = new Model()
-    for (let index = 0; index < 1_000; index++) {
-      model.add(`${index}`, message("gateway", `${index}`), index === place ? "later" : undefined)
+  it.each([0, 1, 500, 999])(
+    "fail only if they are the cause, which is found among 1,000 at position %i",
+    (position) => {
+      const model = new Model()
+      for (let index = 0; index < 1_000; index++) {
+        model.add(`${index}`, message("gateway", `${index}`), index === position ? "later" : undefined)
+      }
+      // New clients must not keep the search from its end.
+      model.run(() => model.add("client", connect(`c${model.threads}`)))
+      const expected = Array.from({ length: 1_000 }, (_, index) => `${index} ${index === position ? "Late" : "Pass"}`)
+      assert.deepStrictEqual(model.answers.filter((answer) => answer !== "client Pass"), expected)
+      assert.isAtMost(model.threads, 14)
     }
-    // New clients must not keep the search from its end.
-    model.run(() => model.add("client", connect(`c${model.threads}`)))
-    const expected = Array.from({ length: 1_000 }, (_, index) => `${index} ${index === place ? "Late" : "Pass"}`)
-    assert.deepStrictEqual(model.answers.filter((answer) => answer !== "client Pass"), expected)
-    assert.isAtMost(model.threads, 14)
-  })
+  )
 
   it("are limited for a sender that stops one thread after the other", () => {
     const model = new Model()

@@ -103,22 +103,22 @@ class History {
     client.drop()
   }
 
-  async run(place) {
+  async run(location) {
     const { broker } = this.node
     // The small memory is full again and again. A garbage collection each time would triple the time of the test.
     broker.services.memory.collect = () => {}
     for (let step = 0; step < steps; step++) {
       await this.step()
-      await checkBroker(broker, `${place}, step ${step}`)
+      await checkBroker(broker, `${location}, step ${step}`)
     }
     for (const clientId of this.online.keys()) this.leave(clientId)
-    await withoutClients(broker, place)
+    await withoutClients(broker, location)
   }
 }
 
-const withoutClients = async (broker, place) => {
+const withoutClients = async (broker, location) => {
   await eventually("all connections are closed", () => broker.connections === 0)
-  await checkBroker(broker, `${place}, without clients`)
+  await checkBroker(broker, `${location}, without clients`)
 }
 
 /** The state that a restart must keep, apart from deliveries. */

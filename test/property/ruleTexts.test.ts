@@ -238,8 +238,8 @@ describe("what was written is what is read", () => {
         topics?.[0]?.filter
       ])
       // Topics before patterns, denials before grants.
-      const place = ([who, effect]: ReadonlyArray<unknown>) => (who === "*" ? 2 : 0) + (effect === "deny" ? 0 : 1)
-      same(found, written.toSorted((a, b) => place(a) - place(b)), seed, text)
+      const rank = ([who, effect]: ReadonlyArray<unknown>) => (who === "*" ? 2 : 0) + (effect === "deny" ? 0 : 1)
+      same(found, written.toSorted((a, b) => rank(a) - rank(b)), seed, text)
     }
   })
 

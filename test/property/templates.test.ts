@@ -42,7 +42,7 @@ const pieces: ReadonlyArray<readonly [sql: string, parameters: number]> = [
 ]
 
 describe("a name of a client stays one value", () => {
-  it("in SQL: the statement is the same for all clients, with one parameter for each place (2,000 templates)", () => {
+  it("in SQL: the statement is the same for all clients, with one parameter for each placeholder (2,000 templates)", () => {
     for (let seed = 1; seed <= 2_000; seed++) {
       const random = randomOf(seed)
       const parts = Array.from({ length: 1 + random(6) }, () => pick(random, pieces))
@@ -59,7 +59,7 @@ describe("a name of a client stays one value", () => {
     }
   })
 
-  it("in SQL of any kind: a place becomes a parameter or the template is refused (5,000 texts)", () => {
+  it("in SQL of any kind: a placeholder becomes a parameter or the template is refused (5,000 texts)", () => {
     let taken = 0
     for (let seed = 1; seed <= 5_000; seed++) {
       const random = randomOf(seed)
@@ -86,7 +86,10 @@ describe("a name of a client stays one value", () => {
       if (typeof parsed === "string") return assert.fail(parsed)
       const { clientId, userName = "", ...names } = namesBy(random)
       const put = (word: string) =>
-        word.replace(/%[uc%]/g, (place) => place === "%u" ? userName : place === "%c" ? clientId : "%")
+        word.replace(
+          /%[uc%]/g,
+          (placeholder) => placeholder === "%u" ? userName : placeholder === "%c" ? clientId : "%"
+        )
       assert.deepStrictEqual(argumentsOf(parsed, { ...names, clientId, userName }), ["HGET", ...words.map(put)])
     }
   })

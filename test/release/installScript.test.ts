@@ -1,4 +1,4 @@
-// scripts/install.sh against a release in a folder, made of small scripts in the place of 100 MB executables.
+// scripts/install.sh against a release in a folder, made of small scripts in place of 100 MB executables.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
@@ -161,12 +161,12 @@ describe("scripts/install.sh", () => {
 
   it("uses the command sha256 of FreeBSD where there is no sha256sum", () => {
     const bin = path.join(folder, "bin")
-    const placeOf = (tool: string) => spawnSync("sh", ["-c", `command -v ${tool}`], { encoding: "utf8" }).stdout.trim()
+    const pathOf = (tool: string) => spawnSync("sh", ["-c", `command -v ${tool}`], { encoding: "utf8" }).stdout.trim()
     fs.mkdirSync(bin)
     for (const tool of "chmod cp cut grep gzip head mkdir mktemp mv rm tar uname".split(" ")) {
-      fs.symlinkSync(placeOf(tool), path.join(bin, tool))
+      fs.symlinkSync(pathOf(tool), path.join(bin, tool))
     }
-    fs.writeFileSync(path.join(bin, "sha256"), `#!/bin/sh\n${placeOf("sha256sum")} "$2" | cut -c1-64\n`, {
+    fs.writeFileSync(path.join(bin, "sha256"), `#!/bin/sh\n${pathOf("sha256sum")} "$2" | cut -c1-64\n`, {
       mode: 0o755
     })
     const { status, stderr } = spawnSync("/bin/sh", [script, "--prefix", prefix, "--from", from], {

@@ -5,12 +5,12 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import {
-  operatorsPlaces,
+  operatorsPaths,
   type PackagedFile,
   packagedSettings,
   packageTree,
-  rulesPlace,
-  settingsPlace
+  rulesPath,
+  settingsPath
 } from "../../scripts/release/packageTree.ts"
 import { packageVersion, writeDeb, writeRpm } from "../../scripts/release/packages.ts"
 import { papers } from "../../scripts/release/papers.ts"
@@ -37,7 +37,7 @@ afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
 
 /** A package for tests that do not start the broker: its executable has 130 MB. */
 const withoutBroker = (): ReadonlyArray<PackagedFile> =>
-  files.map((file) => file.place === "/usr/bin/emqttd" ? { ...file, content: "#!/bin/sh\n" } : file)
+  files.map((file) => file.target === "/usr/bin/emqttd" ? { ...file, content: "#!/bin/sh\n" } : file)
 
 describe("the .deb", () => {
   let deb = ""
@@ -63,7 +63,7 @@ describe("the .deb", () => {
       "--log=/dev/null",
       ...args
     )
-  const settingsFile = () => path.join(root, settingsPlace)
+  const settingsFile = () => path.join(root, settingsPath)
 
   it("names itself, and keeps the operator's file as one", () => {
     assert.match(path.basename(deb), /^emqttd_1\.2\.3~rc\.1_amd64\.deb$/)
@@ -77,10 +77,10 @@ describe("the .deb", () => {
 
   it("installs, and the unit's command line starts it and serves; what the operator wrote outlives removal, not purge", async () => {
     dpkg("-i", deb)
-    assert.include(fs.readFileSync(path.join(root, rulesPlace), "utf8"), "{allow, all}.")
+    assert.include(fs.readFileSync(path.join(root, rulesPath), "utf8"), "{allow, all}.")
     assert.match(fs.readFileSync(settingsFile(), "utf8"), /^data_dir = "\/var\/lib\/emqttd"$/m)
     const [program = "", ...args] = /^ExecStart=(.*)$/m.exec(unit)?.[1]?.split(" ") ?? []
-    assert.deepStrictEqual([program, args], ["/usr/bin/emqttd", ["--config", settingsPlace]])
+    assert.deepStrictEqual([program, args], ["/usr/bin/emqttd", ["--config", settingsPath]])
     const child = spawn(path.join(root, program), ["--config", settingsFile()], {
       cwd: folder,
       stdio: ["ignore", "ignore", "pipe"],
@@ -160,10 +160,10 @@ describe("the .rpm", releaseOnly, () => {
       run("rpm", "-qp", "--qf", "%{NAME} %{EPOCH}:%{VERSION} %{ARCH}", rpm),
       "emqttd 1:1.2.3~rc.1 x86_64"
     )
-    assert.strictEqual(run("rpm", "-qpc", rpm), operatorsPlaces.map((place) => `${place}\n`).join(""))
+    assert.strictEqual(run("rpm", "-qpc", rpm), operatorsPaths.map((target) => `${target}\n`).join(""))
     assert.deepStrictEqual(
       run("rpm", "-qpl", rpm).trimEnd().split("\n").toSorted(),
-      files.map(({ place }) => place).toSorted()
+      files.map(({ target }) => target).toSorted()
     )
     context.skip(
       spawnSync("sh", ["-c", "command -v rpm2cpio && command -v cpio"]).status !== 0,

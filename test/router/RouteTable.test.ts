@@ -86,20 +86,20 @@ describe("RouteTable", () => {
     assert.strictEqual(merged?.forOwn, merged)
   })
 
-  it("[MQTT-3.8.4-3] [MQTT5-3.8.4-3] the same filter again replaces its options in the same place", () => {
+  it("[MQTT-3.8.4-3] [MQTT5-3.8.4-3] the same filter again replaces its options in place", () => {
     for (const others of [0, 1, 20]) {
       const table = new RouteTable()
       const a = new Recorder("a")
       for (let n = 0; n < others; n++) table.subscribe(new Recorder(`other${n}`), [subscription("x/y")])
       assert.deepStrictEqual(table.subscribe(a, [subscription("x/y", { qos: 0 })]), [false])
       for (let n = 0; n < others; n++) table.subscribe(new Recorder(`another${n}`), [subscription("x/y")])
-      const place = table.match(topic("x/y")).routes.findIndex((route) => route.subscriber === a)
+      const index = table.match(topic("x/y")).routes.findIndex((route) => route.subscriber === a)
       assert.deepStrictEqual(table.subscribe(a, [subscription("x/y", { qos: 2, subscriptionIdentifier: 4 })]), [true])
       const { routes } = table.match(topic("x/y"))
       assert.strictEqual(routes.length, 2 * others + 1)
-      assert.strictEqual(routes[place]?.subscriber, a)
-      assert.strictEqual(routes[place]?.qos, 2)
-      assert.deepStrictEqual(routes[place]?.subscriptionIdentifiers, [4])
+      assert.strictEqual(routes[index]?.subscriber, a)
+      assert.strictEqual(routes[index]?.qos, 2)
+      assert.deepStrictEqual(routes[index]?.subscriptionIdentifiers, [4])
       assert.strictEqual(table.size, 2 * others + 1)
     }
   })

@@ -77,7 +77,7 @@ describe("SharedGroup", () => {
     if (first === undefined) return
     group.leave(first)
     group.join(first, subscription("$share/g/x"))
-    // m2 took the place that became free.
+    // m2 took the slot that became free.
     assert.strictEqual(picked(group), "m2")
   })
 
@@ -122,7 +122,7 @@ describe("SharedGroup", () => {
     }
   })
 
-  it("[MQTT-4.8.2-3] each member has the QoS it was granted; joining again replaces its options in its place", () => {
+  it("[MQTT-4.8.2-3] each member has the QoS it was granted; joining again replaces its options in place", () => {
     const { group, members } = groupOf("round_robin", 3)
     const [, second] = members
     if (second === undefined) return

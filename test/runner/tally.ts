@@ -10,10 +10,10 @@ interface Problem {
 }
 
 /** Describes a failure in one line: where it happened, the start of its message, and the calls in the tests. */
-const describe = (place: string, problem: Problem | undefined): string => {
+const describe = (location: string, problem: Problem | undefined): string => {
   const message = (problem?.message ?? "").replace(/\s+/g, " ").slice(0, 400)
   const calls = problem?.stack?.match(/\btest\/[\w/.-]+:\d+/g)?.slice(0, 3) ?? []
-  return [`${place}: ${message}`, ...calls].join(" at ")
+  return [`${location}: ${message}`, ...calls].join(" at ")
 }
 
 export default class Tally implements Reporter {
@@ -28,14 +28,14 @@ export default class Tally implements Reporter {
       }
       for (const test of module.children.allTests()) {
         const result = test.result()
-        const place = `${file} > ${test.fullName}`
+        const location = `${file} > ${test.fullName}`
         if (result.state === "passed") passed++
-        else if (result.state === "failed") failures.push(describe(place, result.errors[0]))
-        else if (result.state === "pending") failures.push(`${place}: did not finish`)
+        else if (result.state === "failed") failures.push(describe(location, result.errors[0]))
+        else if (result.state === "pending") failures.push(`${location}: did not finish`)
         else {
           const { isInapplicable } = test.meta()
           const reason = result.note ?? (isInapplicable ? "does not apply to this run" : "a program may be missing")
-          if (process.env["TEST_STRICT"] === "1" && !isInapplicable) failures.push(`${place}: skipped: ${reason}`)
+          if (process.env["TEST_STRICT"] === "1" && !isInapplicable) failures.push(`${location}: skipped: ${reason}`)
           else skipped.set(reason, (skipped.get(reason) ?? 0) + 1)
         }
       }

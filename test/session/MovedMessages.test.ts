@@ -8,7 +8,7 @@ import { Inbox } from "../../src/session/Inbox.ts"
 import { DedupWindows } from "../../src/session/move/DedupWindows.ts"
 import { MovedMessages } from "../../src/session/move/MovedMessages.ts"
 import { DeliveryState } from "../../src/store/Engine.ts"
-import { withPlace } from "../../src/store/messagePlace.ts"
+import { withId } from "../../src/store/messageId.ts"
 import { contentOf } from "../../src/store/storedMessage.ts"
 import { Random } from "../mqtt/generators.ts"
 import { subscription } from "../router/recorder.ts"
@@ -111,20 +111,20 @@ describe("MovedMessages", () => {
   it("[MQTT-4.6.0-6] a merge keeps the order of messages that have waited for CONNACK", () => {
     const { move, session, turn } = setUp()
     const journal = { barrier: () => 0, putRecordLazily: () => {}, putRecord: () => {} }
-    const placeOf = ({ payload }) => ({ node: "origin", epoch: 1, sequence: Number(payload) })
-    const reconciler = { placeOf, windows: new DedupWindows(() => 0, 100, {} as never) }
+    const idOf = ({ payload }) => ({ node: "origin", epoch: 1, sequence: Number(payload) })
+    const reconciler = { idOf, windows: new DedupWindows(() => 0, 100, {} as never) }
     Object.assign(move["services"], { journal, cluster: { reconciler }, settings: { node: { name: "here" } } })
     Object.assign(session, { durable: { number: 1, deliver: () => null }, isOfClient: true, awaitsConnack: true })
     move.keepDedup({ before: [], blocks: [] })
     const deliver = (payload: string) => {
       const message = messageOf(payload)
-      message.recorded = { place: placeOf(message) } as never
+      message.recorded = { id: idOf(message) } as never
       assert.isFalse(move.isElsewhere(message))
       session.inbox.addMessage(message, Route.of(session, subscription("t"), undefined), undefined)
     }
     const row = (sequence: number) => {
       const message = messageOf(String(sequence))
-      const stored = { ...contentOf(message), publisher: withPlace("p", placeOf(message)) }
+      const stored = { ...contentOf(message), publisher: withId("p", idOf(message)) }
       return { ...delivery(1, sequence, sequence), state: DeliveryState.Queued, stored }
     }
     const copy = { from: { node: "other", session: 1 }, subscriptions: [], taken: [], deliveries: [] }
@@ -164,7 +164,7 @@ describe("MovedMessages", () => {
     }
   })
 
-  it("a session on its way out takes only messages of nodes that do not know its new place", () => {
+  it("a session on its way out takes only messages of nodes that do not know its new node", () => {
     const { deliver, move, remote, turn } = setUp()
     move.accepts = (origin) => origin === "slow"
     deliver("a")

@@ -322,7 +322,7 @@ describe("a reload", () => {
 })
 
 describe("the switch", () => {
-  it("refuses all changes and names its place", async () => {
+  it("refuses all changes and names its location", async () => {
     const off = await startInnerBroker(fromToml(`[admin]\nstored_settings = "off"`))
     const { body, status } = await patch(off, { set: { "limits.message_rate": 1 } })
     assert.deepStrictEqual([status, body.code], [409, "switched_off"])

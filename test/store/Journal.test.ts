@@ -6,7 +6,7 @@ import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { type Changes, DeliveryState, noChanges, type SessionRow, type StoreFailure } from "../../src/store/Engine.ts"
 import { Journal } from "../../src/store/Journal.ts"
-import { placeIn, recordedPlace, setPlace } from "../../src/store/messagePlace.ts"
+import { messageIdIn, recordedId, setMessageId } from "../../src/store/messageId.ts"
 import { messageOf } from "../../src/store/storedMessage.ts"
 import { settle } from "../otp/turns.ts"
 
@@ -158,19 +158,19 @@ describe("Journal", () => {
     assert.deepStrictEqual(batches[0]?.messages.map((row) => row.message), [batches[0]?.deliveries[0]?.message])
   })
 
-  it("a message keeps its place in the cluster when thousands of deliveries finish before their batch", async () => {
+  it("a message keeps its id in the cluster when thousands of deliveries finish before their batch", async () => {
     const { batches, deliver, journal, park, settle } = setup()
-    const places = Array.from({ length: 3_000 }, (_, sequence) => ({ node: "a", epoch: 1, sequence }))
-    const messages = places.map(() => messageOn("a/1"))
+    const ids = Array.from({ length: 3_000 }, (_, sequence) => ({ node: "a", epoch: 1, sequence }))
+    const messages = ids.map(() => messageOn("a/1"))
     const deliveries = messages.map((message) => deliver(message))
-    messages.forEach((message, at) => setPlace(message, places[at]))
+    messages.forEach((message, at) => setMessageId(message, ids[at]))
     for (const delivery of deliveries) journal.done(delivery)
-    assert.deepStrictEqual(messages.map(({ recorded }) => recordedPlace(recorded)), places)
+    assert.deepStrictEqual(messages.map(({ recorded }) => recordedId(recorded)), ids)
     for (const message of messages) deliver(message)
     park()
     await settle()
-    const stored = batches[0].messages.map(({ publisher }) => placeIn(publisher))
-    assert.deepStrictEqual(stored.sort((one, other) => one.sequence - other.sequence), places)
+    const stored = batches[0].messages.map(({ publisher }) => messageIdIn(publisher))
+    assert.deepStrictEqual(stored.sort((one, other) => one.sequence - other.sequence), ids)
   })
 
   it("the end or the new state of a written delivery is in a later batch", async () => {

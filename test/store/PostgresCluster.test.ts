@@ -2,20 +2,20 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
 import { type Engine, noChanges } from "../../src/store/Engine.ts"
+import { parseAddress } from "../../src/store/postgres/address.ts"
 import { clusterSchemaOf, derivedSchemaOf } from "../../src/store/postgres/cluster/clusterSchema.ts"
 import { memberStoreUrl } from "../../src/store/postgres/cluster/memberSchema.ts"
 import { openSharedDatabase } from "../../src/store/postgres/cluster/PgSharedDatabase.ts"
-import { parseAddress } from "../../src/store/postgres/address.ts"
 import { memberStoreKind } from "../../src/store/postgres/MemberStores.ts"
 import { PgConnector } from "../../src/store/postgres/PgConnector.ts"
 import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
 import { openMemberStore, openOwnStore } from "../../src/store/shared/openMemberStore.ts"
-import { changedRow } from "../support/changedRow.ts"
 import { type OwnerChange, type OwnerRow, Stage } from "../../src/store/shared/OwnerTable.ts"
 import { randomOf } from "../router/recorder.ts"
+import { changedRow } from "../support/changedRow.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
-import { PostgresPlace } from "./places.ts"
+import { PostgresStore } from "./TestStore.ts"
 
 let server: PostgresDatabase
 let pooler: PgBouncer | undefined
@@ -230,8 +230,8 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
 
   test("nodes and clusters with similar names have different stores", () =>
     Effect.gen(function* () {
-      const places = [["one", "n-1@x"], ["one", "n_1@x"], ["One", "n-1@x"], ["ü".repeat(255), "n".repeat(255)]]
-      const nodes = yield* Effect.forEach(places, ([cluster, name]) => start(cluster, name))
+      const members = [["one", "n-1@x"], ["one", "n_1@x"], ["One", "n-1@x"], ["ü".repeat(255), "n".repeat(255)]]
+      const nodes = yield* Effect.forEach(members, ([cluster, name]) => start(cluster, name))
       assert.strictEqual(new Set(nodes.map(({ lease }) => lease.tenure.schema)).size, 4)
       yield* nodes[0].owners.change([claim("meter")], 0)
       assert.deepStrictEqual(yield* nodes[2].owners.change([{ _tag: "Read", clientId: "meter" }], 0), [undefined])
@@ -241,7 +241,7 @@ describe.skipIf(missingPostgres !== undefined)(`the shared database ${missingPos
     Effect.gen(function* () {
       const url = server.url("node_1")
       yield* Effect.scoped(
-        Effect.flatMap(new PostgresPlace(server, "node_1").emptyFormat2(), (one) => note(one, "old"))
+        Effect.flatMap(new PostgresStore(server, "node_1").emptyFormat2(), (one) => note(one, "old"))
       )
       const found = (cluster: string, name: string, from: string) =>
         memberStoreUrl({ url: from, ca: "", cluster }, name)

@@ -6,9 +6,9 @@ import { openPostgres, openPostgresReader } from "../../src/store/postgres/Postg
 import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { storeContent } from "../support/storeContent.ts"
 import { engineContract } from "./Engine.contract.ts"
-import { PostgresPlace } from "./places.ts"
 import { recordsContract } from "./records.contract.ts"
 import { bytes, changes, delivery, message, session, subscription } from "./rows.ts"
+import { PostgresStore } from "./TestStore.ts"
 
 let server: PostgresDatabase | undefined
 beforeAll(() => {
@@ -23,7 +23,7 @@ engineContract("postgres", harness, missingPostgres)
 recordsContract("postgres", harness, missingPostgres)
 
 const adopted = Effect.sync(() => ({
-  open: new PostgresPlace(server ?? assert.fail(), `store_${++stores}`).emptyFormat2(),
+  open: new PostgresStore(server ?? assert.fail(), `store_${++stores}`).emptyFormat2(),
   survives: true
 }))
 engineContract("an adopted store of format 2 in postgres", adopted, missingPostgres)

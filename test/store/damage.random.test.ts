@@ -16,7 +16,7 @@ const { SEED, SEEDS } = process.env
 const seeds = numbers(Number(SEEDS ?? (SEED !== undefined ? 1 : isReleaseCheck ? 1_000 : 300)), Number(SEED ?? 1))
 
 /** Most bytes are payload. So this prefers the header, the cell pointers and the beginning of a cell. */
-const placeInPage = (random: Random, page: Buffer): number => {
+const offsetInPage = (random: Random, page: Buffer): number => {
   const pointers = page.readUInt8(0) < 10 ? 12 : 8
   const pointer = (pointers + 2 * random.below(page.readUInt16BE(3))) % pageBytes
   const inCell = page.readUInt16BE(pointer) + random.below(random.one([8, 24]))
@@ -31,7 +31,7 @@ const damage = (
 ): Files & { readonly mayRefuse?: boolean } => {
   if (random.chance(4)) {
     const frame = 32 + frameBytes * random.below((lastCommitAt - 32) / frameBytes)
-    const inPage = frame + 24 + placeInPage(random, killed.wal.subarray(frame + 24))
+    const inPage = frame + 24 + offsetInPage(random, killed.wal.subarray(frame + 24))
     const at = random.one([random.below(32), frame + random.below(24), inPage, inPage])
     return { ...killed, wal: flipped(killed.wal, at, random.below(8)) }
   }
@@ -44,7 +44,7 @@ const damage = (
   }
   const at = page === 0
     ? random.below(random.one([140, pageBytes]))
-    : page + placeInPage(random, database.subarray(page))
+    : page + offsetInPage(random, database.subarray(page))
   return { ...files, database: flipped(database, at, random.below(8)), mayRefuse: page === 0 }
 }
 

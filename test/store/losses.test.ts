@@ -7,21 +7,21 @@ import { mergeLoss, nameOf } from "../../src/store/log/LossRecorder.ts"
 import { type Loss, lossKind, readLoss } from "../../src/store/Loss.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
 import { flipped, frameBytes, pageBytes, putFiles, readAll, writeStores } from "./damagedCopy.ts"
-import { inSqlite, type Place, SqlitePlace, withPostgres } from "./places.ts"
 import { bytes, changes, message, numbers, queued, session, subscription } from "./rows.ts"
 import { type SqliteFolder, sqliteFolder } from "./sqliteFolder.ts"
+import { inSqlite, SqliteStore, type TestStore, withPostgres } from "./TestStore.ts"
 
 const { inBoth } = withPostgres()
 
-const store = (place: Place, ...args: ReadonlyArray<string>) =>
-  Effect.promise(() => runInProcess(["store", ...args, ...place.args]))
+const runStore = (store: TestStore, ...args: ReadonlyArray<string>) =>
+  Effect.promise(() => runInProcess(["store", ...args, ...store.args]))
 
 const storedLosses = (engine: Engine) =>
   Effect.map(engine.readRecords(lossKind, "", 1_000), (rows) => rows.map(readLoss).map(nameOf).sort())
 
 const rules = (count: number) => numbers(count).map((key) => ({ kind: "rule", key: `${key}`, value: bytes("deny") }))
 
-const fill = Effect.fnUntraced(function* (place: Place, ruleCount = 2) {
+const fill = Effect.fnUntraced(function* (store: TestStore, ruleCount = 2) {
   const batch = changes({
     ...queued([1, 2], () => [1]),
     sessions: [session(1)],
@@ -29,60 +29,60 @@ const fill = Effect.fnUntraced(function* (place: Place, ruleCount = 2) {
     retained: [{ topic: "t", message: message(0) }],
     records: rules(ruleCount)
   })
-  yield* Effect.scoped(Effect.flatMap(place.open(), (engine) => engine.commit(batch, 1)))
-  if (place.engine === "postgres") yield* Effect.scoped(place.open())
+  yield* Effect.scoped(Effect.flatMap(store.open(), (engine) => engine.commit(batch, 1)))
+  if (store.engine === "postgres") yield* Effect.scoped(store.open())
 })
 
-const shorten = (place: Place, table: string, where = "true") =>
-  place.sql(`UPDATE ${table} SET body = substr(body, 1, length(body) - 1) WHERE ${where}`)
+const shorten = (store: TestStore, table: string, where = "true") =>
+  store.sql(`UPDATE ${table} SET body = substr(body, 1, length(body) - 1) WHERE ${where}`)
 
-inBoth("losses are reported before the read returns, are bounded, and survive a kill", function* (place) {
-  yield* fill(place, 100)
-  shorten(place, "record", "kind = 'rule' AND key <> '99'")
+inBoth("losses are reported before the read returns, are bounded, and survive a kill", function* (store) {
+  yield* fill(store, 100)
+  shorten(store, "record", "kind = 'rule' AND key <> '99'")
   const reported: Array<Loss> = []
-  yield* place.crashAfter(Effect.fnUntraced(function* (engine) {
+  yield* store.crashAfter(Effect.fnUntraced(function* (engine) {
     engine.losses?.follow((loss) => reported.push(loss))
     assert.deepStrictEqual((yield* engine.readRecords("rule", "", 10)).map(({ key }) => key), ["99"])
     assert.deepStrictEqual([reported.length, reported[0]?.key, reported[32]?.key], [33, ["rule", "1"], ["rule"]])
   }))
-  assert.deepStrictEqual(yield* storedLosses(yield* place.open()), reported.map(nameOf).sort())
-  assert.strictEqual(place.count("record WHERE kind = 'rule'"), 1)
+  assert.deepStrictEqual(yield* storedLosses(yield* store.open()), reported.map(nameOf).sort())
+  assert.strictEqual(store.count("record WHERE kind = 'rule'"), 1)
 })
 
-inSqlite("a damaged row stays until its loss can be stored", function* (place) {
-  yield* fill(place)
-  shorten(place, "record", "key = '1'")
-  place.sql("CREATE TRIGGER refuse BEFORE INSERT ON record BEGIN SELECT RAISE(ABORT, 'no room'); END")
-  const engine = yield* place.open()
+inSqlite("a damaged row stays until its loss can be stored", function* (store) {
+  yield* fill(store)
+  shorten(store, "record", "key = '1'")
+  store.sql("CREATE TRIGGER refuse BEFORE INSERT ON record BEGIN SELECT RAISE(ABORT, 'no room'); END")
+  const engine = yield* store.open()
   assert.lengthOf(yield* engine.readRecords("rule", "", 10), 1)
-  assert.strictEqual(place.count("record WHERE kind = 'rule'"), 2)
-  place.sql("DROP TRIGGER refuse")
+  assert.strictEqual(store.count("record WHERE kind = 'rule'"), 2)
+  store.sql("DROP TRIGGER refuse")
   while (yield* engine.tidy) continue
   assert.deepStrictEqual(yield* storedLosses(engine), ["record rule 1"])
 })
 
-inBoth("an export carries losses along, and a repair lists them", function* (place) {
-  yield* fill(place)
-  shorten(place, "record", "key = '1'")
-  shorten(place, "retained")
-  place.spoil("queue", "packet-2-")
+inBoth("an export carries losses along, and a repair lists them", function* (store) {
+  yield* fill(store)
+  shorten(store, "record", "key = '1'")
+  shorten(store, "retained")
+  store.spoil("queue", "packet-2-")
   const lost = ["delivery 1 2", "record rule 1", "retained t"]
-  const copy = new SqlitePlace(yield* sqliteFolder)
+  const copy = new SqliteStore(yield* sqliteFolder)
   const file = `${copy.folder.directory}/export`
-  assert.strictEqual((yield* store(place, "export", file)).code, 74)
-  assert.strictEqual((yield* store(copy, "import", file)).code, 0)
+  assert.strictEqual((yield* runStore(store, "export", file)).code, 74)
+  assert.strictEqual((yield* runStore(copy, "import", file)).code, 0)
   assert.deepStrictEqual(yield* storedLosses(yield* copy.open()), lost)
-  assert.match((yield* store(copy, "repair")).stderr, /another emqttd uses this store/)
+  assert.match((yield* runStore(copy, "repair")).stderr, /another emqttd uses this store/)
 
-  const { code, stdout } = yield* store(place, "repair")
+  const { code, stdout } = yield* runStore(store, "repair")
   assert.deepStrictEqual([code, stdout.match(/(?<=lost: ).*/g)], [0, lost])
-  assert.strictEqual((yield* store(place, "check")).code, 0)
+  assert.strictEqual((yield* runStore(store, "check")).code, 0)
 })
 
-inSqlite("commands see damage to an index or the write-ahead log, and a repair loses nothing", function* (place) {
-  const { folder } = place
+inSqlite("commands see damage to an index or the write-ahead log, and a repair loses nothing", function* (store) {
+  const { folder } = store
   const { killed, stopped } = writeStores(folder)
-  const index = Number(place.sql("SELECT rootpage - 1 FROM sqlite_master WHERE name = 'queue_head'")) * pageBytes
+  const index = Number(store.sql("SELECT rootpage - 1 FROM sqlite_master WHERE name = 'queue_head'")) * pageBytes
   const fewerCells = Math.floor(Math.log2(stopped.database.readUInt8(index + 4)))
   const cases = [
     [stopped, { database: flipped(stopped.database, index + 4, fewerCells) }],
@@ -93,18 +93,18 @@ inSqlite("commands see damage to an index or the write-ahead log, and a repair l
     const expected = readAll(folder)
     putFiles(folder, damaged)
     for (const args of [["check"], ["backup", `${folder.file}.copy`], ["export", `${folder.file}.json`], ["check"]]) {
-      assert.strictEqual((yield* store(place, ...args)).code, 74)
+      assert.strictEqual((yield* runStore(store, ...args)).code, 74)
     }
-    assert.match((yield* store(place, "repair")).stdout, /nothing is lost/)
+    assert.match((yield* runStore(store, "repair")).stdout, /nothing is lost/)
     assert.deepStrictEqual(readAll(folder), expected)
   }
 })
 
-inSqlite("a flipped bit in the kind of a logged record costs that record alone", function* (place) {
-  yield* place.crashAfter((engine) => engine.commit(changes({ records: rules(1) }), 1))
-  const body = Buffer.from(place.sql("SELECT hex(body) FROM log"), "hex")
-  place.sql(`UPDATE log SET body = x'${flipped(body, body.indexOf("rule"), 0).toString("hex")}'`)
-  assert.deepStrictEqual(yield* storedLosses(yield* place.open()), ["record rule 1"])
+inSqlite("a flipped bit in the kind of a logged record costs that record alone", function* (store) {
+  yield* store.crashAfter((engine) => engine.commit(changes({ records: rules(1) }), 1))
+  const body = Buffer.from(store.sql("SELECT hex(body) FROM log"), "hex")
+  store.sql(`UPDATE log SET body = x'${flipped(body, body.indexOf("rule"), 0).toString("hex")}'`)
+  assert.deepStrictEqual(yield* storedLosses(yield* store.open()), ["record rule 1"])
 })
 
 const withStores = (title: string, test: (folder: SqliteFolder, stores: ReturnType<typeof writeStores>) => void) =>
@@ -142,15 +142,15 @@ it("a lost record of a loss may have named anything", () => {
   assert.strictEqual(nameOf(mergeLoss([], { table: "record", key: [lossKind, "1"] })), "log")
 })
 
-inSqlite("an entry of an index that changes but keeps its place hides no row and revives none", function* (place) {
-  const { folder } = place
+inSqlite("an entry of an index that changes but keeps its place hides no row and revives none", function* (store) {
+  const { folder } = store
   const { killed, stopped } = yield* Effect.sync(() => writeStores(folder))
   const { database } = stopped
   const endInIndex = (text: string, from = 0): number => {
     const at = database.indexOf(text, from)
     return [2, 10].includes(database.readUInt8(at - at % pageBytes)) ? at + text.length - 1 : endInIndex(text, at + 1)
   }
-  const heads = Number(place.sql("SELECT rootpage - 1 FROM sqlite_master WHERE name = 'queue_head'")) * pageBytes
+  const heads = Number(store.sql("SELECT rootpage - 1 FROM sqlite_master WHERE name = 'queue_head'")) * pageBytes
   const lastHead = heads + database.readUInt16BE(heads + 6 + 2 * database.readUInt16BE(heads + 3))
   const cases = [
     ["the kind of the first access rule", stopped, endInIndex("rule10-") - 3, 0],

@@ -23,7 +23,7 @@ const seeds = Number(process.env["CRASH_ROUNDS"] ?? (isReleaseCheck ? 4 : 1))
 const steps = 80
 const timeout = 60_000 + seeds * 30_000
 
-interface Place {
+interface TestStore {
   readonly open: () => OpenEngine
   readonly read: () => OpenReader
   /** Takes the store away from the open engine, so that closing this engine cannot change it any more. */
@@ -33,7 +33,7 @@ interface Place {
 }
 
 const inSqlite = (random: Random) =>
-  Effect.map(sqliteFolder, ({ directory }): Place => {
+  Effect.map(sqliteFolder, ({ directory }): TestStore => {
     let folder = directory
     const file = () => path.join(folder, "store.sqlite")
     return {
@@ -54,7 +54,7 @@ const inPostgres = (server: PostgresDatabase) => (random: Random, seed: number) 
       "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity " +
         "WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()"
     )
-  return Effect.succeed<Place>({
+  return Effect.succeed<TestStore>({
     open: () => openForTest(url, random),
     read: () => openPostgresReader(url),
     crash: disconnect,
@@ -62,15 +62,15 @@ const inPostgres = (server: PostgresDatabase) => (random: Random, seed: number) 
   })
 }
 
-const history = (makePlace) =>
+const history = (makeStore) =>
   function* (random: Random, seed: number) {
-    const place: Place = yield* makePlace(random, seed)
+    const store: TestStore = yield* makeStore(random, seed)
     const batches = new RandomBatches(random)
     const model = yield* openMemory
     const outer = yield* Effect.scope
     const start = Effect.gen(function* () {
       const scope = yield* Scope.fork(outer)
-      return { engine: yield* Scope.provide(place.open(), scope), close: Scope.close(scope, Exit.void) }
+      return { engine: yield* Scope.provide(store.open(), scope), close: Scope.close(scope, Exit.void) }
     })
     let { close, engine } = yield* start
     let expected = yield* storeContent(model)
@@ -121,7 +121,7 @@ const history = (makePlace) =>
       if (isCrash) {
         // The engine answers this after the work that follows its last commit, so the files are at rest.
         yield* engine.recordKinds
-        place.crash()
+        store.crash()
       } else yield* closeFormer
       ;({ close, engine } = yield* start)
       yield* closeFormer
@@ -143,8 +143,8 @@ const history = (makePlace) =>
         yield* Effect.all(random.shuffled([commit, beside]), { concurrency: 2 })
         // The broker repeats a commit whose answer was lost.
         if (random.chance(8)) yield* Effect.andThen(random.one([Effect.void, engine.tidy, tidyUp]), commit)
-        if (place.disconnect !== undefined && random.chance(30)) {
-          place.disconnect()
+        if (store.disconnect !== undefined && random.chance(30)) {
+          store.disconnect()
           yield* Effect.retry(Effect.andThen(commit, engine.recordKinds), { times: 5 })
         }
         if (random.chance(5)) yield* random.one([engine.tidy, engine.tidy, tidyUp])
@@ -153,7 +153,7 @@ const history = (makePlace) =>
         // Reading may change what an engine has in memory, so some steps read nothing.
         if (random.chance(3)) yield* compareOneQueue
         if (random.chance(5)) yield* compare(engine)
-        if (random.chance(20)) yield* Effect.scoped(Effect.flatMap(place.read(), compare))
+        if (random.chance(20)) yield* Effect.scoped(Effect.flatMap(store.read(), compare))
       },
       *end() {
         yield* compare(engine)

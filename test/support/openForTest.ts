@@ -23,12 +23,12 @@ const failOnError = (level: string, text: string): void => {
   if (level === "error") throw new Error(text)
 }
 
-/** `place` is the file of SQLite or the address of PostgreSQL. */
-export const openForTest = (place: string, random = new Random(0)): OpenEngine =>
-  place.startsWith("postgres:")
+/** `location` is the file of SQLite or the address of PostgreSQL. */
+export const openForTest = (location: string, random = new Random(0)): OpenEngine =>
+  location.startsWith("postgres:")
     // A start is refused if an engine that has lost its connection updates its lease at the same moment.
-    ? Effect.retry(openPostgres({ url: place, ...engineOptions(random) }), {
+    ? Effect.retry(openPostgres({ url: location, ...engineOptions(random) }), {
       times: 5,
       while: ({ kind }) => kind === "locked"
     })
-    : openSqlite({ file: place, log: failOnError, ...engineOptions(random) })
+    : openSqlite({ file: location, log: failOnError, ...engineOptions(random) })

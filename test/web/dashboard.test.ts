@@ -94,7 +94,7 @@ describe("the broker behind the dashboard", () => {
     }
     assert.strictEqual((await live(["load"])).status, 503)
     first.socket.destroy()
-    await eventually("the place is free", async () => (await live(["load"])).status === 200)
+    await eventually("the slot is free", async () => (await live(["load"])).status === 200)
   })
 
   it("gives payloads to a viewer only if the setting allows it, and downloads as attachments", async () => {

@@ -1,26 +1,27 @@
-// An object within dynamic-security.json, which knows its place. Keys are found in any case of letters, as by Mosquitto.
-// Invariant: a value of the wrong type is reported with its place, and is never quoted.
+// An object within dynamic-security.json, which knows its location. Keys are found in any case of letters, as by
+// Mosquitto.
+// Invariant: a value of the wrong type is reported with its location, and is never quoted.
 
 type Report = (fault: string) => void
 
 export class JsonPart {
   /** Such as "roles[2].acls[0]". */
-  readonly place: string
+  readonly location: string
   readonly #values = new Map<string, unknown>()
   readonly #report: Report
 
-  constructor(value: unknown, place: string, report: Report) {
-    this.place = place
+  constructor(value: unknown, location: string, report: Report) {
+    this.location = location
     this.#report = report
     if (typeof value !== "object" || value === null || Array.isArray(value)) {
-      report(`${place === "" ? "" : `${place}: `}expected an object`)
+      report(`${location === "" ? "" : `${location}: `}expected an object`)
       return
     }
     for (const [key, below] of Object.entries(value).toReversed()) this.#values.set(key.toLowerCase(), below)
   }
 
   fault(key: string, message: string): void {
-    this.#report(`${this.#placeOf(key)}: ${message}`)
+    this.#report(`${this.#locationOf(key)}: ${message}`)
   }
 
   text(key: string): string | undefined {
@@ -44,12 +45,12 @@ export class JsonPart {
   }
 
   table(key: string): JsonPart {
-    return new JsonPart(this.#values.get(key.toLowerCase()) ?? {}, this.#placeOf(key), this.#report)
+    return new JsonPart(this.#values.get(key.toLowerCase()) ?? {}, this.#locationOf(key), this.#report)
   }
 
   list(key: string): ReadonlyArray<JsonPart> {
     const items = this.#typed(key, "a list", (value): value is ReadonlyArray<unknown> => Array.isArray(value)) ?? []
-    return items.map((item, index) => new JsonPart(item, `${this.#placeOf(key)}[${index}]`, this.#report))
+    return items.map((item, index) => new JsonPart(item, `${this.#locationOf(key)}[${index}]`, this.#report))
   }
 
   #typed<A>(key: string, expected: string, is: (value: unknown) => value is A): A | undefined {
@@ -59,7 +60,7 @@ export class JsonPart {
     return undefined
   }
 
-  #placeOf(key: string): string {
-    return this.place === "" ? key : `${this.place}.${key}`
+  #locationOf(key: string): string {
+    return this.location === "" ? key : `${this.location}.${key}`
   }
 }

@@ -73,8 +73,8 @@ export function* parseDynamicSecurity(file: string, text: string): Steps<Dynamic
     yield
   }
   const rolesOf = (owner: JsonPart): ReadonlyArray<Role> =>
-    inOrder(references(owner.list("roles"), "rolename")).flatMap(({ name, place }) => {
-      if (!roles.has(name)) warnings.push(`${place}: there is no role ${JSON.stringify(name)}`)
+    inOrder(references(owner.list("roles"), "rolename")).flatMap(({ name, location }) => {
+      if (!roles.has(name)) warnings.push(`${location}: there is no role ${JSON.stringify(name)}`)
       return roles.get(name) ?? []
     })
 
@@ -91,9 +91,9 @@ export function* parseDynamicSecurity(file: string, text: string): Steps<Dynamic
   const clients = new Map<string, Client>()
   for (const [name, part] of named(root.list("clients"), "username")) {
     const ofGroups = inOrder(memberships.get(name) ?? [])
-    for (const { name: group, place } of references(part.list("groups"), "groupname")) {
+    for (const { name: group, location } of references(part.list("groups"), "groupname")) {
       if (ofGroups.some((one) => one.name === group)) continue
-      warnings.push(`${place}: a client is a member only if the group lists it under "clients"`)
+      warnings.push(`${location}: a client is a member only if the group lists it under "clients"`)
     }
     clients.set(name, {
       hash: hashOf(part, warnings),
@@ -134,7 +134,7 @@ function* named(parts: ReadonlyArray<JsonPart>, key: string): Generator<readonly
 interface Reference {
   readonly name: string
   readonly priority: number
-  readonly place: string
+  readonly location: string
 }
 
 /** If a name is repeated, its first entry counts. */
@@ -143,7 +143,7 @@ const references = (parts: ReadonlyArray<JsonPart>, key: string): ReadonlyArray<
   for (const part of parts) {
     const name = part.name(key)
     if (name === undefined || found.has(name)) continue
-    found.set(name, { name, priority: part.whole("priority") ?? -1, place: part.place })
+    found.set(name, { name, priority: part.whole("priority") ?? -1, location: part.location })
   }
   return [...found.values()]
 }
@@ -159,12 +159,12 @@ const aclsOf = (role: JsonPart, version: DynamicSecurity["version"], warnings: A
     if (given === undefined || topic === undefined) continue
     const type = aclTypes.find((one) => one.toLowerCase() === given.toLowerCase())
     if (type === undefined) {
-      warnings.push(`${part.place}: there is no acltype ${JSON.stringify(given)}`)
+      warnings.push(`${part.location}: there is no acltype ${JSON.stringify(given)}`)
       continue
     }
     if (!validateTopicFilter(topic)) part.fault("topic", `${JSON.stringify(topic.slice(0, 60))} is not a topic filter`)
     // A role may repeat a topic. Then 2.1 takes the first access rule. 2.0 takes the last literal, and all other rules.
-    const key = version === "2.1" || type.endsWith("Literal") ? `${type} ${topic}` : part.place
+    const key = version === "2.1" || type.endsWith("Literal") ? `${type} ${topic}` : part.location
     if (version === "2.1" && found.has(key)) continue
     found.set(key, { type, topic, allow: part.boolean("allow") ?? false, priority: part.whole("priority") ?? 0 })
   }
@@ -176,6 +176,6 @@ const hashOf = (client: JsonPart, warnings: Array<string>): PasswordHash | undef
   const [encoded, password] = [client.text("encoded_password"), client.text("password")]
   if (encoded === undefined && password === undefined) return undefined
   const hash = parsePasswordHash(encoded ?? `$7$${client.whole("iterations")}$${client.text("salt")}$${password}`)
-  if (hash === undefined) warnings.push(`${client.place}: no password fits, because the hash is damaged or unknown`)
+  if (hash === undefined) warnings.push(`${client.location}: no password fits, because the hash is damaged or unknown`)
   return hash
 }

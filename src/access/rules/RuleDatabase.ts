@@ -36,7 +36,7 @@ const mostKeys = 100
 const step = 2 ** 20
 /** The distance between rules that are added one after the other, before an older rule. */
 const stepInRow = 2 ** 7
-/** A rank is the key of a record. Its random part keeps apart the rules that both sides of a split add at one place. */
+/** A rank is the key of a record. Its random part separates rules that both sides of a split add at one position. */
 const jitter = (room: number): number => Math.floor((randomBytes(4).readUInt32BE() / 2 ** 32 - 0.5) * room)
 /** Both sides of a split also give out the same numbers. The list shows such rules under numbers of their own. */
 const aliasOf = ({ rank }: Ranked): number => 1e9 + rank

@@ -1,32 +1,32 @@
 // The interface through which the broker and its administrator use the cluster. makeClusteredNode.ts makes it, only
 // where there is a cluster.
 import { Context, type Effect } from "effect"
-import type { BridgePlaces } from "../../cluster/bridges/BridgePlaces.ts"
+import type { BridgePlacement } from "../../cluster/bridges/BridgePlacement.ts"
 import type { Cluster } from "../../cluster/Cluster.ts"
 import type { HybridClock } from "../../cluster/HybridClock.ts"
-import type { PeerClocks } from "../../cluster/PeerClocks.ts"
 import type { Introductions, NodeDetails } from "../../cluster/Introductions.ts"
-import type { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
-import type { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
-import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
-import type { ClusterFailed } from "./ClusterFailed.ts"
-import type { ClusterTransport } from "./makeClusterTransport.ts"
 import type { Target } from "../../cluster/links/Dialer.ts"
 import type { Links } from "../../cluster/links/Links.ts"
+import type { JoinGuard } from "../../cluster/membership/JoinGuard.ts"
+import type { Membership } from "../../cluster/membership/Membership.ts"
+import type { PeerClocks } from "../../cluster/PeerClocks.ts"
 import type { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
 import type { RecordReplica } from "../../cluster/replicas/RecordReplica.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
+import type { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
+import type { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
+import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
+import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
-import type { JoinGuard } from "../../cluster/membership/JoinGuard.ts"
-import type { Membership } from "../../cluster/membership/Membership.ts"
 import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
+import type { Listeners } from "../../listener/Listeners.ts"
 import type { ApiHandler } from "../../manage/Caller.ts"
 import type { OtherNodes } from "../../manage/server/OtherNodes.ts"
-import type { Listeners } from "../../listener/Listeners.ts"
 import type { MessageRules } from "../../messageRules/MessageRules.ts"
 import type { HandOvers, StateKind } from "../../store/StoredState.ts"
+import type { ClusterFailed } from "./ClusterFailed.ts"
+import type { ClusterTransport } from "./makeClusterTransport.ts"
 
 /** Set for a recovery broker. It introduces itself with these details from its first link on. */
 export const RecoveryDetails = Context.Reference<Partial<NodeDetails> | undefined>("emqttd/RecoveryDetails", {
@@ -76,7 +76,7 @@ export interface ClusteredNode {
   /** The versions and descriptions of the other nodes. */
   readonly introductions: Introductions
   /** Which node runs a bridge. */
-  readonly bridges: BridgePlaces
+  readonly bridges: BridgePlacement
   /** Makes the tokens under which nodes hold sessions and bridges, and the timestamps of replicated changes. */
   readonly tokens: HybridClock
   readonly time: ClusterTime

@@ -123,12 +123,12 @@ export const sessionKnowledge = ({ services: { cluster }, sessions }: Core): Ses
     return record !== undefined && token < record.endedBefore && record.node !== node
   },
   pinRecord: (clientId) => cluster.reconciler?.pinRecord(clientId),
-  mayLack: (clientId, place, isAgain) => {
+  mayLack: (clientId, id, isAgain) => {
     const session = sessions.get(clientId)
     // A session with a deduplication window skips by itself what it has had.
     if (!isAgain || session?.move.mayHaveCopies === true) return true
     // Any other session has got the original, unless it has subscribed to something since then.
-    return session?.move.subscribedAt?.some((last) => last.node === place.node && !isAfter(place, last)) === true
+    return session?.move.subscribedAt?.some((last) => last.node === id.node && !isAfter(id, last)) === true
   }
 })
 

@@ -2,37 +2,37 @@
 // and joins the other nodes before the first client connects. A broker without a cluster does not load this file.
 import packageJson from "../../../package.json" with { type: "json" }
 import { Effect } from "effect"
-import { BridgePlaces } from "../../cluster/bridges/BridgePlaces.ts"
+import { BridgePlacement } from "../../cluster/bridges/BridgePlacement.ts"
 import { Cluster } from "../../cluster/Cluster.ts"
 import { HybridClock } from "../../cluster/HybridClock.ts"
 import { Introductions } from "../../cluster/Introductions.ts"
-import { PeerClocks } from "../../cluster/PeerClocks.ts"
-import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
-import { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import { Refusal, versionsSpoken } from "../../cluster/links/handshake.ts"
 import { Links } from "../../cluster/links/Links.ts"
 import { JoinGuard, type OwnData } from "../../cluster/membership/JoinGuard.ts"
 import { Membership } from "../../cluster/membership/Membership.ts"
+import { PeerClocks } from "../../cluster/PeerClocks.ts"
+import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
+import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
+import { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { formatDuration } from "../../config/Quantity.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
 import { uniformSettings } from "../../config/uniformSettings.ts"
+import { isOnNetwork } from "../../config/workerSettings.ts"
+import { answerOtherNodes, otherNodes } from "../../manage/server/requestsBetweenNodes.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ClientTls } from "../../platform/connect.ts"
-import { answerOtherNodes, otherNodes } from "../../manage/server/requestsBetweenNodes.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
+import { thisNode } from "../startSystemTopics.ts"
 import { admitLeaseHolders } from "./adoption/admitLeaseHolders.ts"
+import { type ClusteredNode, RecoveryDetails } from "./ClusteredNode.ts"
 import type { ClusterFailed } from "./ClusterFailed.ts"
+import { Leaving } from "./handOver/Leaving.ts"
+import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
 import { makeClusterTransport } from "./makeClusterTransport.ts"
 import { nextEpoch } from "./nextEpoch.ts"
 import { ownSecret, readClusterFiles, readSecrets } from "./readClusterFiles.ts"
-import { type ClusteredNode, RecoveryDetails } from "./ClusteredNode.ts"
-import { Leaving } from "./handOver/Leaving.ts"
-import { thisNode } from "../startSystemTopics.ts"
-import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
-import { isOnNetwork } from "../../config/workerSettings.ts"
-import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
 
 /** The node does not listen or connect yet, so parts can still be added to `cluster`. */
 export const makeClusteredNode = Effect.fnUntraced(function* (
@@ -110,7 +110,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   const isBounded = () => isOnNetwork(settings.cluster) && scheduler.clock.isSystemSet
   const time = new ClusterTime(links, Date.now, scheduler.clock.now, isBounded)
   const tokens = new HybridClock(time.ofTimestamps, (millis) => time.follow(millis))
-  const bridges = new BridgePlaces({
+  const bridges = new BridgePlacement({
     bus: links,
     members: membership,
     clock: tokens,

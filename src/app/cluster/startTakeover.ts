@@ -47,7 +47,7 @@ export const startTakeover = Effect.fnUntraced(function* (
         name !== membership.self && membership.table.get(name)?.status !== "left"
       ),
     retained: () => later.retained,
-    placeOf: (message) => routes.placeOf(message),
+    idOf: (message) => routes.idOf(message),
     post: (task) => takeover.post(task)
   })
   cluster.add(...reconciler.parts)
@@ -83,7 +83,7 @@ export const startTakeover = Effect.fnUntraced(function* (
     now,
     clientsOf: (keys) => routes.gaps.clientsOf(keys),
     renewDedup: (clientId) => sessions.get(clientId)?.move.messages.renewDedup() === true,
-    deliver: (message, clientIds, place) => routes.fillGap(message, clientIds, place)
+    deliver: (message, clientIds, id) => routes.fillGap(message, clientIds, id)
   })
   ownership.start(takeover)
   cluster.add(takeover, earlyCopies)

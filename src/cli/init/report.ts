@@ -12,7 +12,7 @@ export interface Outcome {
     | { readonly hosts: ReadonlyArray<string>; readonly expiresAt: number; readonly caFile: string }
     | undefined
   readonly consequences: ReadonlyArray<string>
-  /** The keys that could not be stored, because their place `origin` sets them. `value` is in TOML. */
+  /** The keys that could not be stored, because their location `origin` sets them. `value` is in TOML. */
   readonly blocked: ReadonlyArray<{ readonly key: string; readonly origin: string; readonly value: string }>
   /** The flags that the start needs, such as "--data". */
   readonly startFlags: ReadonlyArray<string>

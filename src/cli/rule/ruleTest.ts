@@ -29,7 +29,7 @@ export interface RuleTest {
 
 const usageError = (message: string) => exitWith(ExitCode.Usage, [message])
 
-/** The fault, its line of the message rule, and a sign below its place. */
+/** The fault, its line of the message rule, and a sign below its position. */
 const pointedOut = (sql: string, { column, line, message }: RuleFault): string =>
   `${line}:${column}: ${message}\n${sql.split("\n")[line - 1] ?? ""}\n${" ".repeat(column - 1)}^`
 

@@ -4,13 +4,13 @@
 // Invariant: only sessions with a deduplication window take an early copy, because they skip the copy in the stream.
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import type { Place } from "../../router/RemoteRoutes.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { type Entry, isAfter, nowhere, originalPosition } from "./Entry.ts"
 import { beginMessages, readMessages, writeRun } from "./forwardFrames.ts"
 
-const placeOf = (entry: Entry) => originalPosition(entry.target.groups, entry)
+const positionOf = (entry: Entry) => originalPosition(entry.target.groups, entry)
 
 /** Returns the copies that stand behind a later message of their publisher. `unsent` is the rest of a stream. */
 export const overtakenCopies = (unsent: ReadonlyArray<Entry>): ReadonlyArray<Entry> => {
@@ -18,7 +18,7 @@ export const overtakenCopies = (unsent: ReadonlyArray<Entry>): ReadonlyArray<Ent
   return unsent.filter((entry) => {
     const first = firsts.get(entry.publisher)
     if (first === undefined) firsts.set(entry.publisher, entry)
-    return first !== undefined && isAfter(placeOf(first), placeOf(entry))
+    return first !== undefined && isAfter(positionOf(first), positionOf(entry))
   })
 }
 
@@ -26,7 +26,7 @@ export const overtakenCopies = (unsent: ReadonlyArray<Entry>): ReadonlyArray<Ent
 export const sendEarly = (bus: Bus, peer: string, copies: ReadonlyArray<Entry>, now: number): void => {
   const writer = new BodyWriter()
   for (const copy of copies) {
-    beginMessages(writer, placeOf(copy))
+    beginMessages(writer, positionOf(copy))
     writeRun(writer, copy, 0, now)
     if (bus.isCongested(peer) || !bus.send(peer, FrameKind.EarlyCopy, writer.written())) return
   }
@@ -39,7 +39,7 @@ export interface EarlyCopiesOptions {
   readonly clientsOf: (keys: ReadonlyArray<string>) => ReadonlySet<string>
   /** Returns true if the session has a deduplication window. It then keeps it as long as after a move. */
   readonly renewDedup: (clientId: string) => boolean
-  readonly deliver: (message: Message, clientIds: ReadonlySet<string>, place: Place) => void
+  readonly deliver: (message: Message, clientIds: ReadonlySet<string>, id: MessageId) => void
 }
 
 export class EarlyCopies implements BusPart {

@@ -150,7 +150,7 @@ export interface PeerMessage {
   /** The subscribers that get it on the peer. */
   readonly target: Target
   readonly level: RouteLevel
-  /** The place of the message in the streams of all peers. */
+  /** The position of the message in the streams of all peers. */
   readonly sequence: number
   /** The numbers of all nodes that get the message because they have a matching filter; undefined: not known. */
   readonly recipients: ReadonlyArray<number> | undefined

@@ -24,10 +24,10 @@ import {
 } from "./forwardFrames.ts"
 import type { OutboxOwner } from "./Outbox.ts"
 import { severalSubscriptions } from "./OutboxShares.ts"
-import { type NodeNames, outboxEntry, outboxPlace, positionKind, positionOf } from "./outboxRecords.ts"
+import { type NodeNames, outboxEntry, parseOutboxKey, positionKind, positionOf } from "./outboxRecords.ts"
 import { PeerStream, type StreamCounts, type StreamLimits } from "./PeerStream.ts"
 import { Reception } from "./Reception.ts"
-import type { Place } from "../../router/RemoteRoutes.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
 
 export interface ForwardCounts extends StreamCounts {
   forward_received_total: number
@@ -121,7 +121,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   /** The node whose messages are being delivered. */
   origin: string | null = null
   /** The message that is being delivered has a position: it must not get lost. */
-  hasPlace = false
+  hasId = false
 
   constructor(options: ForwarderOptions) {
     this.options = options
@@ -192,23 +192,23 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   }
 
   /** The last position that has arrived here from each peer, and this node's own last position. */
-  places(): ReadonlyArray<Place> {
+  lastIds(): ReadonlyArray<MessageId> {
     const { epoch, name } = this.bus.self
-    const places = [{ node: name, epoch, sequence: this.sequence }]
-    for (const { peer, reached } of this.receptions.values()) places.push({ node: peer, ...reached })
-    return places
+    const ids = [{ node: name, epoch, sequence: this.sequence }]
+    for (const { peer, reached } of this.receptions.values()) ids.push({ node: peer, ...reached })
+    return ids
   }
 
   /** Returns the positions that have not arrived here yet. */
-  behind(places: ReadonlyArray<Place>): ReadonlyArray<Place> {
-    return places.filter((place) => place.node !== this.bus.self.name && isAfter(place, this.reached(place.node)))
+  behind(ids: ReadonlyArray<MessageId>): ReadonlyArray<MessageId> {
+    return ids.filter((id) => id.node !== this.bus.self.name && isAfter(id, this.reached(id.node)))
   }
 
   /** Whether the message that is being delivered comes before one of these positions. */
-  wasSeen(places: ReadonlyArray<Place>): boolean {
-    const { hasPlace, origin } = this
-    if (origin === null || !hasPlace) return false
-    const seen = places.find(({ node }) => node === origin)
+  wasSeen(ids: ReadonlyArray<MessageId>): boolean {
+    const { hasId, origin } = this
+    if (origin === null || !hasId) return false
+    const seen = ids.find(({ node }) => node === origin)
     return seen !== undefined && !isAfter(this.reached(origin), seen)
   }
 
@@ -291,12 +291,12 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   restoreOutbox(rows: Iterable<{ readonly key: string; readonly value: Uint8Array }>): number {
     let damaged = 0
     for (const { key, value } of rows) {
-      const place = outboxPlace(key)
-      const entry = place === undefined
+      const parsed = parseOutboxKey(key)
+      const entry = parsed === undefined
         ? undefined
-        : outboxEntry(place.position, value, this.options.topics, this.options.now(), this.options.names ?? noNames)
-      if (place === undefined || entry === undefined) damaged++
-      else this.stream(place.peer).restore(entry)
+        : outboxEntry(parsed.position, value, this.options.topics, this.options.now(), this.options.names ?? noNames)
+      if (parsed === undefined || entry === undefined) damaged++
+      else this.stream(parsed.peer).restore(entry)
     }
     return damaged
   }
@@ -388,18 +388,18 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     try {
       readMessages(body, topics, now(), {
         run: (epoch, sequence) => {
-          this.hasPlace = sequence >= 0
-          if (!this.hasPlace) return true
+          this.hasId = sequence >= 0
+          if (!this.hasId) return true
           numbered = true
           if (reception.take(epoch, sequence)) return true
           counts.forward_duplicates_total++
           return false
         },
         message: (message, target) => {
-          if (this.hasPlace) reception.messageTaken()
+          if (this.hasId) reception.messageTaken()
           const before = this.journal.changes
           const forward = this.deliver(message, target)
-          if (this.hasPlace && (forward !== null || this.journal.changes !== before)) reception.runWaits()
+          if (this.hasId && (forward !== null || this.journal.changes !== before)) reception.runWaits()
           if (forward === null) return
           forward.wait(this)
           reception.handedOn(forward)
@@ -419,7 +419,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     const { needsStore = () => true, now, topics } = this.options
     const reception = this.reception(name)
     const runs = readOffer(body, topics, now()).filter(({ ticket }) => isAfter(ticket, reception.lastTicket))
-    this.hasPlace = false
+    this.hasId = false
     for (const { messages, ticket } of runs) {
       if (messages.some(({ message, target }) => needsStore(message, target))) break
       reception.lastTicket = ticket

@@ -186,15 +186,15 @@ export class GapFiller implements BusPart, MembersListener {
     if (recipients === undefined || !entry.target.routes || !entry.isOwed) return
     const { bus, deliverTo, journal, matches, names, topics } = this.options
     const number = names.numberOf(source)
-    for (let at = entry.start, place = entry.sequence; at < entry.end; place++) {
+    for (let at = entry.start, sequence = entry.sequence; at < entry.end; sequence++) {
       const { buffer, end, epoch, expiresAt, publisher, receivedAt, shape } = entry
-      const owed = job.groups.filter((group) => isMissing(group, number, recipients, entry, { epoch, sequence: place }))
+      const owed = job.groups.filter((group) => isMissing(group, number, recipients, entry, { epoch, sequence }))
       if (owed.length === 0 && entry.count === 1) return
       const message = packetAt(buffer, at, end, shape, publisher, receivedAt, expiresAt, topics)
       at = message.end
       if (owed.length === 0) continue
       if (job.node === bus.self.name) {
-        for (const { clientIds } of owed) deliverTo(markApart(message), clientIds, { epoch, sequence: place })
+        for (const { clientIds } of owed) deliverTo(markApart(message), clientIds, { epoch, sequence })
         continue
       }
       if (!matches(job.node, message)) continue
@@ -203,12 +203,12 @@ export class GapFiller implements BusPart, MembersListener {
         const last = job.copies[job.copies.length - 1]
         if (
           index === 0 && last?.isStored === isStored && last.entry.epoch === epoch &&
-          last.entry.forward === entry.forward && last.entry.follows(message, target, place, recipients)
+          last.entry.forward === entry.forward && last.entry.follows(message, target, sequence, recipients)
         ) continue
         const { forward } = entry
         if (forward !== null) forward.open++
         // Further copies with the same position get a new one when they are inserted.
-        const position = { epoch, sequence: place }
+        const position = { epoch, sequence }
         const copy = new Entry(position, message, target, RouteLevel.Durable, this.options.now(), forward, recipients)
         job.copies.push({ entry: copy, isStored })
         if (entry.storedIn <= journal.committed) job.sendable.add(copy)
@@ -311,7 +311,7 @@ const isMissing = (
   source: number,
   recipients: ReadonlyArray<number>,
   entry: Position,
-  place: Position
+  position: Position
 ): boolean => {
   const now = stays[stays.length - 1]?.number
   // If the message was addressed to several former nodes of these sessions, only the last of those nodes counts.
@@ -320,6 +320,6 @@ const isMissing = (
   )
   if (from?.number !== source) return false
   return !stays.some(({ after, number, until }) =>
-    recipients.includes(number) && isAfter(place, after) && !isAfter(place, until)
+    recipients.includes(number) && isAfter(position, after) && !isAfter(position, until)
   )
 }

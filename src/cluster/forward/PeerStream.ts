@@ -83,7 +83,7 @@ export class PeerStream {
   private kept = 0
   /** The entries before this index are in their shares of the outbox. */
   private assigned = 0
-  /** Dropped entries keep their places for a while, marked as gone. These are their bytes. */
+  /** Dropped entries keep their slots for a while, marked as gone. These are their bytes. */
   private goneBytes = 0
   private readonly outbox: Outbox
   private readonly loose: LooseRuns
@@ -603,7 +603,7 @@ export class PeerStream {
     }
   }
 
-  /** Takes an entry out of any place in the queue. It may change all indexes. */
+  /** Takes an entry out of any position in the queue. It may change all indexes. */
   private discard(entry: Entry): void {
     this.goneBytes += entry.bytes
     this.release(entry)

@@ -1,12 +1,12 @@
 // Gives the messages that this node keeps for dead members to the sessions that match now, before an operator removes
-// these members. Each copy names the place of its original, so that sessions can skip what they have had. The originals
+// these members. Each copy names the id of its original, so that sessions can skip what they have had. The originals
 // stay until the removal. This code runs in the cluster's turns.
 // Invariants: the copies keep their order. A message that is kept for several of the members is copied once.
 import { markApart } from "../../mqtt/markApart.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { Forward } from "../../router/Forward.ts"
-import { type Place, RouteLevel } from "../../router/RemoteRoutes.ts"
+import { type MessageId, RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { Bus, BusPart, Peer } from "../Bus.ts"
 import {
@@ -37,7 +37,7 @@ export interface RedeliveryOptions {
   /** True if the shared group has a member on a living node. */
   readonly hasMember: (key: string) => boolean
   /** Delivers a copy to the sessions of this node. `isAgain`: this node has had the original. */
-  readonly deliver: (message: Message, place: Place, isAgain: boolean) => void
+  readonly deliver: (message: Message, id: MessageId, isAgain: boolean) => void
 }
 
 interface Job {
@@ -160,19 +160,19 @@ export class Redelivery implements BusPart {
       if (!isAfter(position, job.copied)) continue
       job.copied = position
       for (const node of nodes) {
-        this.copy(job, { entry, message, node, place: originalPosition(target.groups, position) })
+        this.copy(job, { entry, message, node, original: originalPosition(target.groups, position) })
       }
     }
     return found
   }
 
-  private copy({ forward }: Job, { entry, message, node, place }: Copy): void {
+  private copy({ forward }: Job, { entry, message, node, original }: Copy): void {
     const { bus, deliver, forwarder, names } = this.options
-    if (node === bus.self.name) return deliver(markApart(message), { node, ...place }, true)
+    if (node === bus.self.name) return deliver(markApart(message), { node, ...original }, true)
     const isAgain = entry.recipients?.includes(names.numberOf(node)) !== false
     const stream = forwarder.stream(node)
     const sequence = forwarder.nextSequence()
-    const groups = [isAgain ? redeliveryKeys.again : redeliveryKeys.first, formerPositionKey(place, sequence)]
+    const groups = [isAgain ? redeliveryKeys.again : redeliveryKeys.first, formerPositionKey(original, sequence)]
     const target = { routes: false, groups, hops: 0 }
     const level = RouteLevel.Durable
     forwarder.keep(stream, { message, target, level, sequence, recipients: undefined, forward, storeFirst: false })
@@ -191,5 +191,5 @@ interface Copy {
   readonly message: Message
   readonly node: string
   /** The position that the message had when it was published. */
-  readonly place: Position
+  readonly original: Position
 }

@@ -4,7 +4,7 @@
 // Takeover.ts reports sessions that arrive and leave.
 // Invariants: a gap is kept, also on disk, until its origin has filled it or has left for ever. It moves with its
 // session.
-import type { Place } from "../../router/RemoteRoutes.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
 import { nowhere, type Position } from "./Entry.ts"
@@ -106,7 +106,7 @@ export class SessionGaps implements BusPart, MembersListener {
    * The session has arrived, and gets the messages that arrive from now on. `merges`: it is merged into a session that
    * was here before. `subscribedAt` has the positions at which that session began to get messages, if they are known.
    */
-  cameIn(clientId: string, merges: boolean, subscribedAt: ReadonlyArray<Place> | null): void {
+  cameIn(clientId: string, merges: boolean, subscribedAt: ReadonlyArray<MessageId> | null): void {
     const { now, others, reached } = this.options
     this.entered.delete(clientId)
     this.knownOrigins.delete(clientId)

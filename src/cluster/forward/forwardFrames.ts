@@ -34,7 +34,7 @@ export const beginMessages = (writer: BodyWriter, base: Position): void => {
 
 /** `offset` counts from the sequence of the base. It is -1 for a run without a position, which may get lost. */
 export const writeRun = (writer: BodyWriter, run: Run, offset: number, now: number): void => {
-  // A run without packets names the owner of the next one, in the place of a publisher. Earlier releases skip it.
+  // A run without packets names the owner of the next one, in place of a publisher. Earlier releases skip it.
   if (run.birthOwner !== noOwner) writer.uint8(0).text(run.birthOwner).uint32(0).uint32(0)
   writeRunWithoutOwner(writer, run, offset, now)
 }
@@ -204,7 +204,7 @@ export interface OfferedRun {
   readonly messages: Array<{ readonly message: Message; readonly target: Target }>
 }
 
-/** An offer (Overtaking.ts) has the body of other messages, with tickets in the place of positions. */
+/** An offer (Overtaking.ts) has the body of other messages, with tickets in place of positions. */
 export const readOffer = (body: Buffer, topics: TopicTable, now: number): ReadonlyArray<OfferedRun> => {
   const runs: Array<OfferedRun> = []
   readMessages(body, topics, now, {

@@ -18,7 +18,7 @@ const digits = 14
 export const outboxKey = (peer: string, { epoch, sequence }: Position): string =>
   `${peer} ${epoch.toString(16).padStart(digits, "0")} ${sequence.toString(16).padStart(digits, "0")}`
 
-export const outboxPlace = (key: string): { readonly peer: string; readonly position: Position } | undefined => {
+export const parseOutboxKey = (key: string): { readonly peer: string; readonly position: Position } | undefined => {
   const found = /^(.+) ([0-9a-f]{14}) ([0-9a-f]{14})$/s.exec(key)
   if (found === null) return undefined
   const [, peer = "", epoch = "", sequence = ""] = found

@@ -7,14 +7,15 @@ import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
 import type { Forward } from "../../router/Forward.ts"
-import { noQueues, type Queues } from "../../router/Queues.ts"
-import { type ForwardResult, type Place, type RemoteRoutes, RouteLevel } from "../../router/RemoteRoutes.ts"
 import { hasDurableSubscriber } from "../../router/hasDurableSubscriber.ts"
 import type { Matches } from "../../router/Matches.ts"
+import { noQueues, type Queues } from "../../router/Queues.ts"
+import { type ForwardResult, type MessageId, type RemoteRoutes, RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Subscriber } from "../../router/Route.ts"
 import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
+import { setMessageId } from "../../store/messageId.ts"
 import type { BusPart, Members } from "../Bus.ts"
-import { StoreStates } from "../StoreStates.ts"
+import { Backlogs } from "../forward/Backlogs.ts"
 import {
   isGapKey,
   mostHops,
@@ -24,12 +25,12 @@ import {
   type Target,
   toRoutes
 } from "../forward/Entry.ts"
-import { Backlogs } from "../forward/Backlogs.ts"
+import { type ForwardCounts, Forwarder, type ForwarderOptions } from "../forward/Forwarder.ts"
 import { GapFiller } from "../forward/GapFiller.ts"
 import type { PeerStream } from "../forward/PeerStream.ts"
-import { type ForwardCounts, Forwarder, type ForwarderOptions } from "../forward/Forwarder.ts"
 import { Redelivery, redeliveryKeys } from "../forward/Redelivery.ts"
 import { SessionGaps } from "../forward/SessionGaps.ts"
+import { StoreStates } from "../StoreStates.ts"
 import { AbsentSubscribers, type AbsentSubscribersOptions } from "./AbsentSubscribers.ts"
 import { ClientPacer } from "./ClientPacer.ts"
 import { GroupLoads } from "./GroupLoads.ts"
@@ -37,10 +38,9 @@ import { HolderLists } from "./HolderLists.ts"
 import { QueueRelay } from "./QueueRelay.ts"
 import type { RemoteGroup } from "./RemoteGroup.ts"
 import { RemoteTable } from "./RemoteTable.ts"
-import { backlogBit, groupState, isGroupKey } from "./routeKey.ts"
 import { type OwnFilters, RouteExchange } from "./RouteExchange.ts"
+import { backlogBit, groupState, isGroupKey } from "./routeKey.ts"
 import { here, type Nodes, SharedPick } from "./SharedPick.ts"
-import { setPlace } from "../../store/messagePlace.ts"
 
 type ClientIds = Pick<ReadonlySet<string>, "has">
 
@@ -64,7 +64,7 @@ export interface LocalRouter {
 /** The knowledge of the registry about sessions. */
 export interface SessionKnowledge extends Pick<AbsentSubscribersOptions, "hasEnded" | "pinRecord"> {
   /** False if the session is known to have had the message. `isAgain`: this node has had it. */
-  readonly mayLack: (clientId: string, place: Place, isAgain: boolean) => boolean
+  readonly mayLack: (clientId: string, id: MessageId, isAgain: boolean) => boolean
 }
 
 export interface ClusterRoutesOptions extends
@@ -160,9 +160,9 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   private readonly startedAt: number
   /** A peer's message is being delivered to all matching sessions. */
   private spreading = false
-  /** The message that is being delivered, and its place. They are set only if the message already has a place. */
-  private placed: Message | undefined = undefined
-  private place: Place | undefined = undefined
+  /** The message that is being delivered, and its id. They are set only if the message already has an id. */
+  private current: Message | undefined = undefined
+  private id: MessageId | undefined = undefined
   /** The message for which shared groups have chosen other nodes, with the node and the key of each group. */
   private pickedFor: Message | undefined = undefined
   private readonly pickedNodes: Array<number> = []
@@ -238,7 +238,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       names: routes,
       nodesFor: (message) => this.nodesFor(message),
       hasMember: (key) => this.hasMember(key),
-      deliver: (message, place, isAgain) => this.redeliver(message, place, isAgain)
+      deliver: (message, id, isAgain) => this.redeliver(message, id, isAgain)
     })
     this.holders = new HolderLists({
       bus,
@@ -553,34 +553,34 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   }
 
   /** Identifies the message that the router is delivering. A message of this node gets its position here. */
-  placeOf(message: Message): Place | undefined {
-    if (this.placed === message) return this.place
+  idOf(message: Message): MessageId | undefined {
+    if (this.current === message) return this.id
     if (message.qos === 0) return undefined
     const { forwarder, options: { bus: { self } } } = this
-    const { hasPlace, origin } = forwarder
-    if (origin !== null) return hasPlace ? { node: origin, ...forwarder.reached(origin) } : undefined
-    this.placed = message
-    return this.place = { node: self.name, epoch: self.epoch, sequence: forwarder.nextSequence() }
+    const { hasId, origin } = forwarder
+    if (origin !== null) return hasId ? { node: origin, ...forwarder.reached(origin) } : undefined
+    this.current = message
+    return this.id = { node: self.name, epoch: self.epoch, sequence: forwarder.nextSequence() }
   }
 
   /** The position of a message that the sessions of this node have just got. */
   private sequenceOf(message: Message): number {
     const { forwarder } = this
-    if (message.recorded === undefined && this.placed !== message) return forwarder.nextSequence()
-    const place = this.placeOf(message)
-    this.placed = undefined
-    setPlace(message, place)
+    if (message.recorded === undefined && this.current !== message) return forwarder.nextSequence()
+    const id = this.idOf(message)
+    this.current = undefined
+    setMessageId(message, id)
     // The positions in a stream must grow, and another message may have been queued in between.
     const isOwn = forwarder.origin === null
-    return isOwn && place?.sequence === forwarder.lastSequence ? place.sequence : forwarder.nextSequence()
+    return isOwn && id?.sequence === forwarder.lastSequence ? id.sequence : forwarder.nextSequence()
   }
 
-  fillGap(message: Message, clientIds: ClientIds, place: Place | undefined): void {
-    this.placed = message
-    this.place = place
+  fillGap(message: Message, clientIds: ClientIds, id: MessageId | undefined): void {
+    this.current = message
+    this.id = id
     this.router.publishTo(message, clientIds)
-    this.placed = undefined
-    setPlace(message, place)
+    this.current = undefined
+    setMessageId(message, id)
   }
 
   private nodesFor({ topicName }: Message): ReadonlyArray<string> {
@@ -589,8 +589,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return (isHere ? [here, ...nodes] : nodes).map((node) => this.nameOf(node))
   }
 
-  private redeliver(message: Message, place: Place, isAgain: boolean): void {
-    this.fillGap(message, { has: (clientId) => this.sessions.mayLack(clientId, place, isAgain) }, place)
+  private redeliver(message: Message, id: MessageId, isAgain: boolean): void {
+    this.fillGap(message, { has: (clientId) => this.sessions.mayLack(clientId, id, isAgain) }, id)
   }
 
   get origin(): string | null | undefined {
@@ -598,18 +598,18 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return origin === null || this.spreading ? origin : undefined
   }
 
-  placesInTrouble(): ReadonlyArray<Place> | null {
+  lastIdsInTrouble(): ReadonlyArray<MessageId> | null {
     const { bus: { peers, self }, members } = this.options
     // The loop visits the same names as `others` returns. Making that set for each SUBSCRIBE would cost too much.
     for (const names of [this.routes.peerNames(), this.expected, members.present]) {
-      for (const name of names) if (!peers.has(name) && name !== self.name) return this.places()
+      for (const name of names) if (!peers.has(name) && name !== self.name) return this.lastIds()
     }
     return null
   }
 
-  readonly places = (): ReadonlyArray<Place> => this.forwarder.places()
-  readonly behind = (places: ReadonlyArray<Place>): ReadonlyArray<Place> => this.forwarder.behind(places)
-  readonly wasSeen = (places: ReadonlyArray<Place>): boolean => this.forwarder.wasSeen(places)
+  readonly lastIds = (): ReadonlyArray<MessageId> => this.forwarder.lastIds()
+  readonly behind = (ids: ReadonlyArray<MessageId>): ReadonlyArray<MessageId> => this.forwarder.behind(ids)
+  readonly wasSeen = (ids: ReadonlyArray<MessageId>): boolean => this.forwarder.wasSeen(ids)
 
   get wantsSystem(): boolean {
     return this.routes.table.wantsSystem
@@ -707,7 +707,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       this.spreading = true
       try {
         this.router.publishHere(message, true)
-        if (message.recorded !== undefined) setPlace(message, this.placeOf(message))
+        if (message.recorded !== undefined) setMessageId(message, this.idOf(message))
       } finally {
         this.spreading = false
       }
@@ -724,11 +724,11 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   /** Delivers the copy of a message that the peer had kept for another node. */
   private deliverCopy(message: Message, keys: ReadonlyArray<string>): void {
-    const inStream = this.placeOf(message)
-    const place = inStream && { ...inStream, ...originalPosition(keys, inStream) }
+    const inStream = this.idOf(message)
+    const id = inStream && { ...inStream, ...originalPosition(keys, inStream) }
     const isAgain = keys[0] === redeliveryKeys.again
-    if (place !== undefined && (isAgain || keys[0] === redeliveryKeys.first)) this.redeliver(message, place, isAgain)
-    else this.fillGap(message, this.gaps.clientsOf(keys), place)
+    if (id !== undefined && (isAgain || keys[0] === redeliveryKeys.first)) this.redeliver(message, id, isAgain)
+    else this.fillGap(message, this.gaps.clientsOf(keys), id)
   }
 
   /**

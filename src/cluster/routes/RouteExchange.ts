@@ -76,7 +76,7 @@ interface PeerRoutes {
       readonly epoch: number
       readonly version: number
       readonly digest: Digest
-      place: number
+      offset: number
       rows: number
       durableRows: number
     }
@@ -95,7 +95,7 @@ interface Transfer {
   readonly version: number
   /** Keys that have changed since the transfer began. They are sent at its end. */
   readonly changed: Set<string>
-  place: number
+  offset: number
   /** A frame that the link had no room for. */
   waiting: { readonly body: Buffer; readonly head: RowsHead; readonly rows: number } | undefined
 }
@@ -399,7 +399,7 @@ export class RouteExchange implements BusPart, MembersListener {
     const { own } = this
     const keys = epoch === own.epoch ? own.changedSince(version) : undefined
     if (keys !== undefined && keys.size * 2 <= own.size + 64) return this.sendChanges(peer, version, keys)
-    peer.transfer = { rows: own.entries(), version: own.version, changed: new Set(), place: 0, waiting: undefined }
+    peer.transfer = { rows: own.entries(), version: own.version, changed: new Set(), offset: 0, waiting: undefined }
     this.transfer(peer, peer.transfer)
   }
 
@@ -432,7 +432,7 @@ export class RouteExchange implements BusPart, MembersListener {
           const [key, state] = next.value
           if (!transfer.changed.has(key)) writer.add(key, state)
         }
-        const head = { epoch: own.epoch, from: transfer.place, to: transfer.version, last: ended }
+        const head = { epoch: own.epoch, from: transfer.offset, to: transfer.version, last: ended }
         const { rows } = writer
         transfer.waiting = { body: writer.take(head), head, rows }
       }
@@ -443,7 +443,7 @@ export class RouteExchange implements BusPart, MembersListener {
         return
       }
       transfer.waiting = undefined
-      transfer.place += rows
+      transfer.offset += rows
       if (!head.last) continue
       peer.transfer = undefined
       if (transfer.version !== own.version) this.sendChanges(peer, transfer.version, transfer.changed)
@@ -455,10 +455,10 @@ export class RouteExchange implements BusPart, MembersListener {
     const { epoch, from, last, to } = readRowsHead(body)
     if (from === 0 && peer.whole === undefined) {
       this.table.unmark(peer.number)
-      peer.whole = { epoch, version: to, digest: new Digest(), place: 0, rows: 0, durableRows: 0 }
+      peer.whole = { epoch, version: to, digest: new Digest(), offset: 0, rows: 0, durableRows: 0 }
     }
     const { whole } = peer
-    if (whole === undefined || whole.epoch !== epoch || whole.version !== to || whole.place !== from) {
+    if (whole === undefined || whole.epoch !== epoch || whole.version !== to || whole.offset !== from) {
       throw new FrameMalformed("a part of a set of routes that is not the next one")
     }
     readRows(body, (key, state) => {
@@ -467,7 +467,7 @@ export class RouteExchange implements BusPart, MembersListener {
       whole.rows++
       whole.durableRows += owedBy(key, state)
     })
-    whole.place = whole.rows
+    whole.offset = whole.rows
     if (!last) return
     if (this.keepsRemoved()) this.keepUnmarked(peer)
     this.table.sweep(peer.number, false)

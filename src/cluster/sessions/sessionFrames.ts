@@ -1,11 +1,11 @@
 // The frames of a session that moves between two nodes: first its state, then its messages. Plain functions. The rows
 // are those of the store, whose layouts only grow with its version. A read beyond the end throws a RangeError, which
 // closes the link.
-import { readDedup, readPlaces, writeDedup, writePlaces } from "../../session/move/DedupWindow.ts"
+import { readDedup, readIds, writeDedup, writeIds } from "../../session/move/DedupWindow.ts"
 import type { SessionHead } from "../../session/move/RemoteSessions.ts"
 import { readTaken, writeTaken } from "../../session/move/TakenDeliveries.ts"
 import type { StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
-import { withoutPlace } from "../../store/messagePlace.ts"
+import { withoutId } from "../../store/messageId.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import {
@@ -131,18 +131,18 @@ export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
 }
 
 /**
- * Former releases cannot read a further field of a subscription, but they skip one with an invalid filter. So the place
- * in a stream travels within such a filter.
+ * Former releases cannot read a further field of a subscription, but they skip one with an invalid filter. So the
+ * bookmark in a stream travels within such a filter.
  */
-const placePrefix = "$share//"
+const bookmarkPrefix = "$share//"
 
-const forFrame = ({ streamPlace, ...row }: SubscriptionRow): SubscriptionRow =>
-  streamPlace === undefined ? row : { ...row, topicFilter: `${placePrefix}${row.topicFilter}\0${streamPlace}` }
+const forFrame = ({ bookmark, ...row }: SubscriptionRow): SubscriptionRow =>
+  bookmark === undefined ? row : { ...row, topicFilter: `${bookmarkPrefix}${row.topicFilter}\0${bookmark}` }
 
 const fromFrame = (row: SubscriptionRow): SubscriptionRow => {
-  if (!row.topicFilter.startsWith(placePrefix)) return row
-  const [topicFilter = "", streamPlace = ""] = row.topicFilter.slice(placePrefix.length).split("\0")
-  return { ...row, topicFilter, streamPlace }
+  if (!row.topicFilter.startsWith(bookmarkPrefix)) return row
+  const [topicFilter = "", bookmark = ""] = row.topicFilter.slice(bookmarkPrefix.length).split("\0")
+  return { ...row, topicFilter, bookmark }
 }
 
 /** Leaves out what a node of protocol 1 would not understand. */
@@ -150,7 +150,7 @@ export const forProtocol1 = (part: SessionPart): SessionPart => ({
   ...part,
   head: part.head === null ? null : { ...part.head, received: undefined },
   deliveries: part.deliveries.map((row) => (
-    { ...row, stored: { ...row.stored, publisher: withoutPlace(row.stored.publisher) } }
+    { ...row, stored: { ...row.stored, publisher: withoutId(row.stored.publisher) } }
   ))
 })
 
@@ -162,7 +162,7 @@ const writeHead = ({ awaitingPubrel, restored, row, seen, taken }: Omit<SessionH
     to.float64(since)
   }
   to.float64(restored)
-  writePlaces(to, seen)
+  writeIds(to, seen)
   writeTaken(to, taken)
 }
 
@@ -173,7 +173,7 @@ const readHead = (from: RecordReader, ahead: number): Omit<SessionHead, "subscri
     () => ({ packetIdentifier: from.uint16(), since: from.float64() + ahead })
   )
   const restored = from.float64()
-  const seen = readPlaces(from)
+  const seen = readIds(from)
   const taken = readTaken(from)
   const will = row.will === null ? null : { ...row.will, dueAt: row.will.dueAt + ahead }
   return { row: { ...row, will, expiresAt: row.expiresAt + ahead }, awaitingPubrel, restored, seen, taken }

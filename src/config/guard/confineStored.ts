@@ -64,7 +64,7 @@ const choosesServer = (entry: Entry, table: ReadonlyArray<Entry>): boolean =>
     : decidesTrust(entry, table) && entry.value !== entry.setting.default
 
 /** A sink's path begins in the data directory of its worker. All workers read the same files. */
-const placed = ({ setting: { codec: { use } }, value }: Entry, folder: string): unknown =>
+const resolved = ({ setting: { codec: { use } }, value }: Entry, folder: string): unknown =>
   use === undefined || !("mapPaths" in use)
     ? value
     : use.mapPaths(value, (given) => path.join(use.kind === "output" ? filesFolderName : folder, given))
@@ -96,7 +96,7 @@ export const confineStored = (
     if (entries.length === 0) return table
     return {
       ...table,
-      ...Object.fromEntries(entries.map((entry) => [entry.property, placed(entry, folder)])),
+      ...Object.fromEntries(entries.map((entry) => [entry.property, resolved(entry, folder)])),
       ...(entries.some(isAddress) ? { dialLimits } : {})
     }
   }

@@ -32,19 +32,19 @@ const realPath = (file: string): string =>
 
 /** Returns why a stored setting may not have this path. */
 export const pathFault = (folder: string, given: string, kind: FileUse): string | undefined => {
-  const place = `the folder "${filesFolderName}" of the data directory`
+  const location = `the folder "${filesFolderName}" of the data directory`
   if (!isPlainPath(given)) {
     const example = kind === "pem" ? "the name of an upload (emqttd ctl files add FILE)" : `"name.txt"`
-    return `expected a path within ${place}, such as ${example}. Other paths belong in the settings file`
+    return `expected a path within ${location}, such as ${example}. Other paths belong in the settings file`
   }
   try {
     const real = realPath(path.join(folder, given))
-    if (!real.startsWith(realPath(folder) + path.sep)) return `a link leads out of ${place}`
+    if (!real.startsWith(realPath(folder) + path.sep)) return `a link leads out of ${location}`
     // An error about a file of users or access rules quotes its lines, and a sink would write into the key.
     return kind !== "pem" && /\.(?:pem|key)$/i.test(real)
       ? "a file that ends with .pem or .key may have a private key, so it is only for certificates and keys"
       : undefined
   } catch (error) {
-    return `the path cannot be resolved within ${place} (${errorCode(error)})`
+    return `the path cannot be resolved within ${location} (${errorCode(error)})`
   }
 }

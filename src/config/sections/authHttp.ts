@@ -30,7 +30,7 @@ export const authHttp = section({
     The authenticator and the rule source "http" ask an HTTP service. Parameters, paths and header values may have these
     placeholders: %u user name, %c client id, %P password, %a address, %l listener, %C common name and %d subject of the
     certificate. acl_req has %t topic, %A (1 subscribe, 2 publish), %q QoS and %r RETAIN, but not %P. %% is a percent
-    sign. Values are escaped as their place requires.`,
+    sign. Values are escaped as their context requires.`,
   fields: {
     authReq: setting("auth_req", url, "")`
       The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next

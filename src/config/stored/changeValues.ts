@@ -50,8 +50,8 @@ export const changeValues = (
   ]
   if (unknown.length > 0) return Result.fail(unknown.slice(0, 20).map(unknownKey))
   // With a new secret and with ******** for the same key, the old secret would count as set again.
-  const lastPlace = new Map(given.map(([key], place) => [key, place]))
-  const repeated = given.find(([key], place) => lastPlace.get(key) !== place)
+  const lastIndex = new Map(given.map(([key], index) => [key, index]))
+  const repeated = given.find(([key], index) => lastIndex.get(key) !== index)
   if (repeated !== undefined) return Result.fail([{ key: repeated[0], message: "the change sets this key twice" }])
 
   const values = new Map([...former].filter(([key]) => !unset.some((table) => isWithinTable(key, table))))

@@ -20,7 +20,7 @@ export const storedOrigin = "stored"
 export const storedSettingsMode = ({ settings, sources }: LoadedSettings): Settings["admin"]["storedSettings"] =>
   sources.length === 0 ? "off" : settings.admin.storedSettings
 
-/** Returns the place in the file, the environment or the flags that sets this key. */
+/** Returns the location in the file, the environment or the flags that sets this key. */
 export const fixedAt = (base: LoadedSettings, key: string): string | undefined => base.originOf(key.split("."))
 
 /** Returns the values whose keys are set nowhere else. */

@@ -15,7 +15,7 @@ import { PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { PublishDecoder } from "../../mqtt/PublishDecoder.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { HookPlace, HookResult } from "../../publish/MessageHooks.ts"
+import type { HookResult, Hooks } from "../../publish/MessageHooks.ts"
 import { originOf } from "../../publish/originOf.ts"
 import { later, type PublishResult, refusedWith, unstorable } from "../../publish/publish.ts"
 import { Answer } from "../../publish/Source.ts"
@@ -64,7 +64,7 @@ export class Incoming implements PublishHandler, RateOwner {
   private awaitsRoom = false
   /** The gate was full when the last answer was put into it. */
   private heldUp = false
-  private readonly hooks: HookPlace
+  private readonly hooks: Hooks
   private readonly times: PublishTimes
   /** When the last PUBLISH arrived, if its time is measured; otherwise 0. */
   private arrivedAt = 0

@@ -21,7 +21,7 @@ const store = async (activation: Activation): Promise<void> => {
   tell(faults.length === 0 ? texts.page.done : t.notEverywhere(faults.join("; ")))
 }
 
-/** The administrator has changed the place that sets the key. */
+/** The administrator has changed the location that sets the key. */
 const reload = async (subject: Subject): Promise<void> => {
   const { faults }: Reloaded = await (await change("POST", "reload")).json()
   if (faults.length > 0) throw new Error(faults.join(" "))

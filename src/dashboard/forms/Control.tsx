@@ -72,11 +72,11 @@ export const Control = (props: ControlProps) => {
 const Choices = ({ chosen, declaration, enter, ties }: ControlProps & { readonly chosen: ReadonlyArray<string> }) => (
   <div class="row" role="group" aria-labelledby={ties["aria-labelledby"]}>
     {declaration.choices?.map(String).map((one) => {
-      const place = chosen.indexOf(one) + 1
-      const next = place > 0 ? chosen.filter((other) => other !== one) : [...chosen, one]
+      const rank = chosen.indexOf(one) + 1
+      const next = rank > 0 ? chosen.filter((other) => other !== one) : [...chosen, one]
       return (
-        <button key={one} type="button" aria-pressed={place > 0} onClick={() => enter(next.join("\n") || "[]")}>
-          {place > 0 && `${place}. `}
+        <button key={one} type="button" aria-pressed={rank > 0} onClick={() => enter(next.join("\n") || "[]")}>
+          {rank > 0 && `${rank}. `}
           {one}
         </button>
       )

@@ -15,7 +15,7 @@ export interface ControlProps {
     readonly "aria-describedby"?: string
     readonly "aria-invalid"?: boolean
   }
-  /** The places of the faults within a list of tables, such as "1.filter". */
+  /** The paths of the faults within a list of tables, such as "1.filter". */
   readonly faultyParts?: ReadonlyArray<string>
   /** `others` are entries for other fields of the table that follow from this one. */
   readonly enter: (entry: Entry, others?: Readonly<Record<string, Entry>>) => void

@@ -1,7 +1,7 @@
 // Writes a change of settings as TOML and as a command. Pure.
 // Invariant: neither has a password or the value of a header.
 import { commandText, invisible } from "../format/names.ts"
-import { type Basis, type Change, hidden, isPassword, placeOf, type Value } from "./draft.ts"
+import { type Basis, type Change, findSetting, hidden, isPassword, type Value } from "./draft.ts"
 
 const withoutSecrets = (text: string): string =>
   text.replace(/(:\/\/[^/:@]*):.*@/, `$1:${hidden}@`)
@@ -9,7 +9,7 @@ const withoutSecrets = (text: string): string =>
     .replace(/^([\w-]+):(?!\/\/|\d+$).*/s, `$1: ${hidden}`)
 
 const shownValue = (tables: Basis["tables"], key: string, value: Value): Value => {
-  const declaration = placeOf(tables, key)?.declaration
+  const declaration = findSetting(tables, key)?.declaration
   if (!declaration?.secret || value === "") return value
   if (isPassword(declaration)) return hidden
   const shown = (one: Value) => typeof one === "string" ? withoutSecrets(one) : one

@@ -66,7 +66,7 @@ export const freeName = (basis: Basis, kind: string, wanted: string): string => 
 }
 
 /** Finds the table and the declaration of a key such as "zones.plant.queue.capacity". */
-export const placeOf = (tables: Basis["tables"], key: string) => {
+export const findSetting = (tables: Basis["tables"], key: string) => {
   const [first, ...rest] = key.split(".")
   const table = tables.find(({ name }) => name === first)
   const name = table?.named ? rest.shift() ?? "" : ""

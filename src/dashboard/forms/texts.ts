@@ -133,7 +133,7 @@ export const formTexts = {
     tableHint: "Create this table in your database, unless it exists. The types follow from recent messages.",
     guessed: (columns: ReadonlyArray<string>) => `No message has a value for ${columns.join(", ")}, so check the type.`,
     useTemplate: "Use the template for this table",
-    place: (line: number, column: number, message: string) => `Line ${line}, column ${column}: ${message}`
+    location: (line: number, column: number, message: string) => `Line ${line}, column ${column}: ${message}`
   },
   results: {
     title: "Results for recent messages",

@@ -20,8 +20,8 @@ const entranceOf = ({ address, name, port, type }: ListenerStatus): Entrance => 
   const { anonymous, paths } = login.value ?? {}
   const needsUser = anonymous !== "anywhere" && !(anonymous === "loopback" && /^(?:127\.|::1$|localhost$)/.test(host))
   const isWebSocket = type.startsWith("ws")
-  const place = `${host.includes(":") ? `[${host}]` : host}:${port}${isWebSocket ? paths?.[name] ?? "" : ""}`
-  const url = `${schemes.get(type)}://${needsUser ? "USER:PASSWORD@" : ""}${place}`
+  const endpoint = `${host.includes(":") ? `[${host}]` : host}:${port}${isWebSocket ? paths?.[name] ?? "" : ""}`
+  const url = `${schemes.get(type)}://${needsUser ? "USER:PASSWORD@" : ""}${endpoint}`
   const flags = [
     "-h",
     host,

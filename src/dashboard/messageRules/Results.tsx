@@ -15,7 +15,7 @@ const t = texts.results
 export type Example = NonNullable<RuleDraft["messages"]>[number]
 
 export const remarkText = ({ column, line, message }: RuleRemark): string =>
-  line ? texts.messageRules.place(line, column ?? 1, message) : message
+  line ? texts.messageRules.location(line, column ?? 1, message) : message
 
 export const Warnings = ({ of = [] }: { readonly of: ReadonlyArray<RuleRemark> | undefined }) => (
   <>

@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks"
 import { useBasis, useDraft, WithBasis } from "../forms/basis.tsx"
 import { SettingValue } from "../forms/Differences.tsx"
-import { type Basis, placeOf, type Value } from "../forms/draft.ts"
+import { type Basis, findSetting, type Value } from "../forms/draft.ts"
 import { Editor } from "../forms/Editor.tsx"
 import { SettingField } from "../forms/Fields.tsx"
 import { go, route } from "../state/route.ts"
@@ -18,7 +18,7 @@ import { Text } from "../widgets/Text.tsx"
 const t = texts.settings
 const c = texts.columns
 
-type Place = NonNullable<ReturnType<typeof placeOf>>
+type FoundSetting = NonNullable<ReturnType<typeof findSetting>>
 
 interface Listed {
   readonly key: string
@@ -26,7 +26,7 @@ interface Listed {
   readonly origin: string
   readonly isFixed: boolean
   /** Undefined for a key without a declaration, such as a setting of a plugin. */
-  readonly place: Place | undefined
+  readonly setting: FoundSetting | undefined
 }
 
 /** A search for the whole key also finds a setting of a table that does not exist yet, such as a new zone. */
@@ -34,7 +34,7 @@ const listOf = (
   { config: { fixed, nodes, stored }, inForce, tables }: Basis,
   search: string
 ): ReadonlyArray<Listed> => {
-  const sought = placeOf(tables, search)
+  const sought = findSetting(tables, search)
   const rows = new Map(sought && [[search, { value: sought.declaration.default, origin: "default" }]])
   for (const { key, origin, value } of inForce) rows.set(key, { value, origin })
   for (const { key, overridden_by, value } of stored) {
@@ -45,7 +45,7 @@ const listOf = (
     key,
     ...row,
     isFixed: fixed.some((one) => one.key === key),
-    place: placeOf(tables, key)
+    setting: findSetting(tables, key)
   }))
 }
 
@@ -57,7 +57,7 @@ const found = (rows: ReadonlyArray<Listed>, search: string): ReadonlyArray<Liste
   return [
     ...new Set([
       ...within(({ key }) => key),
-      ...within(({ key, place }) => `${key} ${place?.declaration.explanation.join(" ")}`)
+      ...within(({ key, setting }) => `${key} ${setting?.declaration.explanation.join(" ")}`)
     ])
   ]
 }
@@ -70,13 +70,13 @@ export const Settings = () => (
 
 const ListAndForm = () => {
   const { subject } = useShared(route)
-  const place = placeOf(useBasis().tables, subject ?? "")
+  const setting = findSetting(useBasis().tables, subject ?? "")
   // "Needs a look" may name a part of a key, which becomes the search.
-  const initial = place === undefined ? subject ?? "" : ""
+  const initial = setting === undefined ? subject ?? "" : ""
   return (
     <div class="split">
       <List key={initial} initial={initial} current={subject} />
-      {subject !== undefined && place !== undefined && <SettingForm key={subject} name={subject} place={place} />}
+      {subject !== undefined && setting !== undefined && <SettingForm key={subject} name={subject} setting={setting} />}
     </div>
   )
 }
@@ -121,8 +121,8 @@ const List = ({ current, initial }: { readonly initial: string; readonly current
   )
 }
 
-const Key = ({ of: { key, place } }: { readonly of: Listed }) =>
-  place === undefined
+const Key = ({ of: { key, setting } }: { readonly of: Listed }) =>
+  setting === undefined
     ? (
       <code>
         <Text of={key} />
@@ -135,16 +135,16 @@ const Key = ({ of: { key, place } }: { readonly of: Listed }) =>
             <Text of={key} />
           </code>
         </button>
-        <p class="quiet small gist">{place.declaration.explanation[0]}</p>
+        <p class="quiet small gist">{setting.declaration.explanation[0]}</p>
       </>
     )
 
-const SettingForm = ({ name, place }: { readonly name: string; readonly place: Place }) => {
-  const draft = useDraft(place.table.name, place.name)
+const SettingForm = ({ name, setting }: { readonly name: string; readonly setting: FoundSetting }) => {
+  const draft = useDraft(setting.table.name, setting.name)
   return (
     <div class="beside">
       <Editor title={name} drafts={[draft]} only={name}>
-        <SettingField of={draft} name={place.declaration.key} isExplained />
+        <SettingField of={draft} name={setting.declaration.key} isExplained />
       </Editor>
     </div>
   )

@@ -14,7 +14,7 @@ export const Activation = Schema.Struct({
   toml: Schema.String,
   /** Sentences that say who gets in after the change. */
   consequences: Schema.Array(Schema.String),
-  /** Why the API cannot make the change. It names the place that sets the key. */
+  /** Why the API cannot make the change. It names the location that sets the key. */
   obstacle: Schema.optional(Schema.String)
 })
 export type Activation = typeof Activation.Type

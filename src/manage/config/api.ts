@@ -13,7 +13,7 @@ const Lines = Schema.Array(Schema.String)
 export const StoredSetting = Schema.Struct({
   key: Schema.String,
   value: Schema.Json,
-  /** The place that also sets this key and wins, such as "emqttd.toml:12". */
+  /** The location that also sets this key and wins, such as "emqttd.toml:12". */
   overridden_by: Schema.optional(Schema.String)
 })
 

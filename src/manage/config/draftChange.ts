@@ -65,7 +65,7 @@ export const draftChange = Effect.fnUntraced(function* (
   return faults.length > 0 ? yield* invalid(faults) : { values: changed.values, setKeys, parent, before, after }
 })
 
-/** A stored key can be removed even if another place overrides it. */
+/** A stored key can be removed even if another location overrides it. */
 const fixedFaults = (
   base: LoadedSettings,
   set: ReadonlyArray<string>,

@@ -12,7 +12,7 @@ const ListedLoss = Schema.Struct({
   kinds: Schema.Array(Schema.String),
   /** A client id, a topic or the key of a record. Null if the damage hides it. */
   subject: Schema.NullOr(Schema.String),
-  /** The place in the store. */
+  /** The location in the store. */
   table: Schema.String,
   key: Schema.Array(Schema.String)
 })

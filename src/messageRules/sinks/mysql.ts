@@ -7,10 +7,10 @@ import type { MysqlConnection } from "../../access/backends/openMysql.ts"
 import type { SqlRow } from "../../access/backends/SqlBackend.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { databaseFailure } from "./databaseFailure.ts"
-import { type Place, plainName, type Target } from "./sql/findPlaces.ts"
+import { type Placeholder, plainName, type Target } from "./sql/findPlaceholders.ts"
 import { classifyMysql } from "./sql/mysqlErrors.ts"
 import { addMinutes } from "./sql/mysqlTimes.ts"
-import { anyPlace, convertedTime, isTimestamp, mysqlWriter, type Parameter } from "./sql/mysqlTypes.ts"
+import { anyColumn, convertedTime, isTimestamp, mysqlWriter, type Parameter } from "./sql/mysqlTypes.ts"
 import { openSqlSink, type Slot } from "./sql/sqlSink.ts"
 import type { SqlStatement } from "./sql/sqlStatement.ts"
 import { Unfit } from "./writeFitting.ts"
@@ -65,10 +65,14 @@ const columnOf = (target: Target | undefined, tables: ReadonlyMap<string, Table>
   return found && { name: String(found["Field"]), type: String(found["Type"]) }
 }
 
-const slotOf = ({ call, cast, target }: Place, index: number, tables: ReadonlyMap<string, Table>): Slot<Parameter> => {
+const slotOf = (
+  { call, cast, target }: Placeholder,
+  index: number,
+  tables: ReadonlyMap<string, Table>
+): Slot<Parameter> => {
   const isConverted = call?.isDirect === true && /^date(?:time)?$/.test(cast ?? call.name)
   const column = columnOf(isConverted ? call.target : target, tables)
-  if (column === undefined) return { title: `the placeholder ${index + 1}`, parameterOf: anyPlace }
+  if (column === undefined) return { title: `the placeholder ${index + 1}`, parameterOf: anyColumn }
   const { name, type } = column
   return {
     title: `the column ${name} of the type ${type}`,
@@ -137,18 +141,18 @@ const checkJsonFloats = Effect.fnUntraced(function* (connection: MysqlConnection
   }
 })
 
-const plan = Effect.fnUntraced(function* (connection: Session, { places, template }: SqlStatement) {
+const plan = Effect.fnUntraced(function* (connection: Session, { placeholders, template }: SqlStatement) {
   const tables = new Map<string, Table>()
-  for (const { call, target = call?.target } of places) {
+  for (const { call, target = call?.target } of placeholders) {
     if (target === undefined || tables.has(target.table.join("."))) continue
     tables.set(target.table.join("."), yield* readTable(connection, target.table))
   }
   const ignores = /\b(?:insert|update)\s+(?:\w+\s+)?ignore\b/i.test(template.texts[0] ?? "")
-  const unixTimes = places.filter(({ call }) => call?.name === "from_unixtime")
+  const unixTimes = placeholders.filter(({ call }) => call?.name === "from_unixtime")
   const makesInstants = unixTimes.length > 0 &&
     unixTimes.every(({ call }) => isTimestamp(columnOf(call?.target, tables)?.type ?? ""))
   return {
-    slots: places.map((place, index) => slotOf(place, index, tables)),
+    slots: placeholders.map((placeholder, index) => slotOf(placeholder, index, tables)),
     isAtomic: [...tables.values()].every(({ isAtomic }) => isAtomic),
     run: Effect.fnUntraced(function* (session: Session, sql: string, parameters: ReadonlyArray<Parameter | null>) {
       const inUtc = valuesOf(parameters, 0)

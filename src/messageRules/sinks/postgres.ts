@@ -1,5 +1,5 @@
 // Writes results into PostgreSQL, and into databases that speak its protocol, such as Timescale. Parameters are texts
-// without a type, so the server reads each one as the type of its place.
+// without a type, so the server reads each one as the type of its column.
 import { Effect } from "effect"
 import type { BackendFailure } from "../../access/backends/Backend.ts"
 import { openPostgres } from "../../access/backends/openPostgres.ts"
@@ -8,7 +8,7 @@ import { fnv1a } from "../../router/textHash.ts"
 import type { OpenSink } from "../Sink.ts"
 import type { Value } from "../sql/Value.ts"
 import { databaseFailure } from "./databaseFailure.ts"
-import { type Place, plainName } from "./sql/findPlaces.ts"
+import { type Placeholder, plainName } from "./sql/findPlaceholders.ts"
 import { classifyPostgres } from "./sql/postgresErrors.ts"
 import { hexBytes, plainText, postgresWriter } from "./sql/postgresTypes.ts"
 import { openSqlSink, type Slot } from "./sql/sqlSink.ts"
@@ -73,7 +73,10 @@ const dependsOnType = (value: Value | undefined): boolean =>
   typeof value === "string" ? /[\\\0]/.test(value) : typeof value === "object" && value !== null
 
 /** A cast to another type, or to a float, says that the operator wants the database to convert the value. */
-const columnOf = ({ cast, target }: Place, tables: ReadonlyMap<string, ReadonlyArray<SqlRow>>): SqlRow | undefined => {
+const columnOf = (
+  { cast, target }: Placeholder,
+  tables: ReadonlyMap<string, ReadonlyArray<SqlRow>>
+): SqlRow | undefined => {
   if (target === undefined) return undefined
   const { column, table } = target
   const columns = tables.get(table.join(".")) ?? []
@@ -95,13 +98,13 @@ export const openSink: OpenSink = (settings) => {
     sign,
     plan: (connection, statement, rows) =>
       failed(Effect.gen(function* () {
-        const { places } = statement
+        const { placeholders } = statement
         const tables = new Map<string, ReadonlyArray<SqlRow>>()
-        for (const table of new Set(places.flatMap(({ target }) => target?.table.join(".") ?? []))) {
+        for (const table of new Set(placeholders.flatMap(({ target }) => target?.table.join(".") ?? []))) {
           tables.set(table, yield* orNothing(connection.query(columnsQuery, [table], Infinity)))
         }
-        const columns = places.map((place) => columnOf(place, tables))
-        const needsTypes = places.some(({ cast }, index) =>
+        const columns = placeholders.map((placeholder) => columnOf(placeholder, tables))
+        const needsTypes = placeholders.some(({ cast }, index) =>
           cast === undefined && columns[index] === undefined && rows.some((row) => dependsOnType(row[index]))
         )
         const types = needsTypes ? yield* parameterTypes(connection, statement) : []
@@ -109,7 +112,7 @@ export const openSink: OpenSink = (settings) => {
         const all = [...tables.values()].flat()
         const version = fnv1a(all.map((column) => `${String(column["name"])} ${String(column["id"])}`).join())
         return {
-          slots: places.map(({ cast }, index) => {
+          slots: placeholders.map(({ cast }, index) => {
             const column = columns[index]
             if (column !== undefined) return slotOf(column)
             return {

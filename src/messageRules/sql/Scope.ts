@@ -41,7 +41,7 @@ const looksStructured = (text: string): boolean => /^\s{0,64}[[{]/.test(text)
 
 export class Scope {
   readonly columns: Columns
-  /** The values of names and of expressions that FOREACH calculates once. compile.ts gives each its place. */
+  /** The values of names and of expressions that FOREACH calculates once. compile.ts gives each its slot. */
   readonly slots: Array<Value | undefined> = []
   /** The first text that was not JSON. */
   unreadable: Unreadable | undefined = undefined
@@ -68,7 +68,7 @@ export class Scope {
     return this.columns.get(name) ?? null
   }
 
-  /** For a place that needs a list or a map: reads a text as JSON. Null if it is not JSON. Other values stay. */
+  /** For a context that needs a list or a map: reads a text as JSON. Null if it is not JSON. Other values stay. */
   structured(value: Value): Value {
     return isSequence(value) ? this.read(value) ?? null : value
   }

@@ -41,7 +41,7 @@ export type Expression =
 
 export type ExpressionOf<Kind extends Expression["kind"]> = Expression & { readonly kind: Kind }
 
-/** The place of a value in the result. */
+/** The path of a value in the result. */
 export type Path = readonly [string, ...ReadonlyArray<Step>]
 
 export interface Selected {

@@ -44,7 +44,7 @@ export const textOfBytes = (bytes: Uint8Array): string | undefined =>
 /** Makes a value of bytes. */
 export const textOrBytes = (bytes: Uint8Array): string | Uint8Array => textOfBytes(bytes) ?? bytes
 
-/** For places that hold only text. Lists and maps become JSON, null becomes "", and bytes become base64. */
+/** For contexts that hold only text. Lists and maps become JSON, null becomes "", and bytes become base64. */
 export const textOf = (value: Value): string => {
   if (typeof value === "string") return value
   if (value === null) return ""
@@ -52,7 +52,7 @@ export const textOf = (value: Value): string => {
   return typeof value === "object" ? jsonOf(value) : String(value)
 }
 
-/** For places that hold bytes. Bytes stay as they are, and other values become their text in UTF-8. */
+/** For contexts that hold bytes. Bytes stay as they are, and other values become their text in UTF-8. */
 export const bytesOf = (value: Value): Buffer => {
   if (value instanceof Buffer) return value
   return value instanceof Uint8Array

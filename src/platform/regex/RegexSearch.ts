@@ -1,5 +1,5 @@
 // Finds the matches of a regular expression in one text. It tries the alternatives in the order of PCRE, and remembers
-// each fork that it has taken at each place. Pure.
+// each fork that it has taken at each position. Pure.
 // Invariant: all matches together take time in proportion to the length of the text, and every step is charged.
 import { wordBytes } from "./byteSets.ts"
 import { type Regex, stateKinds } from "./compileRegex.ts"
@@ -23,12 +23,12 @@ export class RegexSearch {
   private readonly regex: Regex
   private readonly text: Uint8Array
   private readonly budget: Budget
-  /** A row for each place of the text, with a bit for each fork. */
+  /** A row for each position of the text, with a bit for each fork. */
   private readonly taken: Uint8Array
   private readonly rowBytes: number
   /**
-   * Three numbers for each way back: a state, and the first and the last place at which to try it. Or the complement of
-   * an edge, and twice its earlier value.
+   * Three numbers for each way back: a state, and the first and the last position at which to try it. Or the complement
+   * of an edge, and twice its earlier value.
    */
   private stack = new Int32Array(12)
   private from = 0

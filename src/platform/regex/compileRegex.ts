@@ -1,5 +1,5 @@
 // Turns a regular expression into the states that a RegexSearch walks through. Pure.
-// Invariant: every circle of states reads a byte. So the outcome from a state depends only on the place in the text.
+// Invariant: every circle of states reads a byte. So the outcome from a state depends only on the offset in the text.
 import { addTo, allBytes, type ByteSet } from "./byteSets.ts"
 import { anchors, type Item, parseRegex, RegexRefused, type Repeat } from "./parseRegex.ts"
 
@@ -13,7 +13,7 @@ const { check, done, fork, mark, read, run } = stateKinds
 export interface Regex {
   /**
    * Four numbers for each state: its kind, the next state, its detail, and for a fork the state to try second. The
-   * detail is the place of a set in `sets`, the number of a fork, the edge of a group, or the number of an anchor.
+   * detail is the offset of a set in `sets`, the number of a fork, the edge of a group, or the number of an anchor.
    */
   readonly states: Int32Array
   readonly sets: Uint8Array
@@ -32,7 +32,7 @@ export const compileRegex = (source: string, keepsGroups: boolean): Regex => {
   const last = builder.add(done, 0, 0)
   const first = builder.build(item, last, last)
   const sets = new Uint8Array(builder.sets.size * 256)
-  for (const [set, place] of builder.sets) sets.set(set, place)
+  for (const [set, offset] of builder.sets) sets.set(set, offset)
   const firstBytes = new Uint8Array(256)
   if (addFirstBytes(item, firstBytes)) addTo(firstBytes, allBytes)
   return { states: Int32Array.from(builder.states), sets, first, firstBytes, forks: builder.forks, groups }
@@ -87,9 +87,9 @@ class StateBuilder {
     if (++this.built > mostStates * 4) throw this.tooLarge()
     switch (item._tag) {
       case "Byte": {
-        const place = this.sets.get(item.set) ?? this.sets.size * 256
-        this.sets.set(item.set, place)
-        return this.add(read, next, place)
+        const offset = this.sets.get(item.set) ?? this.sets.size * 256
+        this.sets.set(item.set, offset)
+        return this.add(read, next, offset)
       }
       case "Anchor":
         return this.add(check, nextIfEmpty, anchors.indexOf(item.anchor))

@@ -42,8 +42,8 @@ export class DelayedMessage {
   readonly bytes: number
   /** Undefined while only the store has it. */
   record: Uint8Array | undefined = undefined
-  /** Its place in the order of all messages. Undefined while it is taken. */
-  place: number | undefined = undefined
+  /** Its index in the heap of all messages. Undefined while it is taken. */
+  heapIndex: number | undefined = undefined
   /** Numbers the messages that this process has added. */
   arrival = 0
   /** True while the message is on its way to another node. It cannot be cancelled then. */

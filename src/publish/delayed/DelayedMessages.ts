@@ -17,7 +17,7 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { levelsOf } from "../../mqtt/Topic.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { errorMessage } from "../../platform/errors.ts"
-import { type Places, Ranking } from "../../platform/Ranking.ts"
+import { type HeapIndexes, Ranking } from "../../platform/Ranking.ts"
 import { overheadOf } from "../../retain/RetainedTallies.ts"
 import type { Retainer } from "../../retain/Retainer.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
@@ -62,10 +62,10 @@ export const soonMillis = 2_000
 const retryMillis = 1_000
 
 /** A map of all messages would take a fifth more memory. */
-const places: Places<DelayedMessage> = {
-  get: ({ place }) => place,
-  set: (delayed, place) => delayed.place = place,
-  delete: (delayed) => delayed.place = undefined
+const indexes: HeapIndexes<DelayedMessage> = {
+  get: ({ heapIndex }) => heapIndex,
+  set: (delayed, index) => delayed.heapIndex = index,
+  delete: (delayed) => delayed.heapIndex = undefined
 }
 
 const accepted = refusedWith(ReasonCode.Success)
@@ -85,7 +85,7 @@ export class DelayedMessages {
   onAdded = (): void => {}
   private readonly parts: DelayedMessagesParts
   private readonly byId = new Map<string, DelayedMessage>()
-  private readonly order = new Ranking<DelayedMessage>(isDueBefore, places)
+  private readonly order = new Ranking<DelayedMessage>(isDueBefore, indexes)
   private readonly byPublisher = { delayed_messages: new Tally<string>(), delayed_bytes: new Tally<string>() }
   private uncommitted: Array<Uncommitted> = []
   /** Makes the ids of this process differ from those of other nodes. */

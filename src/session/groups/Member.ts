@@ -83,7 +83,7 @@ export const accepts = (route: Route, message: Message, moreBytes = 0): boolean 
 /** The queue gives a member at most this many messages at a time. */
 const mostAtOnce = 64
 
-/** The free places in the member's window, including those that its inbox will take. */
+/** The free slots in the member's window, including those that its inbox will take. */
 const windowOf = (session: MemberSession, topicFilter: string): number =>
   // Many clients expect the messages of a subscription only after SUBACK.
   !session.connected || session.awaitsAnswer || !isMember(session, topicFilter)

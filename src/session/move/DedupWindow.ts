@@ -1,9 +1,9 @@
 // A deduplication window: the messages that a durable session has received while messages can reach it by several
 // paths: from the publisher's node, from a former node of the session, or in an older session. A message is identified
-// by its place: its publisher's node and its position. One block has a bit for each of 256 places. The window moves
+// by its id: its publisher's node and its position. One block has a bit for each of 256 ids. The window moves
 // with its session.
 // Invariant: a bit is stored in the same batch as its delivery. So the session has the message, or has had it.
-import type { Place } from "../../router/RemoteRoutes.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
@@ -13,27 +13,26 @@ import type { DedupWindows } from "./DedupWindows.ts"
 export const dedupKind = "session_receipts"
 
 const blockBytes = 32
-const blockPlaces = blockBytes * 8
+const idsPerBlock = blockBytes * 8
 
 export interface DedupState {
-  /** One place for each node. The session had received the messages up to that place before this window began. */
-  readonly before: ReadonlyArray<Place>
+  /** One id for each node. The session had received the messages up to that id before this window began. */
+  readonly before: ReadonlyArray<MessageId>
   readonly blocks: ReadonlyArray<readonly [name: string, bits: Uint8Array]>
 }
 
-const blockOf = ({ epoch, node, sequence }: Place): string => `${node} ${epoch} ${Math.floor(sequence / blockPlaces)}`
-const byteOf = ({ sequence }: Place): number => (sequence % blockPlaces) >> 3
-const bitOf = ({ sequence }: Place): number => 1 << (sequence % 8)
+const blockOf = ({ epoch, node, sequence }: MessageId): string =>
+  `${node} ${epoch} ${Math.floor(sequence / idsPerBlock)}`
+const byteOf = ({ sequence }: MessageId): number => (sequence % idsPerBlock) >> 3
+const bitOf = ({ sequence }: MessageId): number => 1 << (sequence % 8)
 
 type RecordStore = Pick<Journal, "deleteRecordLazily" | "putRecordLazily">
 
-const covers = (places: ReadonlyArray<Place>, { epoch, node, sequence }: Place): boolean =>
-  places.some((last) =>
-    last.node === node && (epoch < last.epoch || (epoch === last.epoch && sequence <= last.sequence))
-  )
+const covers = (ids: ReadonlyArray<MessageId>, { epoch, node, sequence }: MessageId): boolean =>
+  ids.some((last) => last.node === node && (epoch < last.epoch || (epoch === last.epoch && sequence <= last.sequence)))
 
 export class DedupWindow {
-  private before: ReadonlyArray<Place>
+  private before: ReadonlyArray<MessageId>
   /** The store and other windows share the bits, so a change makes a copy. */
   private readonly blocks: Map<string, Uint8Array>
   private readonly session: number
@@ -57,24 +56,24 @@ export class DedupWindow {
    * True if the session had the message before this window began. If the message also precedes the window `other`, it
    * may be older than this session. Then the result is true only if both windows have the same beginning.
    */
-  isEarlier(place: Place, other?: DedupState): boolean {
-    if (!covers(this.before, place)) return false
-    if (other === undefined || !covers(other.before, place)) return true
+  isEarlier(id: MessageId, other?: DedupState): boolean {
+    if (!covers(this.before, id)) return false
+    if (other === undefined || !covers(other.before, id)) return true
     return other.before.every((last) => covers(this.before, last)) &&
       this.before.every((last) => covers(other.before, last))
   }
 
-  has(place: Place): boolean {
-    return ((this.blocks.get(blockOf(place))?.[byteOf(place)] ?? 0) & bitOf(place)) !== 0
+  has(id: MessageId): boolean {
+    return ((this.blocks.get(blockOf(id))?.[byteOf(id)] ?? 0) & bitOf(id)) !== 0
   }
 
   /** Returns false if the message was recorded before. */
-  add(place: Place): boolean {
-    const name = blockOf(place)
-    const byte = this.blocks.get(name)?.[byteOf(place)] ?? 0
-    if ((byte & bitOf(place)) !== 0) return false
+  add(id: MessageId): boolean {
+    const name = blockOf(id)
+    const byte = this.blocks.get(name)?.[byteOf(id)] ?? 0
+    if ((byte & bitOf(id)) !== 0) return false
     const bits = this.copyOf(name)
-    bits[byteOf(place)] = byte | bitOf(place)
+    bits[byteOf(id)] = byte | bitOf(id)
     this.put(name, bits)
     return true
   }
@@ -92,7 +91,7 @@ export class DedupWindow {
 
   save(): void {
     const to = new RecordWriter(128)
-    writePlaces(to, this.before)
+    writeIds(to, this.before)
     this.journal.putRecordLazily(dedupKind, String(this.session), to.written().slice())
     for (const [name, bits] of this.blocks) this.journal.putRecordLazily(dedupKind, `${this.session}\n${name}`, bits)
   }
@@ -125,7 +124,7 @@ export class DedupWindow {
 
 /** Collects the rows of the store by the numbers of their sessions. */
 export class StoredWindows {
-  readonly states = new Map<number, { before: ReadonlyArray<Place>; blocks: Array<[string, Uint8Array]> }>()
+  readonly states = new Map<number, { before: ReadonlyArray<MessageId>; blocks: Array<[string, Uint8Array]> }>()
 
   /** Returns false if the row is damaged. */
   restore(key: string, value: Uint8Array): boolean {
@@ -133,7 +132,7 @@ export class StoredWindows {
     const state = this.states.get(Number(session)) ?? { before: [], blocks: [] }
     this.states.set(Number(session), state)
     try {
-      if (name === undefined) state.before = readPlaces(new RecordReader(value))
+      if (name === undefined) state.before = readIds(new RecordReader(value))
       else state.blocks.push([name, value])
       return true
     } catch {
@@ -142,20 +141,20 @@ export class StoredWindows {
   }
 }
 
-export const writePlaces = (to: RecordWriter, places: ReadonlyArray<Place>): void => {
-  to.uint16(places.length)
-  for (const { epoch, node, sequence } of places) {
+export const writeIds = (to: RecordWriter, ids: ReadonlyArray<MessageId>): void => {
+  to.uint16(ids.length)
+  for (const { epoch, node, sequence } of ids) {
     to.text(node)
     to.float64(epoch)
     to.float64(sequence)
   }
 }
 
-export const readPlaces = (from: RecordReader): ReadonlyArray<Place> =>
+export const readIds = (from: RecordReader): ReadonlyArray<MessageId> =>
   Array.from({ length: from.uint16() }, () => ({ node: from.text(), epoch: from.float64(), sequence: from.float64() }))
 
 export const writeDedup = (to: RecordWriter, { before, blocks }: DedupState): void => {
-  writePlaces(to, before)
+  writeIds(to, before)
   to.uint16(blocks.length)
   for (const [name, bits] of blocks) {
     to.text(name)
@@ -164,6 +163,6 @@ export const writeDedup = (to: RecordWriter, { before, blocks }: DedupState): vo
 }
 
 export const readDedup = (from: RecordReader): DedupState => ({
-  before: readPlaces(from),
+  before: readIds(from),
   blocks: Array.from({ length: from.uint16() }, () => [from.text(), new Uint8Array(from.data())] as const)
 })

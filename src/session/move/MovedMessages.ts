@@ -5,11 +5,11 @@
 // Invariants: the session gets no message twice, although a message can arrive in two ways. While deliveries of the
 // other node are arriving, messages of the router wait in the inbox, so they come after those deliveries.
 import type { Message } from "../../mqtt/Message.ts"
-import type { Place } from "../../router/RemoteRoutes.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { Route } from "../../router/Route.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
-import { placeIn, recordedPlace, setPlace, withoutPlace, withPlace } from "../../store/messagePlace.ts"
+import { messageIdIn, recordedId, setMessageId, withId, withoutId } from "../../store/messageId.ts"
 import { messageOf } from "../../store/storedMessage.ts"
 import type { DurableState } from "../DurableState.ts"
 import type { Inbox } from "../Inbox.ts"
@@ -46,7 +46,7 @@ export class MovedMessages {
   awaitsSubscriptions = false
   /** Null: the session does not record which messages it gets. */
   dedup: DedupWindow | null = null
-  /** The places of the messages that wait in the inbox while the session holds messages back. */
+  /** The ids of the messages that wait in the inbox while the session holds messages back. */
   private held: Set<string> | null = null
   /** True while deliveries of another node are on their way: messages of the router wait in the inbox. */
   isHolding = false
@@ -64,7 +64,7 @@ export class MovedMessages {
    * On its former node, the session got the messages of each node up to these positions. The same messages may reach
    * this node later.
    */
-  private seen: ReadonlyArray<Place> | null = null
+  private seen: ReadonlyArray<MessageId> | null = null
   /** The deliveries that came from the other node while the session was holding its messages. */
   private came: SameMessages | null = null
   /** True if another user had the session on the other node: nothing of it is taken. */
@@ -87,10 +87,10 @@ export class MovedMessages {
   isElsewhere(message: Message): boolean {
     if (this.comesAnotherWay()) return true
     const { dedup } = this
-    const place = dedup === null ? undefined : this.services.cluster.reconciler?.placeOf(message)
-    if (dedup === null || place === undefined) return false
-    if (dedup.isEarlier(place) || !dedup.add(place)) return true
-    if (this.isHolding) (this.held ??= new Set()).add(keyOf(place))
+    const id = dedup === null ? undefined : this.services.cluster.reconciler?.idOf(message)
+    if (dedup === null || id === undefined) return false
+    if (dedup.isEarlier(id) || !dedup.add(id)) return true
+    if (this.isHolding) (this.held ??= new Set()).add(keyOf(id))
     return false
   }
 
@@ -108,13 +108,13 @@ export class MovedMessages {
   }
 
   /** The last position of each node whose messages the session has got. */
-  get places(): ReadonlyArray<Place> {
+  get lastIds(): ReadonlyArray<MessageId> {
     const { remote } = this.services.router
-    const places = remote.places()
-    if (this.seen === null) return places
+    const ids = remote.lastIds()
+    if (this.seen === null) return ids
     // The session has got messages on its former node that have not reached this node yet.
     const ahead = remote.behind(this.seen)
-    return [...places.filter(({ node }) => ahead.every((one) => one.node !== node)), ...ahead]
+    return [...ids.filter(({ node }) => ahead.every((one) => one.node !== node)), ...ahead]
   }
 
   get takenRanges(): ReadonlyArray<TakenRange> {
@@ -133,7 +133,7 @@ export class MovedMessages {
     reconciler.windows.add(this)
     if (this.dedup !== null) return
     this.dedup = new DedupWindow(
-      state ?? { before: this.places, blocks: [] },
+      state ?? { before: this.lastIds, blocks: [] },
       durable.number,
       journal,
       reconciler.windows
@@ -171,13 +171,13 @@ export class MovedMessages {
   }
 
   /**
-   * Names the open QoS 2 exchanges of shared subscriptions and streams before they leave, because they have no place. A
+   * Names the open QoS 2 exchanges of shared subscriptions and streams before they leave, because they have no id. A
    * broken move can leave a copy of them on the other node, and the deduplication window has to recognize it.
    */
   named(rows: ReadonlyArray<StoredDelivery>): ReadonlyArray<StoredDelivery> {
     return rows.map((row) => {
-      if (row.state !== DeliveryState.AwaitingPubrec || placeOfRow(row) !== undefined) return row
-      const [own] = this.services.router.remote.places()
+      if (row.state !== DeliveryState.AwaitingPubrec || idOfRow(row) !== undefined) return row
+      const [own] = this.services.router.remote.lastIds()
       if (own === undefined || this.dedup === null || !this.session.isOfClient) return row
       const name = nameOfExchange(row) ?? newName(own.node, row)
       this.dedup.add(name)
@@ -191,8 +191,8 @@ export class MovedMessages {
   install({ deliveries, from, received, seen, taken }: SessionState): void {
     this.keepDedup(received ?? { before: seen, blocks: [] })
     for (const delivery of deliveries) {
-      const place = placeOfRow(delivery) ?? nameOfExchange(delivery)
-      if (place !== undefined) this.dedup?.add(place)
+      const id = idOfRow(delivery) ?? nameOfExchange(delivery)
+      if (id !== undefined) this.dedup?.add(id)
       this.take(delivery)
     }
     this.note(taken, from, deliveries, true)
@@ -257,8 +257,8 @@ export class MovedMessages {
   private beginHolding(): void {
     this.isHolding = true
     for (const { recorded } of this.session.inbox.unsharedMessages) {
-      const place = recordedPlace(recorded)
-      if (place !== undefined) (this.held ??= new Set()).add(keyOf(place))
+      const id = recordedId(recorded)
+      if (id !== undefined) (this.held ??= new Set()).add(keyOf(id))
     }
   }
 
@@ -273,9 +273,9 @@ export class MovedMessages {
     if (dedup !== null) this.keepDedup()
     const known = this.takenRanges.find(({ node, session }) => node === from.node && session === from.session)
     for (const row of deliveries) {
-      const place = placeOfRow(row)
-      const isCopy = place !== undefined && dedup !== null &&
-        (dedup.has(place) || dedup.isEarlier(place, received))
+      const id = idOfRow(row)
+      const isCopy = id !== undefined && dedup !== null &&
+        (dedup.has(id) || dedup.isEarlier(id, received))
       if (!isCopy && row.sequence > (known?.sequence ?? 0)) this.take(row)
     }
     this.note([], from, deliveries, false)
@@ -296,23 +296,23 @@ export class MovedMessages {
     const untaken = new Set(this.taken?.unknown(from, rows) ?? rows)
     const overtaken = new Set<string>()
     for (const row of rows) {
-      const place = placeOfRow(row)
-      const isNew = place !== undefined && dedup?.isEarlier(place, received) === false && dedup.add(place)
-      if (place === undefined || !hadDedup) {
+      const id = idOfRow(row)
+      const isNew = id !== undefined && dedup?.isEarlier(id, received) === false && dedup.add(id)
+      if (id === undefined || !hadDedup) {
         const name = nameOfExchange(row)
         if (name !== undefined && dedup?.add(name) === false) continue
         // An outdated session passes the exchange on with its name, because the client may have completed it elsewhere.
         if (untaken.has(row)) take(name === undefined || session.move.isOutdated ? row : renamed(row, undefined), false)
       } else if (isNew) take(row, true)
-      else if (held?.delete(keyOf(place)) === true) {
-        overtaken.add(keyOf(place))
+      else if (held?.delete(keyOf(id)) === true) {
+        overtaken.add(keyOf(id))
         take(row, true)
       }
     }
     if (held === null || rows.length === 0) return
     session.inbox.placeBehind(session.durable, ({ recorded }) => {
-      const place = recordedPlace(recorded)
-      return place !== undefined && overtaken.delete(keyOf(place))
+      const id = recordedId(recorded)
+      return id !== undefined && overtaken.delete(keyOf(id))
     })
   }
 
@@ -359,7 +359,7 @@ export class MovedMessages {
     const message = messageOf(row.stored, topics)
     const route = Route.stored(this.session, row)
     const record = durable?.deliver(message, route, row.retain) ?? null
-    setPlace(message, placeIn(row.stored.publisher))
+    setMessageId(message, messageIdIn(row.stored.publisher))
     if (row.state === DeliveryState.Queued) return outgoing.takeOver(message, route, record)
     if (record !== null) journal.exchange(record, row.state, row.packetIdentifier)
     if (!outgoing.resume(message, route, record, row)) outgoing.takeOver(message, route, record)
@@ -427,29 +427,29 @@ export class MovedMessages {
   }
 }
 
-const keyOf = (place: Place): string => withPlace("", place)
+const keyOf = (id: MessageId): string => withId("", id)
 
 /**
- * Deliveries of shared subscriptions have no place, because the session may also get the message for another
+ * Deliveries of shared subscriptions have no id, because the session may also get the message for another
  * subscription.
  */
-const placeOfRow = ({ stored, topicFilter }: StoredDelivery): Place | undefined =>
-  isShared(topicFilter) || hasName(stored) ? undefined : placeIn(stored.publisher)
+const idOfRow = ({ stored, topicFilter }: StoredDelivery): MessageId | undefined =>
+  isShared(topicFilter) || hasName(stored) ? undefined : messageIdIn(stored.publisher)
 
-/** The name of an exchange has the form of a place. No node's name begins with a slash. */
+/** The name of an exchange has the form of a message id. No node's name begins with a slash. */
 const hasName = ({ publisher }: StoredDelivery["stored"]): boolean => publisher.includes("\0/")
 
 /** A row has the same name after a restart. The store can use its numbers again then, so the name also has a time. */
-const newName = (node: string, { message, sequence, session, stored }: StoredDelivery): Place => ({
+const newName = (node: string, { message, sequence, session, stored }: StoredDelivery): MessageId => ({
   node: `/${node}/${session}/${message}`,
   epoch: stored.receivedAt,
   sequence
 })
 
-const nameOfExchange = ({ state, stored }: StoredDelivery): Place | undefined =>
-  state === DeliveryState.AwaitingPubrec && hasName(stored) ? placeIn(stored.publisher) : undefined
+const nameOfExchange = ({ state, stored }: StoredDelivery): MessageId | undefined =>
+  state === DeliveryState.AwaitingPubrec && hasName(stored) ? messageIdIn(stored.publisher) : undefined
 
-const renamed = (row: StoredDelivery, name: Place | undefined): StoredDelivery => {
-  const publisher = withoutPlace(row.stored.publisher)
-  return { ...row, stored: { ...row.stored, publisher: name === undefined ? publisher : withPlace(publisher, name) } }
+const renamed = (row: StoredDelivery, name: MessageId | undefined): StoredDelivery => {
+  const publisher = withoutId(row.stored.publisher)
+  return { ...row, stored: { ...row.stored, publisher: name === undefined ? publisher : withId(publisher, name) } }
 }

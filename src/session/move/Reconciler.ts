@@ -2,7 +2,7 @@
 // implemented in cluster/sessions/reconcile. A node without a cluster has `null` instead.
 // Invariant: each connection has a token, and the later connection of a client id has the greater one.
 import type { Message } from "../../mqtt/Message.ts"
-import type { Place } from "../../router/RemoteRoutes.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { DedupWindows } from "./DedupWindows.ts"
 
 /** The cluster's knowledge about a client id. A token of 0 means unknown. */
@@ -65,5 +65,5 @@ export interface Reconciler {
   /** Calls `publish` now or after the resync, unless the will is outdated. */
   passWill(will: Message, origin: WillOrigin, publish: () => void): void
   /** Identifies the message that the router is delivering. Undefined: it has no position, as with QoS 0. */
-  readonly placeOf: (message: Message) => Place | undefined
+  readonly idOf: (message: Message) => MessageId | undefined
 }

@@ -3,7 +3,7 @@
 // by the cluster.
 // A node without a cluster has `null` instead and asks nobody. Invariant: `done` is called once for each claim, in a
 // turn of its own.
-import type { Place } from "../../router/RemoteRoutes.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { SessionRow, StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
 import type { DedupState } from "./DedupWindow.ts"
 import type { TakenFrom, TakenRange } from "./TakenDeliveries.ts"
@@ -22,7 +22,7 @@ export interface SessionHead {
    */
   readonly restored: number
   /** The session has received the messages of each node up to these positions. */
-  readonly seen: ReadonlyArray<Place>
+  readonly seen: ReadonlyArray<MessageId>
   /** The deliveries that this session has taken from other sessions. Those sessions may still exist on other nodes. */
   readonly taken: ReadonlyArray<TakenRange>
   /**

@@ -3,7 +3,7 @@
 // session's turn, but the registry calls `outdate` and `applyRecord` in its own.
 // Invariant: no client resumes an outdated session, and its will is published only to replace its own retained status.
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { Place } from "../../router/RemoteRoutes.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { SessionRow } from "../../store/Engine.ts"
 import type { SessionCommand } from "../ClientConnection.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -34,7 +34,7 @@ export class SessionMove {
   /** The token of the clean start with which the session began. Null: it began otherwise. */
   cleanToken: number | null = null
   /** The message positions of all nodes when the client subscribed. Null: no node was absent then. */
-  subscribedAt: ReadonlyArray<Place> | null = null
+  subscribedAt: ReadonlyArray<MessageId> | null = null
   /** True from the order to leave until the session is on the other node or the move is cancelled. */
   isLeaving = false
   /** True if the client has a newer session. No client may resume this one, but the newer one gets its messages. */
@@ -99,7 +99,7 @@ export class SessionMove {
   }
 
   subscribed(): void {
-    this.subscribedAt = this.session.services.router.remote.placesInTrouble() ?? this.subscribedAt
+    this.subscribedAt = this.session.services.router.remote.lastIdsInTrouble() ?? this.subscribedAt
   }
 
   /** Copies of the session on other nodes have to end too. */

@@ -223,7 +223,7 @@ const headOf = ({ durable, move: { messages }, openPubrels, row, subscriptions }
   subscriptions: Array.from(subscriptions?.values() ?? [], subscriptionRow),
   awaitingPubrel: openPubrels,
   restored: durable?.storedSequence ?? 0,
-  seen: messages.places,
+  seen: messages.lastIds,
   taken: messages.takenRanges,
   received: messages.dedup?.state
 })

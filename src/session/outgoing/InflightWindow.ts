@@ -41,7 +41,7 @@ const initialSlots = 8
 const noSlots: Array<InflightEntry> = []
 
 /**
- * The low bits of an identifier are the index of its entry, so a lookup is one array read. An identifier whose place is
+ * The low bits of an identifier are the index of its entry, so a lookup is one array read. An identifier whose slot is
  * taken is skipped. `capacity` is the limit of exchanges at a time, 1 to 65,535.
  */
 export class InflightWindow {

@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import { Message } from "../../mqtt/Message.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
-import type { StreamPlace, Subscription } from "../../router/Subscription.ts"
+import type { StreamBookmark, Subscription } from "../../router/Subscription.ts"
 import type { Waiter } from "../../store/Journal.ts"
 import type { ReadingSession } from "../../stream/ReaderCounts.ts"
 import { findSuccessor } from "../../stream/reading/findSuccessor.ts"
@@ -27,7 +27,7 @@ type Accepts = (message: StreamMessage) => boolean
 
 interface Reader {
   readonly subscription: Subscription
-  readonly place: StreamPlace
+  readonly bookmark: StreamBookmark
   readonly route: Route
   readonly cursor: StreamCursor
   /** `changes` of the position when it was last noted. */
@@ -59,21 +59,21 @@ export class StreamReaders {
     this.durable = durable
   }
 
-  start(subscription: Subscription, place: StreamPlace, access?: () => ReadAuthorizer | null): void {
+  start(subscription: Subscription, bookmark: StreamBookmark, access?: () => ReadAuthorizer | null): void {
     const { services: { streams }, session } = this
     const { filter, topicFilter } = subscription
     this.stop(topicFilter)
-    const position = Position.parse(place.position) ?? new Position(0)
+    const position = Position.parse(bookmark.position) ?? new Position(0)
     const route = Route.of(session, subscription, undefined)
     const cursor = streams.open({
-      subject: { stream: place.name, filter },
+      subject: { stream: bookmark.name, filter },
       position,
-      until: place.until,
+      until: bookmark.until,
       owner: session.owner,
       delivers: (message) => this.delivers(message, route, access?.()),
       wake: () => session.wake()
     })
-    this.byFilter.set(topicFilter, { subscription, place, route, cursor, noted: position.changes, hasEnded: false })
+    this.byFilter.set(topicFilter, { subscription, bookmark, route, cursor, noted: position.changes, hasEnded: false })
   }
 
   private delivers(kept: StreamMessage, route: Route, access: ReadAuthorizer | null | undefined): boolean {
@@ -140,9 +140,9 @@ export class StreamReaders {
   /** Returns false if the subscription names its stream, or if no other one keeps its topics. */
   private beginMove(reader: Reader): boolean {
     const { connection, services: { streams }, session } = this
-    const { cursor: { position, sources, subject, until }, place, subscription } = reader
+    const { cursor: { position, sources, subject, until }, bookmark, subscription } = reader
     const [successor, other] = streams.candidatesFor(subject.filter)
-    if (successor === undefined || other !== undefined || successor.name === place.name) return false
+    if (successor === undefined || other !== undefined || successor.name === bookmark.name) return false
     if (unmountedFilter(connection.mountpoint, subscription.topicFilter)?.startsWith("$s/") !== true) return false
     const search = { ...streams.parts, owner: session.owner, position, sources, subject, until }
     const cancel = sources.fork(Effect.map(findSuccessor(search, successor.name), (found) => {
@@ -155,18 +155,18 @@ export class StreamReaders {
 
   /** Returns the notice. */
   private moveOn(reader: Reader, to: string, position: Position): Message {
-    const { cursor, place, subscription } = reader
+    const { cursor, bookmark, subscription } = reader
     const notice = this.notice(reader, "moved", { to, missing: cursor.missing.map(({ node }) => node) })
     this.services.log.info("stream: a reader goes on in another stream", {
       client_id: this.session.clientId,
-      stream: place.name,
+      stream: bookmark.name,
       to
     })
-    place.name = to
+    bookmark.name = to
     this.services.streams.readers.settle(this.session)
-    place.position = position.toString()
+    bookmark.position = position.toString()
     this.durable?.advanced(subscription)
-    this.start(subscription, place)
+    this.start(subscription, bookmark)
     return notice
   }
 
@@ -176,14 +176,14 @@ export class StreamReaders {
     const { services: { log }, session: { clientId } } = this
     log.about(clientId, "warning", "stream: a session reads a stream that does not keep its topics any more", {
       client_id: clientId,
-      stream: reader.place.name
+      stream: reader.bookmark.name
     })
     return this.notice(reader, "removed", { kept_by: keepers })
   }
 
   private lossNotice(reader: Reader, { cause, node, reason }: Loss): Message {
     const { services: { log }, session: { clientId } } = this
-    const { name: stream } = reader.place
+    const { name: stream } = reader.bookmark
     log.about(clientId, "warning", "stream: a reader has missed messages", {
       client_id: clientId,
       stream,
@@ -198,11 +198,11 @@ export class StreamReaders {
     return this.notice(reader, reason, { node, cause })
   }
 
-  private notice({ place, subscription }: Reader, event: string, fields: object): Message {
+  private notice({ bookmark, subscription }: Reader, event: string, fields: object): Message {
     const filter = unmountedFilter(this.connection.mountpoint, subscription.topicFilter)
     return Message.make({
-      topic: noticeTopic(place.name, event),
-      payload: JSON.stringify({ event, stream: place.name, subscription: filter, ...fields }),
+      topic: noticeTopic(bookmark.name, event),
+      payload: JSON.stringify({ event, stream: bookmark.name, subscription: filter, ...fields }),
       qos: 1,
       retain: false,
       publisher: "",
@@ -218,7 +218,7 @@ export class StreamReaders {
     const { position } = reader.cursor
     if (reader.noted === position.changes) return
     reader.noted = position.changes
-    reader.place.position = position.toString()
+    reader.bookmark.position = position.toString()
     this.durable?.advanced(reader.subscription)
   }
 }

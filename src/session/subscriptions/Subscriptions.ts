@@ -4,7 +4,7 @@ import type { Owner } from "../../ledger/Owner.ts"
 import { parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import type { SubscriptionRow } from "../../store/Engine.ts"
-import { readPlace, writePlace } from "../streams/streamPlaces.ts"
+import { readBookmark, writeBookmark } from "../streams/streamBookmarks.ts"
 import { subscriptionCost } from "./subscriptionCost.ts"
 
 /** Up to this number, subscriptions are searched one by one. */
@@ -117,14 +117,14 @@ export const storedSubscription = (row: Omit<SubscriptionRow, "session">): Reado
     retainHandling,
     subscriptionIdentifier
   }
-  return [automaticAs(row, row.streamPlace === undefined ? plain : { ...plain, ...readPlace(row.streamPlace) })]
+  return [automaticAs(row, row.bookmark === undefined ? plain : { ...plain, ...readBookmark(row.bookmark) })]
 }
 
 export const subscriptionRow = (subscription: Subscription): Omit<SubscriptionRow, "session"> => {
   const { filter, noLocal, qos, retainAsPublished, retainHandling, stream, subscriptionIdentifier, topicFilter } =
     subscription
   const row = { topicFilter, qos, noLocal, retainAsPublished, retainHandling, subscriptionIdentifier }
-  return automaticAs(subscription, stream === undefined ? row : { ...row, streamPlace: writePlace(stream, filter) })
+  return automaticAs(subscription, stream === undefined ? row : { ...row, bookmark: writeBookmark(stream, filter) })
 }
 
 /** Other subscriptions go without the field, which saves memory. */

@@ -7,7 +7,7 @@ import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { hasMoreBytes, hasMoreLevels, hasWildcard, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { mostStreamSubscriptions, placeFor } from "../streams/streamPlaces.ts"
+import { bookmarkFor, mostStreamSubscriptions } from "../streams/streamBookmarks.ts"
 import { subscriptionCost } from "./subscriptionCost.ts"
 import { automaticAs, type Subscriptions } from "./Subscriptions.ts"
 
@@ -117,7 +117,7 @@ export const grantSubscriptions = (
     }
     const wanted = request.stream === undefined
       ? plain
-      : { ...plain, topicFilter, stream: placeFor(services.streams, request.stream, previous?.stream) }
+      : { ...plain, topicFilter, stream: bookmarkFor(services.streams, request.stream, previous?.stream) }
     const stored = packet.isAutomatic && existed && !previous.isAutomatic ? previous : automaticAs(packet, wanted)
     subscriptions.set(stored) // [MQTT-3.8.4-3] [MQTT5-3.8.4-3] the same filter again replaces it
     granted.push(stored)

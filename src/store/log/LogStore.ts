@@ -69,11 +69,11 @@ export class LogStore<Wait> {
       if (rows.length === 0) break
       for (const { body, key } of rows) {
         store.lastRow = key
-        const places: Array<Uint8Array> = []
-        store.apply(body, (bytes) => places.push(bytes))
-        if (places.length === 0) continue
+        const damaged: Array<Uint8Array> = []
+        store.apply(body, (bytes) => damaged.push(bytes))
+        if (damaged.length === 0) continue
         isDamaged = true
-        losses.onDamage({ table: "log", key: [key], bytes: Buffer.concat(places), lost: places.flatMap(lostInLog) })
+        losses.onDamage({ table: "log", key: [key], bytes: Buffer.concat(damaged), lost: damaged.flatMap(lostInLog) })
       }
     }
     if (isDamaged) yield* store.dropOrphans()
@@ -85,7 +85,7 @@ export class LogStore<Wait> {
     return this.catchUp().highest
   }
 
-  /** `batch` comes from `packBatch`. After a failure, the next batch takes the place of this one. */
+  /** `batch` comes from `packBatch`. After a failure, the next batch replaces this one. */
   *append(batch: Uint8Array): Step<Wait> {
     this.catchUp()
     const { limits, tables } = this

@@ -121,14 +121,14 @@ export class Queues<Wait> {
 
   /** Returns the intact deliveries of a chunk. */
   recordsOf({ first, last, session }: ChunkHead, body: Uint8Array): ReadonlyArray<LogRecord> {
-    const places: Array<readonly [bytes: Uint8Array, index: number]> = []
-    const records = recordsIn(body, (bytes, index) => places.push([bytes, index]))
+    const damaged: Array<readonly [bytes: Uint8Array, index: number]> = []
+    const records = recordsIn(body, (bytes, index) => damaged.push([bytes, index]))
     // A damaged pointer of the database may lead to intact records of another chunk.
     if (records.some(({ a, b }, index) => a !== session || b > last || b <= (records[index - 1]?.b ?? first - 1))) {
       this.lose(session, first, last, body)
       return []
     }
-    for (const [bytes, index] of places) {
+    for (const [bytes, index] of damaged) {
       this.lose(session, (records[index - 1]?.b ?? first - 1) + 1, (records[index]?.b ?? last + 1) - 1, bytes)
     }
     return records

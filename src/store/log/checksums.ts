@@ -21,8 +21,8 @@ export const seal = (bytes: Uint8Array): Uint8Array => {
 export const intactChecksum = 0x2144_df1c
 
 /**
- * Returns the records in these bytes. With `onDamage` it checks them, and reports each damaged place with the number of
- * intact records before it. If a size is damaged, that place reaches to the end: searching for the next record could
+ * Returns the records in these bytes. With `onDamage` it checks them, and reports each damaged range with the number of
+ * intact records before it. If a size is damaged, that range reaches to the end: searching for the next record could
  * find one that a client has put into a payload.
  */
 export const recordsIn = (

@@ -1,6 +1,6 @@
 // Takes the large records out of a batch, so that its commit writes them straight into their table. Through the log,
 // the blocks of streams and uploaded files would be written twice.
-// Invariant: the log gets a note in the place of each. So a replay forgets the earlier changes of that record.
+// Invariant: the log gets a note in place of each. So a replay forgets the earlier changes of that record.
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { recordsIn } from "./checksums.ts"
 import { beginRecord, endRecord, type LogRecord, Operation } from "./LogRecord.ts"

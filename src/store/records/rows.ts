@@ -69,15 +69,15 @@ export const readSession = (from: RecordReader, session: number): SessionRow => 
 }
 
 export const writeSubscription = (to: RecordWriter, row: SubscriptionRow): void => {
-  const { noLocal, qos, retainAsPublished, retainHandling, streamPlace } = row
+  const { noLocal, qos, retainAsPublished, retainHandling, bookmark } = row
   to.uint8(
     qos | (noLocal ? 4 : 0) | (retainAsPublished ? 8 : 0) | (retainHandling << 4) |
-      (streamPlace === undefined ? 0 : 64) |
+      (bookmark === undefined ? 0 : 64) |
       (row.isAutomatic ? 128 : 0)
   )
   to.uint32(row.subscriptionIdentifier)
   to.text(row.topicFilter)
-  if (streamPlace !== undefined) to.text(streamPlace)
+  if (bookmark !== undefined) to.text(bookmark)
 }
 
 const qualities = [0, 1, 2, 0] as const
@@ -93,7 +93,7 @@ export const readSubscription = (from: RecordReader, session: number): Subscript
     retainAsPublished: (flags & 8) !== 0,
     retainHandling: qualities[(flags >> 4) & 3] ?? 0,
     subscriptionIdentifier,
-    ...((flags & 64) === 0 ? {} : { streamPlace: from.text() }),
+    ...((flags & 64) === 0 ? {} : { bookmark: from.text() }),
     ...((flags & 128) === 0 ? {} : { isAutomatic: true })
   }
 }

@@ -156,7 +156,7 @@ export const subscriptionLine = (row: SubscriptionRow): Line => ({
     retain_as_published: row.retainAsPublished,
     retain_handling: row.retainHandling,
     subscription_identifier: row.subscriptionIdentifier,
-    ...(row.streamPlace === undefined ? {} : { stream_place: row.streamPlace }),
+    ...(row.bookmark === undefined ? {} : { stream_place: row.bookmark }),
     ...(row.isAutomatic && { automatic: true })
   }
 })
@@ -169,7 +169,7 @@ export const subscriptionOf = ({ subscription: row }: Extract<Line, { subscripti
   retainAsPublished: row.retain_as_published,
   retainHandling: row.retain_handling,
   subscriptionIdentifier: row.subscription_identifier,
-  ...(row.stream_place === undefined ? {} : { streamPlace: row.stream_place }),
+  ...(row.stream_place === undefined ? {} : { bookmark: row.stream_place }),
   ...(row.automatic && { isAutomatic: true })
 })
 

@@ -17,7 +17,7 @@ interface Topic {
   readonly text: string
   /** The size of all its items. */
   bytes: number
-  /** While the head is cut into blocks: the place of its next item. */
+  /** While the head is cut into blocks: the offset of its next item. */
   next: number
 }
 

@@ -129,7 +129,7 @@ class Found {
   /** The index of each item in its segment. */
   private readonly indexes: Array<number> = []
   /** The block of each item and its start, as one number. Each item starts in the first `blockBytes`. */
-  private readonly places: Array<number> = []
+  private readonly offsets: Array<number> = []
 
   constructor({ first }: Segment) {
     this.first = first
@@ -141,7 +141,7 @@ class Found {
     for (let at = 0; at < items.length; at = items.end(at)) {
       if (!items.matches(at, choice)) continue
       this.indexes.push(items.index(at))
-      this.places.push(block * blockBytes + at)
+      this.offsets.push(block * blockBytes + at)
       this.bytes += 8
     }
   }
@@ -152,9 +152,9 @@ class Found {
     const order = new Uint32Array(this.indexes.length)
     for (let nth = 0; nth < order.length; nth++) order[nth] = (this.indexes[nth] ?? 0) << 16 | nth
     order.sort()
-    const places = new Int32Array(order.length)
-    for (let nth = 0; nth < order.length; nth++) places[nth] = this.places[(order[nth] ?? 0) & 0xffff] ?? 0
-    return selectionOf({ blocks, first, order, places }, blocks.length === expectedBlocks)
+    const offsets = new Int32Array(order.length)
+    for (let nth = 0; nth < order.length; nth++) offsets[nth] = this.offsets[(order[nth] ?? 0) & 0xffff] ?? 0
+    return selectionOf({ blocks, first, order, offsets }, blocks.length === expectedBlocks)
   }
 }
 
@@ -162,12 +162,12 @@ interface Sorted {
   readonly first: number
   readonly blocks: ReadonlyArray<Items>
   readonly order: Uint32Array
-  readonly places: Int32Array
+  readonly offsets: Int32Array
 }
 
-const selectionOf = ({ blocks, first, order, places }: Sorted, isComplete: boolean): StoredSelection => {
-  const blockOf = (nth: number): Items => blocks[(places[nth] ?? 0) / blockBytes | 0] ?? noItems
-  const startOf = (nth: number): number => (places[nth] ?? 0) & (blockBytes - 1)
+const selectionOf = ({ blocks, first, order, offsets }: Sorted, isComplete: boolean): StoredSelection => {
+  const blockOf = (nth: number): Items => blocks[(offsets[nth] ?? 0) / blockBytes | 0] ?? noItems
+  const startOf = (nth: number): number => (offsets[nth] ?? 0) & (blockBytes - 1)
   return {
     isComplete,
     count: order.length,

@@ -9,7 +9,7 @@ export const findSuccessor = Effect.fnUntraced(function* (search: Search, stream
   const { owner, position: former, sources, subject, until } = search
   const position = new Position(former.since > search.now() ? former.floor : former.since)
   position.floor = former.floor
-  const place = Effect.fnUntraced(function* (node: string) {
+  const seek = Effect.fnUntraced(function* (node: string) {
     const last = yield* searchNode({ ...search, position: new Position(0, 1) }, node)
     const times = last.flatMap(({ found, origin }) => origin === "" ? found.map(([, time]) => time) : [])
     const since = Math.max(position.since, ...times)
@@ -18,6 +18,6 @@ export const findSuccessor = Effect.fnUntraced(function* (search: Search, stream
     for (const { log, origin = "", start } of logs) if (origin === "") position.move(log, start)
   })
   // A node that does not respond later gives its messages from the reader's start on.
-  yield* Effect.forEach(sources.nodes, (node) => Effect.ignore(place(node)), { concurrency: "unbounded" })
+  yield* Effect.forEach(sources.nodes, (node) => Effect.ignore(seek(node)), { concurrency: "unbounded" })
   return position
 })

@@ -31,10 +31,10 @@ export const csvUsers = (text: string): ReadonlyArray<ImportedUser> | CsvFault =
   const names = head.fields.map((field) => field.text.trim().toLowerCase().replaceAll(/[ -]/g, "_"))
   const fault = headFault(names)
   if (fault !== undefined) return { line: head.line, message: fault }
-  const places = columns.map((column) => names.indexOf(column))
+  const indexes = columns.map((column) => names.indexOf(column))
   const users: Array<ImportedUser> = []
   for (const row of others) {
-    const user = userOf(row, names, places)
+    const user = userOf(row, names, indexes)
     if (typeof user === "string") return { line: row.line, message: user }
     users.push(user)
   }
@@ -59,11 +59,11 @@ const none: CsvField = { text: "", isQuoted: false }
 const userOf = (
   { fields }: CsvRow,
   names: ReadonlyArray<string>,
-  places: ReadonlyArray<number>
+  indexes: ReadonlyArray<number>
 ): ImportedUser | string => {
   const extra = fields.findIndex((field, index) => field.text !== "" && (names[index] ?? "") === "")
   if (extra >= 0) return `field ${extra + 1} has no column. Put a field that contains the separator in quotes.`
-  const [name = none, password = none, superuser = none] = places.map((place) => fields[place])
+  const [name = none, password = none, superuser = none] = indexes.map((index) => fields[index])
   if (name.text === "user_id" && password.text === "password") return "the names of the columns are there again."
   const damage = damageOf("user_id", name) ?? damageOf("password", password)
   if (damage !== undefined) return damage

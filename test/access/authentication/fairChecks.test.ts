@@ -51,7 +51,7 @@ describe("password checks", () => {
       )
     }))
 
-  it.effect("a client that leaves while it waits, or while its check runs, leaves no place taken", () =>
+  it.effect("a client that leaves while it waits, or while its check runs, leaves no slot taken", () =>
     Effect.gen(function* () {
       const { checks, come, open } = yield* held
       const [first, second] = [yield* come("10.0.0.2"), yield* come("10.0.0.2")]

@@ -121,7 +121,7 @@ describe("what is no hash, or costs too much", () => {
 })
 
 describe("PasswordChecks", () => {
-  it.effect("cheap hashes need no place in the queue, and others do", () =>
+  it.effect("cheap hashes need no slot in the queue, and others do", () =>
     Effect.gen(function* () {
       const checks = new PasswordChecks({ hashesAtATime: 1, hashesWaiting: 0 }, new Counters())
       const [right, wrong] = [Buffer.from("right"), Buffer.from("wrong")]
@@ -157,7 +157,7 @@ describe("PasswordChecks", () => {
       assert.deepStrictEqual([checkCount(checks), counters.password_checks_total], [0, 3])
     }))
 
-  it.effect("who goes while it is checked keeps the place until it is done: nobody burns more than their number", () =>
+  it.effect("who goes while it is checked keeps the slot until it is done: nobody burns more than their number", () =>
     Effect.gen(function* () {
       const checks = new PasswordChecks({ hashesAtATime: 1, hashesWaiting: 0 }, new Counters())
       const gate = yield* Deferred.make<void>()

@@ -42,7 +42,7 @@ const numbers = (rules: RuleDatabase) => rules.list.map(({ number }) => number)
 const rule = (topic: string) => ({ effect: "allow", user: "bob", topics: [topic] })
 
 describe("built-in rules", () => {
-  it("both stay if two sides of a split add them at the same place, and each can be removed", async () => {
+  it("both stay if two sides of a split add them at the same position, and each can be removed", async () => {
     const [one, other] = [setup(), setup()]
     one.rules.add(rule("a"), undefined)
     other.rules.add(rule("b"), undefined)

@@ -33,8 +33,8 @@ describe("the client of emqttd copy", () => {
     const server = await oldBroker(onVersion5)
     const address = server.address()
     const port = typeof address === "object" && address !== null ? address.port : 0
-    const place = { host: "127.0.0.1", port, tls: undefined, username: undefined, password: undefined }
-    const client = await BrokerClient.open(place)
+    const access = { host: "127.0.0.1", port, tls: undefined, username: undefined, password: undefined }
+    const client = await BrokerClient.open(access)
     try {
       const { messages, missing } = await findRetained(client, "#")
       assert.deepStrictEqual([...messages].map(([topic, { payload }]) => [topic, String(payload)]), [["t", "x"]])

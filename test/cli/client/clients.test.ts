@@ -51,13 +51,13 @@ const pub = (...args: ReadonlyArray<string | number>) => run(emqttd("pub"), args
 const sub = (...args: ReadonlyArray<string | number>) => run(emqttd("sub"), args)
 
 /** Sends a retained message and reads it back, both with these options. */
-const roundTrip = async (topic: string, ...place: ReadonlyArray<string | number>): Promise<void> => {
-  assert.deepStrictEqual(await pub("-t", topic, "-m", "there", "-r", "-q", 1, ...place), {
+const roundTrip = async (topic: string, ...addressArgs: ReadonlyArray<string | number>): Promise<void> => {
+  assert.deepStrictEqual(await pub("-t", topic, "-m", "there", "-r", "-q", 1, ...addressArgs), {
     code: 0,
     stdout: "",
     stderr: ""
   })
-  assert.deepStrictEqual(await sub("-t", topic, "-C", 1, ...place), { code: 0, stdout: "there\n", stderr: "" })
+  assert.deepStrictEqual(await sub("-t", topic, "-C", 1, ...addressArgs), { code: 0, stdout: "there\n", stderr: "" })
 }
 
 describe("a connection", () => {

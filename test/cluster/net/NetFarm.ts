@@ -2,7 +2,7 @@
 // Invariant: a node that restarts gets its former namespace.
 import { existsSync, readdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
-import { type ClusterNode, NodeFarm, type Place } from "../ClusterNode.ts"
+import { type ClusterNode, NodeFarm, type NodeHost } from "../ClusterNode.ts"
 import { Network, type WireQuality } from "./Network.ts"
 
 /** Short time-outs, because each split waits for them. */
@@ -30,23 +30,23 @@ export class NetFarm extends NodeFarm {
   readonly network = new Network()
   /** Seconds by which a node's clock is ahead, by its name; asked when it starts. */
   readonly clocks = new Map<string, number>()
-  private readonly places = new Map<string, Place>()
+  private readonly hosts = new Map<string, NodeHost>()
 
-  protected override async place(name: string): Promise<Place> {
-    let place = this.places.get(name)
-    if (place === undefined) {
-      const address = `10.99.0.${this.places.size + 1}`
+  protected override async hostFor(name: string): Promise<NodeHost> {
+    let host = this.hosts.get(name)
+    if (host === undefined) {
+      const address = `10.99.0.${this.hosts.size + 1}`
       const secret = join(this.directory, "secret")
       writeFileSync(secret, "one secret for all\n")
-      place = {
+      host = {
         within: await this.network.node(address),
         environment: this.clockOf(name),
         listen: `${address}:4370`,
         args: [...soon, "--cluster-secret-file", secret]
       }
-      this.places.set(name, place)
+      this.hosts.set(name, host)
     }
-    return place
+    return host
   }
 
   /** Each of `from` to each of `to`, one way. */
@@ -66,12 +66,12 @@ export class NetFarm extends NodeFarm {
   }
 
   private addressOf({ name }: ClusterNode): string {
-    const place = this.places.get(name)
-    if (place === undefined) throw new Error(`${name} is nowhere`)
-    return place.listen.split(":")[0] ?? ""
+    const host = this.hosts.get(name)
+    if (host === undefined) throw new Error(`${name} is nowhere`)
+    return host.listen.split(":")[0] ?? ""
   }
 
-  private clockOf(name: string): Place["environment"] {
+  private clockOf(name: string): NodeHost["environment"] {
     const seconds = this.clocks.get(name) ?? 0
     if (seconds === 0 || faketime === undefined) return {}
     return {

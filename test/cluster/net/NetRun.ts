@@ -148,12 +148,14 @@ export class NetRun extends ChaosRun {
   }
 
   protected override async move(client: Parameters<ChaosRun["move"]>[0]): Promise<void> {
-    const before = this.sides.get(this.places.get(client.name) ?? "")
+    const before = this.sides.get(this.nodeOfClient.get(client.name) ?? "")
     this.comesFrom = before
     await super.move(client)
     this.movedAt.set(client.name, performance.now())
     // Messages of a publisher on its former side arrive after those on its present side.
-    if (client instanceof Publisher && this.sides.get(this.places.get(client.name) ?? "") !== before) this.orphaned++
+    if (client instanceof Publisher && this.sides.get(this.nodeOfClient.get(client.name) ?? "") !== before) {
+      this.orphaned++
+    }
   }
 
   /** Open exchanges belong to one session. A client cannot tell which of its two sessions it has resumed. */

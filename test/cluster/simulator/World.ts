@@ -139,12 +139,12 @@ export class World {
   private push(event: WorldEvent): void {
     const { heap } = this
     event.order = ++this.order
-    let place = heap.length
-    while (place > 0 && isBefore(event, heap[(place - 1) >> 1])) {
-      heap[place] = heap[(place - 1) >> 1]
-      place = (place - 1) >> 1
+    let index = heap.length
+    while (index > 0 && isBefore(event, heap[(index - 1) >> 1])) {
+      heap[index] = heap[(index - 1) >> 1]
+      index = (index - 1) >> 1
     }
-    heap[place] = event
+    heap[index] = event
   }
 
   private pop(): WorldEvent {
@@ -152,14 +152,14 @@ export class World {
     const first = heap[0]
     const last = heap.pop()
     if (heap.length === 0) return first
-    let place = 0
-    for (let child = 1; child < heap.length; child = 2 * place + 1) {
+    let index = 0
+    for (let child = 1; child < heap.length; child = 2 * index + 1) {
       if (child + 1 < heap.length && isBefore(heap[child + 1], heap[child])) child++
       if (!isBefore(heap[child], last)) break
-      heap[place] = heap[child]
-      place = child
+      heap[index] = heap[child]
+      index = child
     }
-    heap[place] = last
+    heap[index] = last
     return first
   }
 }

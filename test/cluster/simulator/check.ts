@@ -132,7 +132,7 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
   const { history } = run
   const findings: Array<Finding> = []
   const deliveries = Map.groupBy(client.received, ({ payload }) => payload)
-  const places = new Map(client.received.map((delivery, place) => [delivery, place]))
+  const indexes = new Map(client.received.map((delivery, index) => [delivery, index]))
   const breaks = breaksOf(run, client)
   const breakWithin = (among: typeof breaks, from: number, until: number) =>
     among.find(({ visit }) => visit.acceptedAt >= from && visit.acceptedAt <= until)?.limit
@@ -204,7 +204,7 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
         findings.push({ kind: "duplicate", text: `${client.id} got ${sent.payload} twice`, excuse })
       }
       const before = latest.get(sent.qos)
-      if (before === undefined || places.get(before.delivery) < places.get(delivery)) {
+      if (before === undefined || indexes.get(before.delivery) < indexes.get(delivery)) {
         latest.set(sent.qos, { sent, delivery })
         continue
       }

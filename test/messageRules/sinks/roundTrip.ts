@@ -1,5 +1,5 @@
-// Sends values of every kind through rules into a real database, and compares what it gives back. Each place, such as a
-// type of column, has a rule of its own. SINK_SEED=7 chooses other random values.
+// Sends values of every kind through rules into a real database, and compares what it gives back. Each target, such as
+// a type of column, has a rule of its own. SINK_SEED=7 chooses other random values.
 import { assert } from "@effect/vitest"
 import { isUtf8 } from "node:buffer"
 import { setTimeout as delay } from "node:timers/promises"
@@ -102,28 +102,28 @@ export const time = by(nanoseconds)
 export const clock = by((one) => nanoseconds(`2000-01-01T${one}`))
 export const json = by(jsonMeaning)
 
-export interface Place {
+export interface Target {
   readonly template: string
   readonly same: Same
   /** These values must be written, so that a sink that refuses everything fails the test. */
   readonly takes: ReadonlyArray<Sent>
 }
 
-/** `read` returns for each place the values by their key. `${k}` is the key in a template, and `${v}` the value. */
+/** `read` returns for each target the values by their key. `${k}` is the key in a template, and `${v}` the value. */
 export const roundTrip = async (
   randomValues: number,
   sink: GivenSink,
-  places: ReadonlyArray<Place>,
+  targets: ReadonlyArray<Target>,
   read: () => Promise<ReadonlyArray<ReadonlyMap<string, Buffer | null>>>
 ) => {
   const random = new Random(seed)
   const values = random.shuffled([
-    ...new Set([...edges, ...places.flatMap(({ takes }) => takes)]),
+    ...new Set([...edges, ...targets.flatMap(({ takes }) => takes)]),
     ...Array.from({ length: randomValues }, () => randomValue(random))
   ])
   const sql =
     `SELECT nth(2, split(topic, '/')) AS k, CASE WHEN topic =~ 'raw/+' THEN payload ELSE payload.v END AS v FROM "+/+"`
-  const rules = places.map(({ template }, index) => ({ name: `r${index}`, sql, template, bytes: "raw" as const }))
+  const rules = targets.map(({ template }, index) => ({ name: `r${index}`, sql, template, bytes: "raw" as const }))
   await withRulesFor({ ...sink, poolSize: 1 }, rules, async (at, statuses) => {
     await publishAtOnce(
       at,
@@ -138,7 +138,7 @@ export const roundTrip = async (
     })
     assert.isTrue(isSettled(), statuses().map(({ name, reason }) => reason && `${name}: ${reason}`).join(""))
     const found = await read()
-    const faults = places.flatMap(({ same, takes, template }, index) => {
+    const faults = targets.flatMap(({ same, takes, template }, index) => {
       const refused = at.broker.messageRules.current?.deadLettersOf(`r${index}`) ?? []
       return values.flatMap((value, k) => {
         const stored = found[index]?.get(String(k))

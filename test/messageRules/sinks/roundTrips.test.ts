@@ -31,12 +31,12 @@ const frame = Buffer.from("0103ff00", "hex")
 
 type Column = readonly [type: string, same: Same, ...takes: ReadonlyArray<Sent>]
 
-/** Reads lines of a place, a key and a value in hex or "null". */
-const byPlace = (places: number, lines: string) => {
-  const found = Array.from({ length: places }, () => new Map<string, Buffer | null>())
+/** Reads lines of a target, a key and a value in hex or "null". */
+const byTarget = (count: number, lines: string) => {
+  const found = Array.from({ length: count }, () => new Map<string, Buffer | null>())
   for (const line of lines.split("\n")) {
-    const [place, key = "", hex = ""] = line.split(/[|\t]/)
-    const known = found[Number(place)]
+    const [target, key = "", hex = ""] = line.split(/[|\t]/)
+    const known = found[Number(target)]
     if (known?.has(key) === true) throw new Error(`written twice: ${line}`)
     known?.set(key, hex === "null" ? null : Buffer.from(hex, "hex"))
   }
@@ -114,7 +114,7 @@ describe.skipIf(missingPostgres !== undefined)("a round trip through PostgreSQL"
         const all = columns.map(([type], n) =>
           `SELECT ${n}, k, coalesce(encode(${shown(type)}, 'hex'), 'null') FROM t${n}`
         )
-        return byPlace(columns.length, server.query(all.join(" UNION ALL ")))
+        return byTarget(columns.length, server.query(all.join(" UNION ALL ")))
       }
     )
   }, 180_000)
@@ -216,7 +216,7 @@ const throughMysql = (product: MysqlProduct, mode: string) => () => {
         const all = columns.map(([type], n) =>
           `SELECT ${n}, k, COALESCE(HEX(${shown(type)}), 'null') FROM emqttd.t${n}`
         )
-        return byPlace(columns.length, server.query(`SET time_zone = '+00:00'; ${all.join(" UNION ALL ")}`))
+        return byTarget(columns.length, server.query(`SET time_zone = '+00:00'; ${all.join(" UNION ALL ")}`))
       }
     )
   }, 180_000)
@@ -232,10 +232,10 @@ describe.skipIf(missingRedis !== undefined)("a round trip through Redis", () => 
   it.each(ways)("keeps each value or dead-letters it, %s", async (_, batches) => {
     const server = await RedisServer.start()
     const script = `local lines = {}
-      for place = 0, 1 do
-        local all = redis.call('HGETALL', 'h' .. place)
+      for target = 0, 1 do
+        local all = redis.call('HGETALL', 'h' .. target)
         for i = 1, #all, 2 do
-          lines[#lines + 1] = place .. '|' .. all[i] .. '|' .. all[i + 1]:gsub('.', function(c) return ('%02x'):format(c:byte()) end)
+          lines[#lines + 1] = target .. '|' .. all[i] .. '|' .. all[i + 1]:gsub('.', function(c) return ('%02x'):format(c:byte()) end)
         end
       end
       return lines`
@@ -248,7 +248,7 @@ describe.skipIf(missingRedis !== undefined)("a round trip through Redis", () => 
           takes: [frame, bigId, `"a\\u0000b"`]
         },
         { template: "HINCRBY h1 ${k} ${v}", same: number, takes: [bigId] }
-      ], async () => byPlace(2, server.command("EVAL", script, "0")))
+      ], async () => byTarget(2, server.command("EVAL", script, "0")))
     } finally {
       await server.stop()
     }
@@ -264,22 +264,22 @@ describe.skipIf(missingInflux !== undefined)("a round trip through InfluxDB", ()
 
   it.each(ways)("keeps each value or dead-letters it, %s", async (_, batches) => {
     const server = await InfluxServer.start()
-    const places = [
+    const targets = [
       { template: "m0,k=${k} v=${v}", same: number, takes: ["21.3", "1e39"] },
       { template: "m1,k=${k} v=${v}i", same: number, takes: [bigId, "-1"] },
       { template: 'm2,k=${k} v="${v}"', same: orEmpty, takes: [bigId, `"a\\\\"`, `"a=\\"b\\", c"`] },
       { template: "m3,k=${k},v=${v} x=1", same: orEmpty, takes: [bigId, `"a=\\"b\\", c"`, `"ö🙂"`] },
       { template: "m4,k=${k} v=1 ${v}", same: instant, takes: [bigId, `"2025-03-01T08:30:15.123456789-03:30"`] }
     ]
-    const read = async (place: number) => {
-      const answer = await server.query(`SELECT * FROM m${place} WHERE k != '' AND time < 9223372036854775806`)
+    const read = async (target: number) => {
+      const answer = await server.query(`SELECT * FROM m${target} WHERE k != '' AND time < 9223372036854775806`)
       // JSON.parse would round the numbers.
       const exact = answer.replace(
         /"(?:\\.|[^"\\])*"|-?\d[\d.e+-]*/g,
         (part) => part.startsWith(`"`) ? part : `"${part}"`
       )
       const rows: ReadonlyArray<ReadonlyArray<string | null>> = JSON.parse(exact).results[0].series[0].values
-      return new Map(rows.map(([at, k, v]) => [k ?? "", Buffer.from((place === 4 ? at : v) ?? "")]))
+      return new Map(rows.map(([at, k, v]) => [k ?? "", Buffer.from((target === 4 ? at : v) ?? "")]))
     }
     try {
       // The first point gives the field its type.
@@ -287,8 +287,8 @@ describe.skipIf(missingInflux !== undefined)("a round trip through InfluxDB", ()
       await roundTrip(
         randomValues,
         { type: "influx", url: `${server.origin}/write?db=d`, ...batches },
-        places,
-        () => Promise.all(places.map((_, place) => read(place)))
+        targets,
+        () => Promise.all(targets.map((_, target) => read(target)))
       )
     } finally {
       await server.stop()

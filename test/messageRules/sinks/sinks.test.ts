@@ -13,7 +13,7 @@ import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import { withService } from "../withService.ts"
 import { reasonsOf, results, withSink } from "./withSink.ts"
 
-/** Texts that would break out of their place if they were not escaped. */
+/** Texts that would break out of their field if they were not escaped. */
 const nasty = [`it's "quoted"`, "'); DROP TABLE t; --", "a,b c=d\\", "line\r\nX-Evil: 1", "ö 🙂", ""]
 
 describe.skipIf(missingPostgres !== undefined)("PostgreSQL", () => {
@@ -119,7 +119,7 @@ describe("a file", () => {
 })
 
 describe("a web service", () => {
-  it("gets a request for each result, with its values in their places", () =>
+  it("gets a request for each result, with its values in their fields", () =>
     withService((_, response) => response.end(), async (url, seen) => {
       const settings = {
         type: "http",

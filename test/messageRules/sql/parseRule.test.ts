@@ -1,4 +1,4 @@
-// The SQL of message rules: every form that people write, with its result, and faults with their place.
+// The SQL of message rules: every form that people write, with its result, and faults with their location.
 import { assert, describe, it } from "@effect/vitest"
 import { parseRule } from "../../../src/messageRules/sql/parseRule.ts"
 import { columnsOf } from "../../../src/messageRules/sql/Scope.ts"
@@ -167,7 +167,7 @@ describe("a fault", () => {
     [`SELECT ${"1 + ".repeat(3000)}1 AS a FROM "t"`, "1:4012: the rule is too long"]
   ]
   for (const [sql, expected] of cases) {
-    it(`in ${JSON.stringify(sql.slice(0, 40))} has its place`, () => assert.strictEqual(run(sql), expected))
+    it(`in ${JSON.stringify(sql.slice(0, 40))} has its location`, () => assert.strictEqual(run(sql), expected))
   }
 
   it("or a rule comes from any text, and never an exception", () => {

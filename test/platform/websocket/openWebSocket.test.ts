@@ -113,7 +113,7 @@ describe("the client's side of a WebSocket", () => {
       "the peer answers 404 Not Found"
     ],
     [
-      "another place",
+      "a redirect",
       (peer) => peer.write("HTTP/1.1 301 Moved Permanently\r\nLocation: https://127.0.0.1/\r\n\r\n"),
       "301",
       "the peer answers 301 Moved Permanently, which names https://127.0.0.1/ instead"

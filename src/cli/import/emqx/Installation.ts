@@ -43,8 +43,8 @@ export const installationAround = (file: string, release: number): Installation 
   const near = isSaved ? resolve(root, "etc") : resolve(dirname(file))
   const etc = file.endsWith(".hocon") && !mayExist(resolve(near, "acl.conf")) ? "/etc/emqx" : near
   const find = (path: string) => {
-    const places = [resolve(root, path), ...ofEtc.test(path) ? [resolve(etc, path.replace(ofEtc, ""))] : []]
-    return (isAbsolute(path) ? places : places.toReversed()).find(mayExist)
+    const candidates = [resolve(root, path), ...ofEtc.test(path) ? [resolve(etc, path.replace(ofEtc, ""))] : []]
+    return (isAbsolute(path) ? candidates : candidates.toReversed()).find(mayExist)
   }
   return { release, etc, find }
 }

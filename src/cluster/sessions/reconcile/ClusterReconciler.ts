@@ -2,7 +2,7 @@
 // The registry and the sessions call the methods of Reconciler in their own turns.
 // Invariant: while the cluster is settled, the only work here for a CONNECT is to copy its will.
 import type { Message } from "../../../mqtt/Message.ts"
-import type { Place } from "../../../router/RemoteRoutes.ts"
+import type { MessageId } from "../../../router/RemoteRoutes.ts"
 import { DedupWindow, type StoredWindows } from "../../../session/move/DedupWindow.ts"
 import { DedupWindows } from "../../../session/move/DedupWindows.ts"
 import type { ConnectionRecord, Reconciler, WillCopy, WillOrigin } from "../../../session/move/Reconciler.ts"
@@ -22,7 +22,7 @@ import { WillCopies } from "./WillCopies.ts"
 export interface ClusterReconcilerOptions extends AbsencesOptions, Pick<WillBackupOptions, "hasLease"> {
   readonly services: SessionServices
   readonly retained: () => RetainedReplica | undefined
-  readonly placeOf: (message: Message) => Place | undefined
+  readonly idOf: (message: Message) => MessageId | undefined
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
 }
@@ -40,13 +40,13 @@ export class ClusterReconciler implements Reconciler, BusPart {
   readonly awaited: AwaitedMembers
   readonly resync: Resync
   readonly windows: DedupWindows
-  readonly placeOf: Reconciler["placeOf"]
+  readonly idOf: Reconciler["idOf"]
   private readonly options: ClusterReconcilerOptions
   private readonly copies: WillCopies
 
   constructor(options: ClusterReconcilerOptions) {
     this.options = options
-    this.placeOf = options.placeOf
+    this.idOf = options.idOf
     const { services: { counters, settings: { cluster } }, sessions } = options
     const absences = this.absences = new Absences(options)
     const records = this.records = new ConnectionRecords({

@@ -34,13 +34,13 @@ const movePointer = (plot: uPlot, event: KeyboardEvent): void => {
 
 export const Plot = (props: Props) => {
   const { axes, curves, library, span } = props
-  const place = useRef<HTMLDivElement>(null)
+  const container = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot>(undefined)
   const latest = useRef(props)
   latest.current = props
 
   useLayoutEffect(() => {
-    const element = place.current
+    const element = container.current
     if (element === null) return undefined
     const hooks: uPlot.Hooks.Arrays = {
       setCursor: [(own) => {
@@ -69,7 +69,7 @@ export const Plot = (props: Props) => {
 
   return (
     <div
-      ref={place}
+      ref={container}
       class="plot"
       role="img"
       aria-label={texts.chart.description}

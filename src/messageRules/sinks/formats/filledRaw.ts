@@ -1,4 +1,4 @@
-// Fills a template for a place without a syntax, such as an argument of Redis or a line of text. Pure.
+// Fills a template for a context without a syntax, such as an argument of Redis or a line of text. Pure.
 import { bytesOf, textOf, type Value, type ValueMap } from "../../sql/Value.ts"
 import { filled, filledText, isJsonTemplate, type Template, valueAt } from "../../template.ts"
 import { wellFormed } from "../writeFitting.ts"

@@ -17,7 +17,7 @@ type Write = (value: Value) => Parameter
 const numeric = (write: Write): Write => (value) => write(typeof value === "boolean" ? Number(value) : value)
 
 /** For a placeholder within an expression. */
-export const anyPlace: Write = numeric((value) => value instanceof Uint8Array ? asBytes(value) : asText(value))
+export const anyColumn: Write = numeric((value) => value instanceof Uint8Array ? asBytes(value) : asText(value))
 
 const integerIn = (value: Value, least: bigint, most: bigint): bigint => {
   const integer = bigintOf(asNumber(value))
@@ -68,7 +68,7 @@ export const isTimestamp = (type: string): boolean => partsOfType.exec(type)?.[1
 /** For a placeholder that the statement converts to a time itself. `type` is that of the column that gets the result. */
 export const convertedTime = (type: string): Write => (value) => {
   const utc = typeof value === "string" ? inUtc(value) : undefined
-  if (!isTimestamp(type)) return utc ?? anyPlace(value)
+  if (!isTimestamp(type)) return utc ?? anyColumn(value)
   return utc === undefined ? { kind: "local", value: asText(value) } : { kind: "instant", value: utc }
 }
 
@@ -132,7 +132,7 @@ export const mysqlWriter = (type: string): Write => {
       }
     default: {
       const most = textBytes.get(name) ?? Infinity
-      return name.endsWith("text") ? (value) => withBytes(asText(value), most) : anyPlace
+      return name.endsWith("text") ? (value) => withBytes(asText(value), most) : anyColumn
     }
   }
 }

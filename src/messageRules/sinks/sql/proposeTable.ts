@@ -46,7 +46,7 @@ const dialects = {
   }
 } satisfies { readonly [type: string]: Dialect }
 
-/** The place of a value in the results. `field` is the field of the message that it repeats, if it is one. */
+/** The path of a value in the results. `field` is the field of the message that it repeats, if it is one. */
 interface Source {
   readonly path: ReadonlyArray<Step>
   readonly field?: string | undefined

@@ -11,7 +11,7 @@ import { needsUrl, reach } from "../reach.ts"
 import { Unfit, writeFitting } from "../writeFitting.ts"
 import { parseStatement, resultsAtOnce, sqlFor, type SqlStatement, valuesOf } from "./sqlStatement.ts"
 
-/** The place that the values of one placeholder go to. */
+/** The column or expression that the values of one placeholder go to. */
 export interface Slot<Parameter> {
   /** For reasons, such as "the column temp (numeric(5,2))". */
   readonly title: string
@@ -72,7 +72,7 @@ export const openSqlSink = <Connection extends KeptConnection, Parameter>(
       probe: connections.use(() => Effect.succeed("the database accepts the user")),
       writer: (template) =>
         Result.map(parseStatement(template), (statement) => {
-          if (statement.places.some(({ isQuoted }) => isQuoted)) {
+          if (statement.placeholders.some(({ isQuoted }) => isQuoted)) {
             const message = `${name}: a placeholder must not stand in quotes, because its value is a parameter`
             const failure = Effect.fail(new SinkFailed({ trouble: "setting", message }))
             return { write: () => failure, check: failure }

@@ -4,12 +4,12 @@ import { Result } from "effect"
 import type { Envelope } from "../../Envelope.ts"
 import type { Value } from "../../sql/Value.ts"
 import { invalidTemplate, type Parsed, parseTemplate, type Template, valueAt } from "../../template.ts"
-import { findPlaces, type Place } from "./findPlaces.ts"
+import { findPlaceholders, type Placeholder } from "./findPlaceholders.ts"
 
 export interface SqlStatement {
   readonly template: Template
   /** One for each placeholder. */
-  readonly places: ReadonlyArray<Place>
+  readonly placeholders: ReadonlyArray<Placeholder>
   /** The parts of an INSERT: before the row, the row, and after it. Undefined: each result needs a statement of its own. */
   readonly rows: { readonly before: string; readonly row: Template; readonly after: string } | undefined
 }
@@ -25,7 +25,7 @@ export const parseStatement = (statement: string): Parsed<SqlStatement> => {
     (template) =>
       text.split("'").some((part, index) => index % 2 === 1 && part.includes("${"))
         ? invalidTemplate("a placeholder must not stand in quotes, because its value is a parameter")
-        : Result.succeed({ template, places: findPlaces(template), rows: rowsOf(text) })
+        : Result.succeed({ template, placeholders: findPlaceholders(template), rows: rowsOf(text) })
   )
 }
 

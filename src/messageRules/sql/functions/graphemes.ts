@@ -87,7 +87,7 @@ export const characterCount = (text: string, budget: Budget): number => {
   return count
 }
 
-/** Returns the place that lies `count` characters after `start`, or the end of the text. */
+/** Returns the position that lies `count` characters after `start`, or the end of the text. */
 export const afterCharacters = (text: string, start: number, count: number, budget: Budget): number => {
   if (count >= text.length - start) return text.length
   let at = start

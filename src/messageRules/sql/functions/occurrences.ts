@@ -30,7 +30,7 @@ const occurrencesOfLong = (text: string, part: string, which: Which): Array<numb
   return found
 }
 
-/** Returns the places where `part` begins. They do not overlap. An empty part occurs nowhere. */
+/** Returns the offsets where `part` begins. They do not overlap. An empty part occurs nowhere. */
 export const occurrences = (text: string, part: string, which: Which, budget: Budget): ReadonlyArray<number> => {
   if (part === "" || part.length > text.length) return []
   budget.spend((text.length + part.length) * Math.min(part.length, longestShortPart))
@@ -44,9 +44,9 @@ export const occurrences = (text: string, part: string, which: Which, budget: Bu
   return found
 }
 
-const piecesBetween = (text: string, places: ReadonlyArray<number>, gap: number): Array<string> => {
+const piecesBetween = (text: string, offsets: ReadonlyArray<number>, gap: number): Array<string> => {
   let start = 0
-  const pieces = places.map((at) => {
+  const pieces = offsets.map((at) => {
     const piece = text.slice(start, at)
     start = at + gap
     return piece
@@ -55,13 +55,13 @@ const piecesBetween = (text: string, places: ReadonlyArray<number>, gap: number)
   return pieces
 }
 
-/** The runtime is faster for many places. */
-const suitsRuntime = (places: ReadonlyArray<number>, part: string): boolean =>
-  places.length > 1 && part.length <= longestShortPart
+/** The runtime is faster for many occurrences. */
+const suitsRuntime = (offsets: ReadonlyArray<number>, part: string): boolean =>
+  offsets.length > 1 && part.length <= longestShortPart
 
 export const splitAt = (text: string, part: string, which: Which, budget: Budget): Array<string> => {
-  const places = occurrences(text, part, which, budget)
-  return suitsRuntime(places, part) ? text.split(part) : piecesBetween(text, places, part.length)
+  const offsets = occurrences(text, part, which, budget)
+  return suitsRuntime(offsets, part) ? text.split(part) : piecesBetween(text, offsets, part.length)
 }
 
 export const replaceAt = (
@@ -70,10 +70,10 @@ export const replaceAt = (
   which: Which,
   budget: Budget
 ): string => {
-  const places = occurrences(text, part, which, budget)
-  ensureRoom(text.length + places.length * (by.length - part.length), budget)
+  const offsets = occurrences(text, part, which, budget)
+  ensureRoom(text.length + offsets.length * (by.length - part.length), budget)
   // The runtime reads "$" in the replacement as a reference.
-  return suitsRuntime(places, part) && !by.includes("$")
+  return suitsRuntime(offsets, part) && !by.includes("$")
     ? text.replaceAll(part, by)
-    : piecesBetween(text, places, part.length).join(by)
+    : piecesBetween(text, offsets, part.length).join(by)
 }

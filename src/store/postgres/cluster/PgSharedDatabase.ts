@@ -13,11 +13,11 @@ import { openPostgres } from "../PostgresEngine.ts"
 import { bigint, number, type Row } from "../sql.ts"
 import { ClusterConnection } from "./ClusterConnection.ts"
 import { clusterStatements, clusterVersion, derivedSchemaOf, withSettings } from "./clusterSchema.ts"
-import { clusterAddress, type ClusterPlace, markOf, memberSchema } from "./memberSchema.ts"
+import { clusterAddress, type ClusterLocation, markOf, memberSchema } from "./memberSchema.ts"
 import { decodeStage, PgOwnerTable } from "./PgOwnerTable.ts"
 import { requireNoFormerStore } from "./requireNoFormerStore.ts"
 
-export interface SharedOptions extends ClusterPlace {
+export interface SharedOptions extends ClusterLocation {
   readonly durability: "fsync" | "process"
   readonly log: LogSink
 }

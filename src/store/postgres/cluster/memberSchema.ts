@@ -9,7 +9,7 @@ import { markBytes, markIn } from "../Lease.ts"
 import { ClusterConnection } from "./ClusterConnection.ts"
 import { clusterSchemaOf, derivedSchemaOf } from "./clusterSchema.ts"
 
-export interface ClusterPlace {
+export interface ClusterLocation {
   /** `store.url` and `store.ca`. */
   readonly url: string
   readonly ca: string
@@ -18,7 +18,7 @@ export interface ClusterPlace {
 }
 
 /** The address of the shared tables. */
-export const clusterAddress = ({ ca, cluster, url }: ClusterPlace): Effect.Effect<PgAddress, StoreFailure> =>
+export const clusterAddress = ({ ca, cluster, url }: ClusterLocation): Effect.Effect<PgAddress, StoreFailure> =>
   Effect.andThen(parseAddress(url, ca), parseAddress(withSchema(url, clusterSchemaOf(cluster)), ca))
 
 /** The lease of a store has this mark while the store belongs to this member. */
@@ -28,7 +28,7 @@ export const markOf = (cluster: string, node: string): string =>
 /** A member keeps the schema that is recorded for it. A new one gets the schema in `url` if it exists and is free. */
 export const memberSchema = Effect.fnUntraced(function* (
   connection: ClusterConnection,
-  { cluster, url }: ClusterPlace,
+  { cluster, url }: ClusterLocation,
   node: string
 ): Effect.fn.Return<string, StoreFailure> {
   const finds = (sql: string, ...names: ReadonlyArray<string>) =>
@@ -57,7 +57,7 @@ export const memberSchema = Effect.fnUntraced(function* (
 })
 
 /** Returns `url` with the schema of this member's store. It changes nothing in the database. */
-export const memberStoreUrl = Effect.fnUntraced(function* (place: ClusterPlace, node: string) {
-  const connection = yield* ClusterConnection.open(yield* clusterAddress(place))
-  return withSchema(place.url, yield* memberSchema(connection, place, node))
+export const memberStoreUrl = Effect.fnUntraced(function* (location: ClusterLocation, node: string) {
+  const connection = yield* ClusterConnection.open(yield* clusterAddress(location))
+  return withSchema(location.url, yield* memberSchema(connection, location, node))
 }, Effect.scoped)

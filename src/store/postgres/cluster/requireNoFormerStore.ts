@@ -7,7 +7,7 @@ import { markIn } from "../Lease.ts"
 import { readMemberStores } from "../MemberStores.ts"
 import { openPostgresReader } from "../PostgresEngine.ts"
 import type { ClusterConnection } from "./ClusterConnection.ts"
-import type { ClusterPlace } from "./memberSchema.ts"
+import type { ClusterLocation } from "./memberSchema.ts"
 
 const namedStores = "SELECT nspname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace " +
   "WHERE relname = 'record_key' AND nspname ~ '^[a-z_][a-z0-9_]*$' AND nspname !~ '^emqttd_node_.*_[0-9a-f]{12}$' " +
@@ -15,7 +15,7 @@ const namedStores = "SELECT nspname FROM pg_class c JOIN pg_namespace n ON n.oid
 
 export const requireNoFormerStore = Effect.fnUntraced(function* (
   connection: ClusterConnection,
-  { ca, url }: ClusterPlace,
+  { ca, url }: ClusterLocation,
   node: string
 ) {
   const isFormerStore = Effect.fnUntraced(function* (schema: string) {

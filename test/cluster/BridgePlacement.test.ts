@@ -1,6 +1,6 @@
 // One node at a time runs a bridge, and all nodes agree on it while members join and leave. The network is in memory.
 import { assert, describe, it } from "@effect/vitest"
-import { BridgePlaces } from "../../src/cluster/bridges/BridgePlaces.ts"
+import { BridgePlacement } from "../../src/cluster/bridges/BridgePlacement.ts"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
 import { MemberSwarm, nameOf } from "./MemberSwarm.ts"
 
@@ -9,7 +9,7 @@ const bridges = Array.from({ length: 8 }, (_, index) => `bridge-${index}`)
 
 class Bridging {
   readonly swarm: MemberSwarm
-  readonly places = new Map<string, BridgePlaces>()
+  readonly placements = new Map<string, BridgePlacement>()
   /** The sessions that each node keeps over a restart, by node and bridge. */
   readonly kept = new Map<string, number>()
 
@@ -22,35 +22,35 @@ class Bridging {
     const member = this.swarm.members.get(name)
     if (member === undefined) throw new Error(name)
     const { network } = this.swarm
-    const places = new BridgePlaces({
+    const placement = new BridgePlacement({
       bus: member.node,
       members: member.membership,
       clock: new HybridClock(() => network.now),
       now: () => network.now,
       expectsPeers: () => true
     })
-    places.heldSince = (bridge) => this.kept.get(`${name} ${bridge}`) ?? 0
-    member.membership.listen(places)
-    member.node.add(places)
-    this.places.set(name, places)
-    places.offer(offered, () => {})
+    placement.heldSince = (bridge) => this.kept.get(`${name} ${bridge}`) ?? 0
+    member.membership.listen(placement)
+    member.node.add(placement)
+    this.placements.set(name, placement)
+    placement.offer(offered, () => {})
   }
 
   /** The node of each bridge, as these nodes see it. */
-  runners(seenBy: ReadonlyArray<string> = [...this.places.keys()]): ReadonlyArray<string> {
+  runners(seenBy: ReadonlyArray<string> = [...this.placements.keys()]): ReadonlyArray<string> {
     return bridges.map((bridge) => {
-      const [first, ...others] = new Set(seenBy.map((name) => this.places.get(name)?.nodeOf(bridge)))
+      const [first, ...others] = new Set(seenBy.map((name) => this.placements.get(name)?.nodeOf(bridge)))
       return others.length === 0 && first !== undefined ? first : `${first}, ${others.join()}`
     })
   }
 
   kill(name: string): void {
     for (const bridge of bridges) {
-      if (this.places.get(name)?.nodeOf(bridge) === name) {
+      if (this.placements.get(name)?.nodeOf(bridge) === name) {
         this.kept.set(`${name} ${bridge}`, this.swarm.network.now * 1024)
       }
     }
-    this.places.delete(name)
+    this.placements.delete(name)
     this.swarm.kill(name)
   }
 
@@ -68,7 +68,7 @@ const joined = (members: number, seed?: number): Bridging => {
   return bridging
 }
 
-describe("BridgePlaces", () => {
+describe("BridgePlacement", () => {
   it("spreads the bridges over the nodes, and all nodes name the same one", () => {
     const bridging = joined(3)
     const runners = bridging.runners()
@@ -100,13 +100,13 @@ describe("BridgePlaces", () => {
 
   it("gives a bridge only to nodes that have it in their settings", () => {
     const bridging = joined(3)
-    bridging.places.get(a)?.offer([], () => {})
-    bridging.places.get(b)?.offer([], () => {})
+    bridging.placements.get(a)?.offer([], () => {})
+    bridging.placements.get(b)?.offer([], () => {})
     bridging.swarm.advance(1_000)
     assert.deepStrictEqual([...new Set(bridging.runners())], [c])
-    bridging.places.get(c)?.offer([], () => {})
+    bridging.placements.get(c)?.offer([], () => {})
     bridging.swarm.advance(1_000)
-    assert.isUndefined(bridging.places.get(a)?.nodeOf("bridge-0"))
+    assert.isUndefined(bridging.placements.get(a)?.nodeOf("bridge-0"))
   })
 
   it("runs each bridge on both sides of a split, and on the later one of the two when it has healed", () => {
@@ -130,7 +130,7 @@ describe("BridgePlaces", () => {
 
   it("hands its bridges over before it stops, and takes part again when it rejoins", () => {
     const bridging = joined(2)
-    const [one, two] = [bridging.places.get(a), bridging.places.get(b)]
+    const [one, two] = [bridging.placements.get(a), bridging.placements.get(b)]
     assert.deepStrictEqual(one?.withdraw(), bridges)
     bridging.swarm.advance(100)
     assert.deepStrictEqual([...new Set(bridging.runners())], [b])
@@ -151,10 +151,10 @@ describe("BridgePlaces", () => {
 
   it("a node that starts runs nothing before it has heard of the others, or waited for them", () => {
     const bridging = new Bridging(2)
-    assert.isUndefined(bridging.places.get(a)?.nodeOf("bridge-0"))
+    assert.isUndefined(bridging.placements.get(a)?.nodeOf("bridge-0"))
     bridging.swarm.advance(1_000)
-    assert.isUndefined(bridging.places.get(a)?.nodeOf("bridge-0"))
+    assert.isUndefined(bridging.placements.get(a)?.nodeOf("bridge-0"))
     bridging.swarm.advance(1_500)
-    assert.strictEqual(bridging.places.get(a)?.nodeOf("bridge-0"), a)
+    assert.strictEqual(bridging.placements.get(a)?.nodeOf("bridge-0"), a)
   })
 })

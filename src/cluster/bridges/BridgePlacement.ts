@@ -36,7 +36,7 @@ interface Offer {
   readonly bridges: ReadonlyMap<string, number>
 }
 
-export interface BridgePlacesOptions {
+export interface BridgePlacementOptions {
   readonly bus: Bus
   readonly members: Pick<Members, "present">
   readonly clock: HybridClock
@@ -45,13 +45,13 @@ export interface BridgePlacesOptions {
   readonly expectsPeers: () => boolean
 }
 
-export class BridgePlaces implements BusPart, MembersListener {
+export class BridgePlacement implements BusPart, MembersListener {
   readonly kinds = [FrameKind.Bridges]
   /** Called when answers of `nodeOf` may have changed. */
   onChange: () => void = () => {}
   /** Returns the time at which this node got the stored session of the bridge, or 0 if it has none. */
   heldSince: (bridge: string) => number = () => 0
-  private readonly options: BridgePlacesOptions
+  private readonly options: BridgePlacementOptions
   private startedAt: number | undefined
   private own: Offer
   /** The bridges of the settings. They are not offered while this node stops or has left. */
@@ -64,7 +64,7 @@ export class BridgePlaces implements BusPart, MembersListener {
   private waiting: Array<() => void> = []
   private readonly body = new BodyWriter(1024)
 
-  constructor(options: BridgePlacesOptions) {
+  constructor(options: BridgePlacementOptions) {
     this.options = options
     this.own = { epoch: options.bus.self.epoch, version: 1, bridges: new Map() }
   }

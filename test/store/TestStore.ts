@@ -15,7 +15,7 @@ import { type MoreRows, writePostgres2, writeSqlite2 } from "../support/format2/
 import { missingPostgres, PostgresDatabase, PostgresServer } from "../support/PostgresServer.ts"
 import { type SqliteFolder, sqliteFolder } from "./sqliteFolder.ts"
 
-export abstract class Place {
+export abstract class TestStore {
   abstract readonly engine: "sqlite" | "postgres"
   abstract readonly read: OpenReader
   /** The arguments with which a command finds this store. */
@@ -45,7 +45,7 @@ export abstract class Place {
   }
 }
 
-export class SqlitePlace extends Place {
+export class SqliteStore extends TestStore {
   readonly engine = "sqlite"
   readonly folder: SqliteFolder
   readonly read: OpenReader
@@ -101,7 +101,7 @@ export class SqlitePlace extends Place {
   }
 }
 
-export class PostgresPlace extends Place {
+export class PostgresStore extends TestStore {
   readonly engine = "postgres"
   readonly server: PostgresDatabase
   readonly schema: string
@@ -171,12 +171,12 @@ export class PostgresPlace extends Place {
   }
 }
 
-type Test<Where> = (place: Where) => Generator<Effect.Effect<unknown, unknown, Scope.Scope>, unknown>
+type Test<Where> = (store: Where) => Generator<Effect.Effect<unknown, unknown, Scope.Scope>, unknown>
 
-export const inSqlite = (title: string, test: Test<SqlitePlace>, options: TestOptions = {}): void =>
+export const inSqlite = (title: string, test: Test<SqliteStore>, options: TestOptions = {}): void =>
   it.live(
     `sqlite: ${title}`,
-    () => Effect.scoped(Effect.flatMap(sqliteFolder, (folder) => Effect.gen(() => test(new SqlitePlace(folder))))),
+    () => Effect.scoped(Effect.flatMap(sqliteFolder, (folder) => Effect.gen(() => test(new SqliteStore(folder))))),
     options
   )
 
@@ -186,12 +186,12 @@ export const withPostgres = (create = () => PostgresDatabase.create()) => {
   let schemas = 0
   beforeAll(() => void (missingPostgres === undefined && (server = create())))
   afterAll(() => void (server instanceof PostgresServer && server.stop()))
-  const inPostgres = (title: string, test: Test<PostgresPlace>, missing?: string): void =>
+  const inPostgres = (title: string, test: Test<PostgresStore>, missing?: string): void =>
     it.live(`postgres: ${title}`, (context) => {
       context.skip((missingPostgres ?? missing) !== undefined, missingPostgres ?? missing)
-      return Effect.scoped(Effect.gen(() => test(new PostgresPlace(server, `store_${++schemas}`))))
+      return Effect.scoped(Effect.gen(() => test(new PostgresStore(server, `store_${++schemas}`))))
     })
-  const inBoth = (title: string, test: Test<Place>): void => {
+  const inBoth = (title: string, test: Test<TestStore>): void => {
     inSqlite(title, test)
     inPostgres(title, test)
   }

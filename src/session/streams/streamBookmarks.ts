@@ -1,6 +1,6 @@
-// Gives a new subscription its place in a stream, and turns that place into the text of a stored subscription and back.
+// Gives a new subscription its bookmark in a stream, and turns it into the text of a stored subscription and back.
 import type { StreamRequest } from "../../mqtt/Packet.ts"
-import type { StreamPlace, Subscription } from "../../router/Subscription.ts"
+import type { StreamBookmark, Subscription } from "../../router/Subscription.ts"
 import { forever, parseRange } from "../../stream/streamFilter.ts"
 import type { Streams } from "../../stream/Streams.ts"
 
@@ -8,11 +8,11 @@ import type { Streams } from "../../stream/Streams.ts"
 export const mostStreamSubscriptions = 100
 
 /** Many clients subscribe again after each reconnect. They go on at their position, unless they ask for another start. */
-export const placeFor = (
+export const bookmarkFor = (
   streams: Streams,
   { name, range }: StreamRequest,
-  previous: StreamPlace | undefined
-): StreamPlace => {
+  previous: StreamBookmark | undefined
+): StreamBookmark => {
   // A reader of a renamed stream reads its rest first (StreamReaders.ts).
   const isRemoved = !streams.declared.some((stream) => stream.name === previous?.name)
   if (previous?.range === range && (previous.name === name || isRemoved)) return previous
@@ -21,10 +21,10 @@ export const placeFor = (
 }
 
 /** Only the filter may have spaces, so it comes last. */
-export const writePlace = ({ name, position, range, until }: StreamPlace, filter: string): string =>
+export const writeBookmark = ({ name, position, range, until }: StreamBookmark, filter: string): string =>
   [name, encodeURIComponent(range), until, position, filter].join(" ")
 
-export const readPlace = (text: string): Pick<Subscription, "filter" | "stream"> => {
+export const readBookmark = (text: string): Pick<Subscription, "filter" | "stream"> => {
   const [name = "", range = "", until = "", position = "", ...filter] = text.split(" ")
   return {
     filter: filter.join(" "),

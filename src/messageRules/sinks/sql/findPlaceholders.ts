@@ -18,7 +18,7 @@ interface Call {
   readonly isDirect: boolean
 }
 
-export interface Place {
+export interface Placeholder {
   readonly target: Target | undefined
   /** Defined if the placeholder stands within such a call. */
   readonly call: Call | undefined
@@ -153,8 +153,8 @@ class TargetFinder {
   }
 }
 
-/** Returns a place for each placeholder. */
-export const findPlaces = ({ paths, texts }: Template): ReadonlyArray<Place> => {
+/** Describes each placeholder. */
+export const findPlaceholders = ({ paths, texts }: Template): ReadonlyArray<Placeholder> => {
   const marked = texts.reduce((sql, text, index) => `${sql}${mark}${index - 1}${mark}${text}`)
   const tokens = (marked.match(token) ?? []).filter((one) => !/^(?:--|\/\*)/.test(one))
   const { calls, targets } = new TargetFinder(tokens)

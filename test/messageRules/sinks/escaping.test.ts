@@ -1,11 +1,11 @@
-// A value stays in its place in each format: in forms, XML, headers, addresses and CSV.
+// A value stays in its field in each format: in forms, XML, headers, addresses and CSV.
 import { assert, describe, it } from "@effect/vitest"
 import { Redacted } from "effect"
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { SinkSettings } from "../../../src/config/Settings.ts"
-import { bodyWriter, filledHeader } from "../../../src/messageRules/sinks/formats/webPlaces.ts"
+import { bodyWriter, filledHeader } from "../../../src/messageRules/sinks/formats/httpTemplates.ts"
 import type { Value, ValueMap } from "../../../src/messageRules/sql/Value.ts"
 import { withService } from "../withService.ts"
 import { reasonsOf, verdictOf, writeOnce } from "./withSink.ts"

@@ -1,5 +1,5 @@
 // Fills the templates of an HTTP request: its address, its headers and its body. Pure. Invariant: a value cannot leave
-// its place, whatever it contains. Each function throws Unfit if that is not possible.
+// its context, whatever it contains. Each function throws Unfit if that is not possible.
 import { jsonOf, parseJson, textOf, type Value, type ValueMap } from "../../sql/Value.ts"
 import { filled, isJsonTemplate, type Template } from "../../template.ts"
 import { Unfit } from "../writeFitting.ts"

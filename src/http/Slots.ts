@@ -46,7 +46,7 @@ const tooMuch = (what: string, limit: string, caller?: Holder): RequestFault => 
 export const tooManyConnections = tooMuch("connections", "http.max_connections")
 const tooManyBodyBytes = (caller?: Holder) => tooMuch("bytes of bodies", "http.max_body_memory", caller)
 
-export class Places<A extends Occupant> {
+export class Slots<A extends Occupant> {
   private readonly limits: () => HttpLimits
   private readonly visits = new Map<A, Visit>()
   /** Connections of known callers between two requests. The one that has waited longest comes first. */
