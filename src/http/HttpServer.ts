@@ -1,14 +1,14 @@
 // Serves HTTP/1 on the sockets of platform/Tcp.ts, with web standard requests and responses. So TLS, the PROXY protocol
 // and Unix sockets work as for MQTT clients, and the limits are the same on both runtimes.
 // Invariant: there are limits for connections, for concurrent requests and for the size of a request. Slots.ts divides
-// them among the callers.
+// them among the principals.
 import { isLoopback } from "../platform/addresses.ts"
 import { type TcpHandlers, type TcpSocket, unknownAddress } from "../platform/Tcp.ts"
-import type { Holder } from "./callerLimits.ts"
 import { comesFromElsewhere, forwardedFor } from "./forwardedClient.ts"
 import { type ConnectionHost, HttpConnection } from "./HttpConnection.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
 import type { HttpRequest } from "./parseRequest.ts"
+import type { Holder } from "./principalLimits.ts"
 import type { RequestFault } from "./RequestFault.ts"
 import { Slots, tooManyConnections } from "./Slots.ts"
 
@@ -46,7 +46,7 @@ export interface HttpServerRules {
 export interface HttpServerOptions {
   readonly isEncrypted: boolean
   readonly handler: HttpHandler
-  /** Returns the caller of a request if its head shows it, or undefined for a stranger. */
+  /** Returns the principal of a request if its head shows it, or undefined for a stranger. */
   readonly recognize: (head: HttpRequest, address: string) => Holder | undefined
   /** Replaces the timers of the runtime. The returned function cancels the call of `onTimer`. */
   readonly after?: (millis: number, timed: { onTimer(): void }) => () => void
@@ -163,11 +163,11 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
 
   begin(head: HttpRequest, connection: HttpConnection): RequestFault | undefined {
     const { address } = this.peerOf(head, connection.socket)
-    const caller = this.options.recognize(head, address)
+    const principal = this.options.recognize(head, address)
     const stopTimer = this.extras.get(connection)
     stopTimer?.()
-    if (stopTimer !== undefined && caller === undefined) return tooManyConnections
-    return this.slots.begin(connection, caller, address)
+    if (stopTimer !== undefined && principal === undefined) return tooManyConnections
+    return this.slots.begin(connection, principal, address)
   }
 
   hold(connection: HttpConnection, bytes: number): RequestFault | undefined {
@@ -208,8 +208,8 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
       const response = await this.options.handler(request, peer)
       if (hasCredentials && !signal.aborted && !this.slots.isKnown(connection)) {
         // The handler may have found the password right. Then strangers cannot end this answer, which may be a stream.
-        const caller = this.options.recognize(head, peer.address)
-        if (caller !== undefined) this.slots.begin(connection, caller, peer.address)
+        const principal = this.options.recognize(head, peer.address)
+        if (principal !== undefined) this.slots.begin(connection, principal, peer.address)
       }
       return response
     } catch (defect) {

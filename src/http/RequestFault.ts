@@ -4,6 +4,6 @@ export interface RequestFault {
   readonly reason: string
   /** The setting whose limit was reached, such as "http.max_body". */
   readonly limit?: string | undefined
-  /** The caller that has used its share of the limit. Only the log names it. */
-  readonly caller?: string | undefined
+  /** The principal that has used its share of the limit. Only the log names it. */
+  readonly principal?: string | undefined
 }

@@ -1,11 +1,11 @@
-// Divides the connections, the requests and the memory for bodies of one HTTP server among its callers. The head of a
-// request shows who its caller is. A known caller has a share of each limit (callerLimits.ts). All strangers have one share
-// together, and the oldest of them makes room when it is needed.
-// Invariant: a stranger never ends a request of a known caller.
+// Divides the connections, the requests and the memory for bodies of one HTTP server among its principals. The head of
+// a request shows who its principal is. A known principal has a share of each limit (principalLimits.ts). All strangers
+// have one share together, and the oldest of them makes room when it is needed.
+// Invariant: a stranger never ends a request of a known principal.
 import { Tally } from "../ledger/Tally.ts"
 import { networkKey } from "../platform/addresses.ts"
-import { admitsStrangers, admitsWithin, type Holder, type Wanted } from "./callerLimits.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
+import { admitsStrangers, admitsWithin, type Holder, type Wanted } from "./principalLimits.ts"
 import type { RequestFault } from "./RequestFault.ts"
 import { Strangers } from "./Strangers.ts"
 
@@ -20,7 +20,7 @@ export interface Occupant {
 /** A request, from its head to the end of its answer. */
 interface Visit {
   /** Undefined for a stranger. */
-  readonly caller: Holder | undefined
+  readonly principal: Holder | undefined
   readonly network: string
   bodyBytes: number
 }
@@ -36,24 +36,26 @@ const take = (tally: Tally<string>, holder: Holder | string, wanted: Wanted): bo
   return fits
 }
 
-const tooMuch = (what: string, limit: string, caller?: Holder): RequestFault => ({
+const tooMuch = (what: string, limit: string, principal?: Holder): RequestFault => ({
   status: 503,
-  reason: caller === undefined ? `too many ${what} at the same time` : `this caller has used its share of the ${what}`,
+  reason: principal === undefined
+    ? `too many ${what} at the same time`
+    : `this principal has used its share of the ${what}`,
   limit,
-  caller: caller?.name
+  principal: principal?.name
 })
 
 export const tooManyConnections = tooMuch("connections", "http.max_connections")
-const tooManyBodyBytes = (caller?: Holder) => tooMuch("bytes of bodies", "http.max_body_memory", caller)
+const tooManyBodyBytes = (principal?: Holder) => tooMuch("bytes of bodies", "http.max_body_memory", principal)
 
 export class Slots<A extends Occupant> {
   private readonly limits: () => HttpLimits
   private readonly visits = new Map<A, Visit>()
-  /** Connections of known callers between two requests. The one that has waited longest comes first. */
+  /** Connections of known principals between two requests. The one that has waited longest comes first. */
   private readonly idle = new Set<A>()
   private readonly unknown = new Strangers<A>()
   private readonly unknownWithBody = new Strangers<A>()
-  /** Connections of known callers during a request or a stream. */
+  /** Connections of known principals during a request or a stream. */
   private readonly connections = new Tally<string>()
   private readonly requests = new Tally<string>()
   private readonly uncheckedByNetwork = new Tally<string>()
@@ -82,8 +84,8 @@ export class Slots<A extends Occupant> {
   }
 
   /**
-   * Returns the connection that has to make room for a new one from `address`. Every caller is a stranger until the head
-   * of its request is there, so strangers keep a quarter of the connections.
+   * Returns the connection that has to make room for a new one from `address`. Every client is a stranger until the
+   * head of its request is there, so strangers keep a quarter of the connections.
    */
   firstToGo(address: string): A | undefined {
     const stranger = () => this.unknown.firstToGo(networkKey(address), (one) => one.waitsForClient)
@@ -91,36 +93,38 @@ export class Slots<A extends Occupant> {
     return this.unknown.size * 4 >= this.limits().maxConnections ? stranger() ?? idle : idle ?? stranger()
   }
 
-  /** Called when the head of a request is there. Returns a fault if its caller has too many connections. */
-  begin(connection: A, caller: Holder | undefined, address: string): RequestFault | undefined {
-    if (caller !== undefined && !take(this.connections, caller, { limit: this.limits().maxConnections })) {
-      return tooMuch("connections", "http.max_connections", caller)
+  /** Called when the head of a request is there. Returns a fault if its principal has too many connections. */
+  begin(connection: A, principal: Holder | undefined, address: string): RequestFault | undefined {
+    if (principal !== undefined && !take(this.connections, principal, { limit: this.limits().maxConnections })) {
+      return tooMuch("connections", "http.max_connections", principal)
     }
     this.close(connection)
     const network = networkKey(address)
-    this.visits.set(connection, { caller, network, bodyBytes: 0 })
-    if (caller === undefined) this.unknown.add(connection, network)
+    this.visits.set(connection, { principal, network, bodyBytes: 0 })
+    if (principal === undefined) this.unknown.add(connection, network)
     return undefined
   }
 
-  /** True during a request of a known caller. */
+  /** True during a request of a known principal. */
   isKnown(connection: A): boolean {
-    return this.visits.get(connection)?.caller !== undefined
+    return this.visits.get(connection)?.principal !== undefined
   }
 
   /** Counts further bytes of a body. Returns a fault if there is no room for them. */
   hold(connection: A, bytes: number): RequestFault | undefined {
     const visit = this.visits.get(connection)
     if (visit === undefined || bytes === 0) return undefined
-    const { caller, network } = visit
+    const { principal, network } = visit
     const { maxBodyBytes, maxBodyMemoryBytes } = this.limits()
-    while (!take(this.bodies, caller ?? strangers, { limit: maxBodyMemoryBytes, amount: bytes, unit: maxBodyBytes })) {
+    while (
+      !take(this.bodies, principal ?? strangers, { limit: maxBodyMemoryBytes, amount: bytes, unit: maxBodyBytes })
+    ) {
       const other = this.unknownWithBody.firstToGo(network, (one) => one !== connection && one.waitsForClient)
-      if (other === undefined) return tooManyBodyBytes(caller)
+      if (other === undefined) return tooManyBodyBytes(principal)
       other.evict(tooManyBodyBytes())
     }
     visit.bodyBytes += bytes
-    if (caller === undefined) this.unknownWithBody.add(connection, network)
+    if (principal === undefined) this.unknownWithBody.add(connection, network)
     return undefined
   }
 
@@ -129,11 +133,11 @@ export class Slots<A extends Occupant> {
    * if the request has credentials or a body.
    */
   work(connection: A, mayHavePassword: boolean): (() => void) | RequestFault {
-    const { caller, network = "" } = this.visits.get(connection) ?? {}
+    const { principal, network = "" } = this.visits.get(connection) ?? {}
     const { maxRequests } = this.limits()
-    const name = caller?.name ?? (mayHavePassword ? unchecked : strangers)
-    const refusal = () => tooMuch("requests", "http.max_requests", caller)
-    if (!take(this.requests, caller ?? name, { limit: maxRequests })) return refusal()
+    const name = principal?.name ?? (mayHavePassword ? unchecked : strangers)
+    const refusal = () => tooMuch("requests", "http.max_requests", principal)
+    if (!take(this.requests, principal ?? name, { limit: maxRequests })) return refusal()
     if (name !== unchecked) return () => this.requests.add(name, -1)
     if (!take(this.uncheckedByNetwork, network, { limit: Math.ceil(maxRequests / 2) })) {
       this.requests.add(name, -1)
@@ -149,12 +153,12 @@ export class Slots<A extends Occupant> {
   end(connection: A): void {
     const visit = this.visits.get(connection)
     if (visit === undefined) return
-    const { bodyBytes, caller } = visit
+    const { bodyBytes, principal } = visit
     this.visits.delete(connection)
-    this.bodies.add(caller?.name ?? strangers, -bodyBytes)
+    this.bodies.add(principal?.name ?? strangers, -bodyBytes)
     this.unknownWithBody.delete(connection)
-    if (caller === undefined) return
-    this.connections.add(caller.name, -1)
+    if (principal === undefined) return
+    this.connections.add(principal.name, -1)
     this.idle.add(connection)
   }
 }

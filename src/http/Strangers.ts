@@ -1,4 +1,4 @@
-// Connections whose caller is not known, in the order in which they have to make room. Plain state of Slots.ts.
+// Connections whose principal is not known, in the order in which they have to make room. Plain state of Slots.ts.
 // Invariant: a network with many connections displaces its own, and not those of other networks.
 
 export class Strangers<A> {

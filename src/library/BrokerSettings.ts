@@ -65,7 +65,7 @@ export interface BrokerSettings {
     readonly users_of?: string | undefined
     /** True if programs for older brokers may publish with /mqtt/publish, /api/v2/mqtt/publish and /api/v4/mqtt/publish. */
     readonly legacy_publish?: boolean | undefined
-    /** The callers that may read /metrics without a key: "loopback" (this machine), "all" or "none". */
+    /** The HTTP clients that may read /metrics without a key: "loopback" (this machine), "all" or "none". */
     readonly open_metrics?: "loopback" | "all" | "none" | undefined
     /** True if keys with the role viewer may read payloads: values of topics, retained messages, traces and refused results of message rules. */
     readonly viewer_payloads?: boolean | undefined
@@ -73,7 +73,7 @@ export interface BrokerSettings {
     readonly frame_ancestors?: ReadonlyArray<string> | undefined
     /** Memory for the dashboard's topic tree and rates of clients, "64KiB" to "4GiB". The broker uses it only after the tree was opened. Above it new topics are left out, and the page says so. */
     readonly topic_tree_memory?: string | number | undefined
-    /** This limit and the following ones apply to each HTTP listener. One caller may take nine tenths of the connections, requests and memory for bodies (docs/http.md). Connections at the same time, 1 to 100,000. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most an eighth of the files that the process may open (ulimit -n). */
+    /** This limit and the following ones apply to each HTTP listener. One principal may take nine tenths of the connections, requests and memory for bodies (docs/http.md). Connections at the same time, 1 to 100,000. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most an eighth of the files that the process may open (ulimit -n). */
     readonly max_connections?: number | undefined
     /** Requests that are answered at the same time, 1 to 100,000. Others get status 503. */
     readonly max_requests?: number | undefined
@@ -87,7 +87,7 @@ export interface BrokerSettings {
     readonly max_publish_list?: number | undefined
     /** Messages that one API key may publish in a second, 0 to 10,000,000; 0 = no limit. Above it a request gets 429. MQTT users have the rates of [limits]. */
     readonly max_publish_rate?: number | undefined
-    /** Event streams (GET /api/v1/messages) at the same time, 0 to 100,000. Others get status 503. The same limit applies to open dashboards. A tenth more is reserved for callers that have few. */
+    /** Event streams (GET /api/v1/messages) at the same time, 0 to 100,000. Others get status 503. The same limit applies to open dashboards. A tenth more is reserved for principals that have few. */
     readonly max_streams?: number | undefined
     /** Messages that wait for the reader of one event stream, "16KiB" to "1GiB". If there are more, new messages are dropped, and the stream says how many. */
     readonly stream_buffer?: string | number | undefined

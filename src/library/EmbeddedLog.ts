@@ -1,6 +1,7 @@
-// The log of one broker in the caller's program. Its lines go to `onLog`, or to stderr if the settings have the table
+// The log of one broker in the host program. Its lines go to `onLog`, or to stderr if the settings have the table
 // `log`, or nowhere.
-// Invariant: a line with the level "error" reaches the caller as an error too, because the broker then needs help.
+// Invariant: a line with the level "error" reaches the host program as an error too, because the broker then needs
+// help.
 import { Layer, Logger, LogLevel, References } from "effect"
 import { formatterOf, levels, recordOf } from "../cli/logRecords.ts"
 import { printNotice } from "../cli/printNotice.ts"

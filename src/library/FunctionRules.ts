@@ -1,6 +1,6 @@
-// Makes the caller's function `authorize` the first source of access rules. True leaves the decision to the other
+// Makes the host program's function `authorize` the first source of access rules. True leaves the decision to the other
 // sources, so the function can only take rights away.
-// Invariant: no answer is kept. A change in the caller's program holds from the next packet on.
+// Invariant: no answer is kept. A change in the host program holds from the next packet on.
 import { type AskedSource, awaited, type FetchedDecision, type RuleQuestion } from "../access/rules/AskedRules.ts"
 import type { Decision, Subject } from "../access/rules/Rule.ts"
 import { shown } from "../plugin/readOutcome.ts"

@@ -1,4 +1,4 @@
-// Publishes the messages of the caller's program, as the broker itself. No access rule applies to them.
+// Publishes the messages of the host program, as the broker itself. No access rule applies to them.
 // Invariants: messages are published in the order of the calls. Each promise settles, at the latest when the broker has
 // closed.
 import type { Broker } from "../app/Broker.ts"

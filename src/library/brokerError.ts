@@ -1,4 +1,5 @@
-// Makes the errors that the library gives to its caller. They are plain errors with a code, as those of Node.js are.
+// Makes the errors that the library gives to its host program. They are plain errors with a code, as those of Node.js
+// are.
 import type { BrokerError } from "./LibraryApi.ts"
 
 export const brokerError = (

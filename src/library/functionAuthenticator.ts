@@ -1,4 +1,4 @@
-// Makes the caller's function `authenticate` the first authenticator of each chain.
+// Makes the host program's function `authenticate` the first authenticator of each chain.
 // Invariant: only true, or an object with a user name and no unknown key, lets a client in.
 import { Effect, Predicate } from "effect"
 import { Buffer } from "node:buffer"

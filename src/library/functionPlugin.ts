@@ -1,4 +1,5 @@
-// Makes the caller's function `onMessage` a plugin, which gets each message before the plugins of the directory do.
+// Makes the host program's function `onMessage` a plugin, which gets each message before the plugins of the directory
+// do.
 // Invariant: a failure refuses only its own message, whatever `[plugins]` says, and never switches the function off.
 import { Effect } from "effect"
 import { withOwnBytes } from "../plugin/batch.ts"
@@ -14,8 +15,8 @@ const name = "onMessage"
 
 const refused: Outcome = { _tag: "Refuse", reason: "onMessage has failed", reasonCode: undefined }
 
-/** The input must have bytes of its own, because the caller may keep or change them. */
-export const callersMessage = (input: MessageInput, calls: Calls): Message =>
+/** The input must have bytes of its own, because the host program may keep or change them. */
+export const hostMessage = (input: MessageInput, calls: Calls): Message =>
   new HookMessage(input, (text) => calls.report(brokerError("broker_error", text)))
 
 const outcomeOf = (result: unknown, input: MessageInput): Outcome => {
@@ -35,7 +36,7 @@ export const functionPlugin = (onMessage: (message: Message) => unknown, calls: 
     const { input } = withOwnBytes(question)
     const outcome = calls.ask({
       name,
-      call: () => onMessage(callersMessage(input, calls)),
+      call: () => onMessage(hostMessage(input, calls)),
       read: (result) => outcomeOf(result, input),
       otherwise: refused
     })

@@ -23,9 +23,9 @@ const origin = "createBroker"
 export interface ReadOptions {
   readonly loaded: LoadedSettings
   readonly functions: BrokerFunctions
-  /** True if the caller wants no files. The data directory is then one that nobody else uses, and it does not last. */
+  /** True if the host program wants no files. The data directory is then private and temporary. */
   readonly isTemporary: boolean
-  /** True if the caller has written the table `log`. */
+  /** True if the host program has written the table `log`. */
   readonly wantsLog: boolean
 }
 

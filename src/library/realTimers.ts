@@ -1,5 +1,5 @@
-// Lets the fibers of a broker use the timers of `node:timers`. Effect would use the global ones, which the caller's tests
-// often replace with fake ones. Then `close` would wait for ever.
+// Lets the fibers of a broker use the timers of `node:timers`. Effect would use the global ones, which the host
+// program's tests often replace with fake ones. Then `close` would wait for ever.
 import { Clock, Duration, Effect, Layer, Scheduler } from "effect"
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:timers"
 

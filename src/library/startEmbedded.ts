@@ -1,7 +1,7 @@
-// Starts a broker inside the caller's program, and gives the caller the object that stands for it. It is to the library
+// Starts a broker inside the host program, and gives it the object that stands for it. It is to the library
 // what cli/start.ts is to the command.
 // Invariants: each broker has its own scope, log and functions. Whether the start fails, the broker crashes or the
-// caller closes it, the scope ends, and then nothing keeps the process alive. Nothing here ends the process.
+// host program closes it, the scope ends, and then nothing keeps the process alive. Nothing here ends the process.
 import { Cause, Effect, Exit, Layer, Scope } from "effect"
 import { rm } from "node:fs/promises"
 import type { Broker as Node } from "../app/Broker.ts"
@@ -123,7 +123,7 @@ const start = Effect.fnUntraced(function* ({ isTemporary, loaded: given }: ReadO
 const mayWriteFiles = (settings: Settings): boolean =>
   isClustered(settings.cluster) || settings.bridges.length > 0 || enabledHttpListeners(settings).length > 0
 
-/** Runs until the caller asks for the end, and then shuts the broker down. Fails if the broker cannot continue. */
+/** Runs until the host program asks for the end, then shuts the broker down. Fails if the broker cannot continue. */
 const live = Effect.fnUntraced(function* (node: Node, asked: Promise<void>, publisher: OwnPublisher) {
   // A broker that has lost its store has outdated sessions in its memory.
   yield* Effect.raceAllFirst([Effect.promise(() => asked), node.run, node.engine?.whenLost ?? Effect.never])

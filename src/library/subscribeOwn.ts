@@ -1,4 +1,4 @@
-// Subscribes the caller's program at the router, without a session. No access rule applies to it.
+// Subscribes the host program at the router, without a session. No access rule applies to it.
 // Invariants: the subscription holds for each message that is published after the call. The handler runs after the turn
 // of the broker and not within it. So a message waits only that long, and the queue needs no limit.
 import { Buffer } from "node:buffer"
@@ -14,7 +14,7 @@ import type { Subscription } from "../router/Subscriber.ts"
 import { isStreamFilter } from "../stream/streamFilter.ts"
 import { brokerError } from "./brokerError.ts"
 import type { Calls } from "./Calls.ts"
-import { callersMessage } from "./functionPlugin.ts"
+import { hostMessage } from "./functionPlugin.ts"
 
 /** The event loop gets a turn after this many retained messages. */
 const retainedAtOnce = 1_000
@@ -48,7 +48,7 @@ export const subscribeOwn = (
       if (next._tag === "Message") {
         const input = inputOf(next.message, (at) => scheduler.clock.toSystemTime(at))
         const own = { ...input, payload: Buffer.from(input.payload), retain: next.isRetained }
-        calls.tell(name, handler, callersMessage(own, calls))
+        calls.tell(name, handler, hostMessage(own, calls))
         if (!next.isRetained || ++retained < retainedAtOnce) continue
       }
       return void setImmediate(handOver)

@@ -9,7 +9,6 @@ import { ActivationApi } from "./activation/api.ts"
 import { BackupsApi } from "./backups/api.ts"
 import { BansApi } from "./bans/api.ts"
 import { BridgesApi } from "./bridges/api.ts"
-import { type Caller, Forbidden } from "./Caller.ts"
 import { CertificatesApi } from "./certificates/api.ts"
 import { ClientsApi } from "./clients/api.ts"
 import { ClusterApi } from "./cluster/api.ts"
@@ -30,6 +29,7 @@ import { NodeApi } from "./node/api.ts"
 import { OverviewApi } from "./overview/api.ts"
 import { OwnersApi } from "./owners/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
+import { type CurrentPrincipal, Forbidden } from "./Principal.ts"
 import { RetainedApi } from "./retained/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 import { SessionsApi } from "./sessions/api.ts"
@@ -91,8 +91,8 @@ export class RequestCheck extends HttpApiMiddleware.Service<RequestCheck>()(
   { error: Invalid }
 ) {}
 
-/** Checks the role of the caller before each endpoint, and tells the endpoint who the caller is. */
-export class RoleCheck extends HttpApiMiddleware.Service<RoleCheck, { provides: Caller }>()(
+/** Checks the role of the principal before each endpoint, and gives the endpoint that principal. */
+export class RoleCheck extends HttpApiMiddleware.Service<RoleCheck, { provides: CurrentPrincipal }>()(
   "emqttd/manage/RoleCheck",
   { error: Forbidden }
 ) {}
@@ -100,7 +100,7 @@ export class RoleCheck extends HttpApiMiddleware.Service<RoleCheck, { provides: 
 export class Api extends HttpApi.make("emqttd")
   .add(...Arrays.map(resources, ({ group }) => group))
   .middleware(RequestCheck)
-  // The last middleware runs first, so callers without the role learn nothing about the request.
+  // The last middleware runs first, so principals without the role learn nothing about the request.
   .middleware(RoleCheck) {}
 
 const partsOf = (path: string): ReadonlyArray<string> => path.split("/").filter((part) => part !== "")

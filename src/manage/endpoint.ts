@@ -3,14 +3,14 @@
 import { Context } from "effect"
 import type { NonEmptyReadonlyArray } from "effect/Array"
 import { type HttpApiEndpoint, HttpApiGroup, OpenApi } from "effect/http-api"
-import { type CallerRole, rolesOfMethod } from "./Caller.ts"
 import { alone, type Combining } from "./combining.ts"
+import { type PrincipalRole, rolesOfMethod } from "./Principal.ts"
 
 /** /openapi.json and /docs show these texts. */
 interface About {
   /** For an endpoint, it begins with a verb and has no full stop. */
   readonly summary: string
-  /** Whole sentences: what the request changes, and what a caller has to know. */
+  /** Whole sentences: what the request changes, and what an HTTP client has to know. */
   readonly description: string
 }
 
@@ -18,7 +18,7 @@ interface About {
 export interface Declaration<A> extends About {
   readonly combining: Combining<A>
   /** By default viewers may use a GET, and administrators every method. */
-  readonly roles?: ReadonlyArray<CallerRole>
+  readonly roles?: ReadonlyArray<PrincipalRole>
   /** The answer contains payloads, so viewers get it only with `http.viewer_payloads`. */
   readonly showsPayloads?: true
   /** Values for optional parameters, if a request without them makes no sense. */
@@ -70,7 +70,7 @@ export const combiningOf = <E extends Annotated>(endpoint: E): Combining<AnswerO
   declarationOf(endpoint).combining
 
 /** Returns the roles that may always use the endpoint, regardless of the settings. */
-export const rolesFor = (endpoint: HttpApiEndpoint.Top): ReadonlyArray<CallerRole> => {
+export const rolesFor = (endpoint: HttpApiEndpoint.Top): ReadonlyArray<PrincipalRole> => {
   const { roles, showsPayloads } = declarationOf(endpoint)
   return roles ?? (showsPayloads ? ["administrator"] : rolesOfMethod(endpoint.method))
 }

@@ -1,4 +1,4 @@
-// A message as plugins and the callers of the library get it.
+// A message as plugins and the host programs of the library get it.
 import { Buffer } from "node:buffer"
 import { shownId } from "../config/sessionIds.ts"
 import type { Message as Published } from "../mqtt/Message.ts"

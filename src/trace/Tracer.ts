@@ -3,7 +3,7 @@
 // Invariants: a trace ends when its reader disconnects or its time is over. A trace takes a limited number of lines in
 // each tenth of a second, however fast its clients are.
 import { Buffer } from "node:buffer"
-import { admitsCaller, type Holder } from "../http/callerLimits.ts"
+import { admitsPrincipal, type Holder } from "../http/principalLimits.ts"
 import { Tally } from "../ledger/Tally.ts"
 import type { ClientEvents, EventFollower, EventInfo } from "../metrics/ClientEvents.ts"
 import { describeEvent } from "../metrics/describeEvent.ts"
@@ -17,7 +17,7 @@ import type { PayloadForm } from "./PayloadForm.ts"
 import type { TraceFilter } from "./TraceFilter.ts"
 import { aboutTrace, type TraceLine, TraceQueue } from "./TraceQueue.ts"
 
-/** The traces of all callers, without the reserves. */
+/** The traces of all principals, without the reserves. */
 export const mostTraces = 8
 /** The reader gets its lines at this interval. */
 const takeMillis = 100
@@ -32,7 +32,7 @@ export interface TracerParts {
 }
 
 export interface TraceWishes {
-  readonly caller: Holder
+  readonly principal: Holder
   readonly filter: TraceFilter
   readonly payload: PayloadForm
   readonly millis: number
@@ -115,7 +115,7 @@ export class Tracer implements PacketFollower, EventFollower {
   private traces: ReadonlyArray<Trace> = []
   /** This number changes with the set of traces. A client stores it if no trace follows that client. */
   private serial = 0
-  private readonly byCaller = new Tally<string>()
+  private readonly byPrincipal = new Tally<string>()
   private readonly parts: TracerParts
 
   constructor(parts: TracerParts) {
@@ -126,12 +126,12 @@ export class Tracer implements PacketFollower, EventFollower {
     return this.traces.length
   }
 
-  /** Returns an event stream, or undefined if the caller has used its share of the traces. */
+  /** Returns an event stream, or undefined if the principal has used its share of the traces. */
   start(wishes: TraceWishes): ReadableStream<Uint8Array> | undefined {
-    if (!admitsCaller(this.byCaller, wishes.caller, mostTraces)) return undefined
-    this.byCaller.add(wishes.caller.name, 1)
+    if (!admitsPrincipal(this.byPrincipal, wishes.principal, mostTraces)) return undefined
+    this.byPrincipal.add(wishes.principal.name, 1)
     const trace = new Trace(this.parts, wishes, (ended) => {
-      if (this.traces.includes(ended)) this.byCaller.add(wishes.caller.name, -1)
+      if (this.traces.includes(ended)) this.byPrincipal.add(wishes.principal.name, -1)
       this.use(this.traces.filter((one) => one !== ended))
     })
     this.use([...this.traces, trace])

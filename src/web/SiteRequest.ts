@@ -1,13 +1,13 @@
 // A request to the HTTP listener, as the parts of the site get it.
-import type { CallerFacts } from "../manage/Caller.ts"
 import type { HttpPeer } from "../http/HttpServer.ts"
+import type { Principal } from "../manage/Principal.ts"
 
 export interface SiteRequest {
   readonly request: Request
   readonly url: URL
   readonly peer: HttpPeer
   /** Checks the credentials of the request. Returns the answer 401 or 429 if they are missing or wrong. */
-  readonly caller: () => Promise<CallerFacts | Response>
+  readonly principal: () => Promise<Principal | Response>
   /** Checks the credentials again while a stream is open. */
   readonly isStillAllowed: () => Promise<boolean>
 }

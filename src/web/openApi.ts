@@ -5,8 +5,8 @@ import packageJson from "../../package.json" with { type: "json" }
 import { Context, Option, SchemaAST } from "effect"
 import { HttpApi, type HttpApiEndpoint, OpenApi } from "effect/http-api"
 import { Api } from "../manage/Api.ts"
-import type { CallerRole } from "../manage/Caller.ts"
 import { declarationOf, rolesFor } from "../manage/endpoint.ts"
+import type { PrincipalRole } from "../manage/Principal.ts"
 
 /** A JSON schema, as far as this document uses it. */
 export interface JsonSchema {
@@ -46,7 +46,7 @@ export interface Operation {
   readonly responses: Readonly<Record<string, { readonly description: string; readonly content?: Content }>>
   readonly security: ReadonlyArray<Readonly<Record<string, ReadonlyArray<string>>>>
   /** The roles that may use the operation. */
-  readonly "x-emqttd-roles": ReadonlyArray<CallerRole>
+  readonly "x-emqttd-roles": ReadonlyArray<PrincipalRole>
 }
 
 export interface ApiDocument {
@@ -133,7 +133,7 @@ const makeDocument = (): ApiDocument => {
   }
 }
 
-/** Adds what the definition of the API says about callers, and the types of parameters. */
+/** Adds what the definition of the API says about roles, and the types of parameters. */
 const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operation => {
   const roles = rolesFor(endpoint)
   const examples = declarationOf(endpoint).exampleQuery ?? {}
@@ -163,7 +163,7 @@ const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operati
   }
 }
 
-/** Numbers in paths and queries are text for Effect, but numbers for callers. */
+/** Numbers in paths and queries are text for Effect, but numbers for HTTP clients. */
 const typeOf = (endpoint: HttpApiEndpoint.Top, { in: location, name }: Parameter): SchemaAST.AST | undefined => {
   const ast = (location === "path" ? endpoint.params : endpoint.query)?.ast
   if (ast === undefined || !SchemaAST.isObjects(ast)) return undefined

@@ -2,11 +2,12 @@
 // at the first request, so a broker without requests spends no memory on it.
 // Invariant: only three things need no credentials: the description of the API, the files of the dashboard, and the
 // metrics if `http.open_metrics` allows it. Health checks do not come here.
-import { allNodes } from "../manage/server/allNodes.ts"
-import type { ApiHandler, CallerFacts } from "../manage/Caller.ts"
-import { lazyApi } from "../manage/server/lazyApi.ts"
 import type { HttpHandler } from "../http/HttpServer.ts"
 import { upgradeOf } from "../http/Upgrade.ts"
+import type { ApiHandler, Principal } from "../manage/Principal.ts"
+import { allNodes } from "../manage/server/allNodes.ts"
+import { lazyApi } from "../manage/server/lazyApi.ts"
+import { type ManagedNode, showsPayloads } from "../manage/server/ManagedNode.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { lockAdvice, lockReason } from "../store/Losses.ts"
@@ -14,14 +15,13 @@ import { errorAnswer } from "./answers.ts"
 import { dashboardPart } from "./dashboard/dashboardPart.ts"
 import { docsPart } from "./docsPage.ts"
 import { emqxPart } from "./emqx/emqxPart.ts"
-import { identifyCaller, type IdentifyParts } from "./identifyCaller.ts"
+import { type IdentifyParts, identifyPrincipal } from "./identifyPrincipal.ts"
 import { tokenHeader } from "./loginLinksCookie.ts"
 import { metricsPart } from "./metrics/metricsPart.ts"
 import { refusePage, withOrigin } from "./pageGuard.ts"
 import { publishPart } from "./publish/publishPart.ts"
 import type { SitePart, SiteRequest } from "./SiteRequest.ts"
 import { whileAllowed } from "./whileAllowed.ts"
-import { type ManagedNode, showsPayloads } from "../manage/server/ManagedNode.ts"
 
 export interface SiteParts extends IdentifyParts {
   readonly node: ManagedNode
@@ -30,7 +30,7 @@ export interface SiteParts extends IdentifyParts {
 }
 
 export const site = (parts: SiteParts): HttpHandler => {
-  const identify = identifyCaller(parts)
+  const identify = identifyPrincipal(parts)
   const api = allNodes(lazyApi(parts.node, "refuse"), parts.node)
   const answering: ReadonlyArray<SitePart> = [
     metricsPart(parts.node, parts.settings),
@@ -42,7 +42,7 @@ export const site = (parts: SiteParts): HttpHandler => {
     emqxPart({ ...parts, api, identify })
   ]
   /** A stream ends when one of these changes. */
-  const rightsOf = ({ mountpoint, name, role, subject }: CallerFacts): string =>
+  const rightsOf = ({ mountpoint, name, role, subject }: Principal): string =>
     `${role} ${subject.superuser} ${showsPayloads(parts.node, role)} ${name} ${mountpoint}`
   return async (request, peer) => {
     if (parts.node.losses.isLocked) {
@@ -57,7 +57,7 @@ export const site = (parts: SiteParts): HttpHandler => {
     if (refused !== undefined) return refused
     const url = new URL(request.url)
     let rights: string | undefined
-    const caller = async () => {
+    const principal = async () => {
       const found = await identify(request, peer)
       if (!(found instanceof Response)) rights = rightsOf(found)
       // The dashboard has its own form. With this header the browser would ask for a password too.
@@ -68,7 +68,7 @@ export const site = (parts: SiteParts): HttpHandler => {
       const found = await identify(request, peer, { isRecheck: true })
       return !(found instanceof Response) && rightsOf(found) === rights
     }
-    const asked: SiteRequest = { request, url, peer, caller, isStillAllowed }
+    const asked: SiteRequest = { request, url, peer, principal, isStillAllowed }
     for (const part of answering) {
       const answer = part(asked)
       if (answer === undefined) continue
@@ -88,7 +88,7 @@ const notFound = (path: string): Response => {
 }
 
 /** The management API, which `emqttd ctl` uses too. In a cluster the answers are those of all nodes. */
-const apiPart = (api: ApiHandler): SitePart => ({ caller, request, url }) =>
+const apiPart = (api: ApiHandler): SitePart => ({ principal, request, url }) =>
   url.pathname.startsWith("/api/v1/")
-    ? caller().then((found) => found instanceof Response ? found : api(request, found))
+    ? principal().then((found) => found instanceof Response ? found : api(request, found))
     : undefined

@@ -5,7 +5,7 @@ import { nodeOfWorker } from "../config/workerSettings.ts"
 import { errorAnswer, textAnswer } from "./answers.ts"
 import type { HealthChecks } from "./health.ts"
 
-/** The name of the product that callers of each path expect. */
+/** The name of the product that HTTP clients of each path expect. */
 const products: ReadonlyMap<string, string> = new Map([
   ["/status", "emqttd"],
   ["/mqtt/status", "emqttd"],

@@ -1,6 +1,7 @@
-// Ends a streamed answer when its caller has lost the right to it: the key was deleted or has expired, the password has
-// changed, or the caller is banned.
-// Invariant: a stream goes on only if a check confirms its caller. While the answer of a check is missing, nothing is sent.
+// Ends a streamed answer when its principal has lost the right to it: the key was deleted or has expired, the password
+// has changed, or the principal is banned.
+// Invariant: a stream goes on only if a check confirms its principal. While the answer of a check is missing, nothing
+// is sent.
 
 /** The interval between two checks of the credentials, in ms. The manual promises an end within 5 s. */
 export const checkMillis = 4_000

@@ -171,14 +171,14 @@ describe("Links", () => {
     await until(() => a.seen.length === 1 && b.seen.length === 1)
     assert.strictEqual(a.links.useSecrets([after, before]), 0)
     for (const secrets of [[after, before], [before, after]]) {
-      const [caller, called] = [
-        await node(`caller ${secrets}`, { secrets }),
+      const [dialer, called] = [
+        await node(`dialer ${secrets}`, { secrets }),
         await node(`called ${secrets}`, { secrets })
       ]
-      caller.call(b)
+      dialer.call(b)
       b.call(called)
-      await until(() => caller.seen.length === 1 && called.seen.length === 1)
-      assert.deepStrictEqual([caller.seen, called.seen], [["up b v2"], ["up b v2"]])
+      await until(() => dialer.seen.length === 1 && called.seen.length === 1)
+      assert.deepStrictEqual([dialer.seen, called.seen], [["up b v2"], ["up b v2"]])
     }
     b.links.useSecrets([after, before])
     assert.strictEqual(a.links.links.get("b")?.phase, "up")

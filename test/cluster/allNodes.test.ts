@@ -1,15 +1,15 @@
 // One node answers the HTTP API for all, in a cluster of three brokers in this process.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
+import { ApiClient, withHttp } from "./ApiClient.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
-import { HttpCaller, withHttp } from "./HttpCaller.ts"
 
 let cluster: BrokerCluster
 let nodes: ReadonlyArray<ClusteredBroker>
-let http: HttpCaller
+let http: ApiClient
 beforeEach(async () => {
   cluster = new BrokerCluster(withHttp)
   nodes = await cluster.start("a", "b", "c")
-  http = new HttpCaller(nodes[0]!.broker)
+  http = new ApiClient(nodes[0]!.broker)
 })
 afterEach(() => cluster.stop())
 
@@ -69,7 +69,7 @@ describe("the HTTP API of a cluster", { timeout: 120_000 }, () => {
     assert.deepInclude(again, { status: 404, body: { _tag: "NotFound", message: "no client m/1 is connected" } })
   })
 
-  it("gives other nodes the caller's role, and passes on no requests of publishers", async () => {
+  it("gives other nodes the principal's role, and passes on no requests of publishers", async () => {
     const refused = await http.call("DELETE", "/api/v1/clients/x?node=b", { role: "viewer" })
     assert.deepInclude(refused, { status: 403 })
     assert.match(refused.body.message, /^key viewer has the role viewer/)

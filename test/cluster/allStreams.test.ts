@@ -1,15 +1,15 @@
 // Event streams of the HTTP API over all nodes of a cluster: every node sends its events, and the end reaches all of them.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
+import { ApiClient, withHttp } from "./ApiClient.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
-import { HttpCaller, withHttp } from "./HttpCaller.ts"
 
 let cluster: BrokerCluster
 let nodes: ReadonlyArray<ClusteredBroker>
-let http: HttpCaller
+let http: ApiClient
 beforeEach(async () => {
   cluster = new BrokerCluster(withHttp)
   nodes = await cluster.start("a", "b")
-  http = new HttpCaller(nodes[0]!.broker)
+  http = new ApiClient(nodes[0]!.broker)
 })
 afterEach(() => cluster.stop())
 

@@ -12,7 +12,7 @@ const request: ApiRequest = {
   contentType: "application/json",
   accept: "text/plain",
   body: Buffer.from("{}"),
-  caller: "key ops",
+  principal: "key ops",
   role: "administrator"
 }
 

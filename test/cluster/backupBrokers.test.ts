@@ -2,15 +2,15 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import { storedMemberRecord } from "../../src/store/workers/storedMember.ts"
+import { ApiClient, withHttp } from "./ApiClient.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
-import { HttpCaller, withHttp } from "./HttpCaller.ts"
 
-const withTwo = async (test: (a: ClusteredBroker, http: HttpCaller, cluster: BrokerCluster) => Promise<void>) => {
+const withTwo = async (test: (a: ClusteredBroker, http: ApiClient, cluster: BrokerCluster) => Promise<void>) => {
   const cluster = new BrokerCluster(withHttp)
   try {
     const [a] = await cluster.start("a", "b")
     assert.isDefined(a)
-    await test(a, new HttpCaller(a.broker), cluster)
+    await test(a, new ApiClient(a.broker), cluster)
   } finally {
     await cluster.stop()
   }

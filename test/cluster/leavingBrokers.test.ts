@@ -5,8 +5,8 @@ import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import { OwnPublisher } from "../../src/library/OwnPublisher.ts"
 import { handlers } from "../../src/manage/cluster/handlers.ts"
+import { ctlPrincipal } from "../../src/manage/server/ctlPrincipal.ts"
 import { lazyApi } from "../../src/manage/server/lazyApi.ts"
-import { socketCaller } from "../../src/manage/server/socketCaller.ts"
 import { stateKind } from "../../src/plugin/PluginStates.ts"
 import { awaitBatch } from "../../src/store/awaitBatch.ts"
 import { withService } from "../messageRules/withService.ts"
@@ -49,7 +49,7 @@ it("a node that has left acknowledges no message of the API or the library", asy
   const [a] = await start({ a: {}, b: {} })
   const body = JSON.stringify({ topic: "a", payload: "x", qos: 1 })
   const request = { method: "POST", headers: { "content-type": "application/json" }, body }
-  const post = () => lazyApi(a.broker, "refuse")(new Request("http://localhost/api/v1/publish", request), socketCaller)
+  const post = () => lazyApi(a.broker, "refuse")(new Request("http://localhost/api/v1/publish", request), ctlPrincipal)
   expect((await post()).status).toBe(200)
   await leave(a)
   expect((await post()).status).toBe(503)

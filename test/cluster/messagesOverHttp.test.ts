@@ -1,18 +1,18 @@
 // Publishing and receiving over HTTP in a cluster: one node gives and takes the messages of all.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
+import { ApiClient, withHttp } from "./ApiClient.ts"
 import { BrokerCluster, type ClusteredBroker } from "./BrokerCluster.ts"
-import { HttpCaller, withHttp } from "./HttpCaller.ts"
 
 let cluster: BrokerCluster
 let a: ClusteredBroker
 let b: ClusteredBroker
-let http: HttpCaller
+let http: ApiClient
 beforeEach(async () => {
   cluster = new BrokerCluster(withHttp)
   const [first, second] = await cluster.start("a", "b")
   a = first!
   b = second!
-  http = new HttpCaller(a.broker)
+  http = new ApiClient(a.broker)
 })
 afterEach(() => cluster.stop())
 

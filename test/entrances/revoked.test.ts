@@ -1,4 +1,4 @@
-// Open streams end when their caller loses its right, also while the caller's address is paused. The others go on.
+// Open streams end when their principal loses its right, also while its address is paused. The others go on.
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { adminCall } from "../support/adminCall.ts"

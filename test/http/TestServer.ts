@@ -32,9 +32,9 @@ export class TestServer {
     this.server = new HttpServer({
       isEncrypted: false,
       handler,
-      // The tests name the caller of a request in a header, as NAME or NAME/ROLE.
+      // The tests name the principal of a request in a header, as NAME or NAME/ROLE.
       recognize: ({ header }) => {
-        const [name, role = "viewer"] = header("x-caller")?.split("/") ?? []
+        const [name, role = "viewer"] = header("x-principal")?.split("/") ?? []
         return name === undefined ? undefined : { name, role }
       },
       after: (millis, timed) => {

@@ -14,7 +14,7 @@ const requestText = (random) => {
   const rest = random.chance(2)
     ? `Content-Length: ${body.length}\r\n\r\n${body}`
     : `Transfer-Encoding: chunked\r\n\r\n${body.length.toString(16)}\r\n${body}\r\n0\r\n\r\n`
-  return `POST ${path} HTTP/1.1\r\nHost: a\r\nX-Size: ${body.length}\r\nX-Caller: ${
+  return `POST ${path} HTTP/1.1\r\nHost: a\r\nX-Size: ${body.length}\r\nX-Principal: ${
     random.one(["", "", "a", "b"])
   }\r\nX: ${padding}\r\n${rest}`
 }
@@ -28,7 +28,8 @@ fiberHistory("an HTTP server keeps its limits, and reads one request of a client
       if (sockets.get(port).isBlocked || handlers.some((other) => other.port === port)) tooEarly++
       return new Promise((resolve) => handlers.push({ port, resolve, size: Number(headers.get("x-size")) }))
     },
-    recognize: ({ header }) => header("x-caller") === "" ? undefined : { name: header("x-caller"), role: "viewer" },
+    recognize: ({ header }) =>
+      header("x-principal") === "" ? undefined : { name: header("x-principal"), role: "viewer" },
     after: (_, timed) => {
       const timer = { timed }
       timers.add(timer)

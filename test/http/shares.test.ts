@@ -1,15 +1,16 @@
-// No caller of an HTTP server can use up a limit that all have in common.
+// No principal of an HTTP server can use up a limit that all have in common.
 import { assert, describe, it } from "@effect/vitest"
-import { admitsCaller, admitsStrangers, admitsWithin, type Holder } from "../../src/http/callerLimits.ts"
-import { Tally } from "../../src/ledger/Tally.ts"
+import { admitsPrincipal, admitsStrangers, admitsWithin, type Holder } from "../../src/http/principalLimits.ts"
 import { Strangers } from "../../src/http/Strangers.ts"
+import { Tally } from "../../src/ledger/Tally.ts"
 import { type Client, statusOf, type TestServer, withServer } from "./TestServer.ts"
 
-const head = (caller: string, more = "", path = "/") =>
-  `POST ${path} HTTP/1.1\r\nHost: a\r\n${caller === "" ? "" : `X-Caller: ${caller}\r\n`}${more}\r\n`
-const halfBody = (caller: string, bytes: number) => head(caller, `Content-Length: ${bytes + 1}\r\n`) + "x".repeat(bytes)
-const whole = (caller: string, bytes = 0) =>
-  head(caller, `Connection: close\r\nContent-Length: ${bytes}\r\n`) + "x".repeat(bytes)
+const head = (principal: string, more = "", path = "/") =>
+  `POST ${path} HTTP/1.1\r\nHost: a\r\n${principal === "" ? "" : `X-Principal: ${principal}\r\n`}${more}\r\n`
+const halfBody = (principal: string, bytes: number) =>
+  head(principal, `Content-Length: ${bytes + 1}\r\n`) + "x".repeat(bytes)
+const whole = (principal: string, bytes = 0) =>
+  head(principal, `Connection: close\r\nContent-Length: ${bytes}\r\n`) + "x".repeat(bytes)
 const until = async (isTrue: () => boolean): Promise<void> => {
   while (!isTrue()) await new Promise((resolve) => setTimeout(resolve, 2))
 }
@@ -29,7 +30,7 @@ const slowOrOk = () => {
 
 describe("a share", () => {
   /** Five viewers and then an administrator take what they can. */
-  const taken = (admits: (tally: Tally<string>, caller: Holder) => boolean) => {
+  const taken = (admits: (tally: Tally<string>, principal: Holder) => boolean) => {
     const tally = new Tally<string>()
     return [..."abcdeZ"].map((name) => {
       while (admits(tally, { name, role: name === "Z" ? "administrator" : "viewer" })) tally.add(name, 1)
@@ -42,8 +43,8 @@ describe("a share", () => {
     [2, [2, 1, 0, 0, 0, 2], [1, 1, 0, 0, 0, 2]],
     [0, [0, 0, 0, 0, 0, 0], [0, 0, 0, 0, 0, 0]]
   ])("of a limit of %i", (limit, streams, connections) => {
-    assert.deepStrictEqual(taken((tally, caller) => admitsCaller(tally, caller, limit)), streams)
-    assert.deepStrictEqual(taken((tally, caller) => admitsWithin(tally, caller, { limit })), connections)
+    assert.deepStrictEqual(taken((tally, principal) => admitsPrincipal(tally, principal, limit)), streams)
+    assert.deepStrictEqual(taken((tally, principal) => admitsWithin(tally, principal, { limit })), connections)
   })
 
   it("of strangers is half of what the others have left", () =>
@@ -70,22 +71,22 @@ describe("the memory for bodies", () => {
       assert.strictEqual(statusOf(await client.closed), 413)
     }, limits))
 
-  it("is taken from the oldest stranger, for known callers and for other strangers", () =>
+  it("is taken from the oldest stranger, for known principals and for other strangers", () =>
     withServer(slowOrOk().handler, async (server) => {
-      for (const caller of ["shop", ""]) {
+      for (const principal of ["shop", ""]) {
         const stranger = await sent(server, halfBody("", 999))
         await until(() => server.server.heldBytes === 999)
-        assert.strictEqual(statusOf(await server.ask(whole(caller, 900))), 200)
+        assert.strictEqual(statusOf(await server.ask(whole(principal, 900))), 200)
         assert.match(await stranger.closed, /^HTTP\/1.1 503[^]*http\.max_body_memory/)
       }
     }, { maxBodyBytes: 1_000, maxBodyMemoryBytes: 1_000 }))
 
-  it("stays with a known caller, which gets only its share", () =>
+  it("stays with a known principal, which gets only its share", () =>
     withServer(slowOrOk().handler, async (server) => {
       const first = await sent(server, halfBody("shop", 999))
       for (let count = 0; count < 2; count++) await sent(server, halfBody("shop", 999))
       await until(() => server.server.heldBytes === 2_997)
-      assert.include(await server.ask(halfBody("shop", 999)), "this caller has used its share")
+      assert.include(await server.ask(halfBody("shop", 999)), "this principal has used its share")
       for (let count = 0; count < 5; count++) await sent(server, halfBody("", 999))
       await until(() => server.refused.length === 5)
       assert.strictEqual(statusOf(await server.ask(whole("other", 900))), 200)
@@ -95,12 +96,12 @@ describe("the memory for bodies", () => {
 })
 
 describe("the requests at the same time", () => {
-  it.each([["a known caller", "hog", ""], ["strangers with passwords", "", "Authorization: Basic YTpi\r\n"]])(
+  it.each([["a known principal", "hog", ""], ["strangers with passwords", "", "Authorization: Basic YTpi\r\n"]])(
     "are not used up by %s",
-    (_, caller, more) => {
+    (_, principal, more) => {
       const { handler, state } = slowOrOk()
       return withServer(handler, async (server) => {
-        for (let count = 0; count < 8; count++) await sent(server, head(caller, more, "/slow"))
+        for (let count = 0; count < 8; count++) await sent(server, head(principal, more, "/slow"))
         await until(() => state.slow + server.refused.length === 8)
         assert.strictEqual(statusOf(await server.ask(whole("shop"))), 200)
         assert.strictEqual(statusOf(await server.ask(whole(""))), 200)
@@ -110,7 +111,7 @@ describe("the requests at the same time", () => {
 })
 
 describe("the connections", () => {
-  it("of a known caller stay while strangers come, between two requests and during one", () =>
+  it("of a known principal stay while strangers come, between two requests and during one", () =>
     withServer(slowOrOk().handler, async (server) => {
       const idle = await sent(server, head("shop"))
       await idle.until(/ok$/)
@@ -136,10 +137,10 @@ describe("the connections", () => {
       { maxConnections: 1, sendMillis: 70_000 }
     ))
 
-  it("let an administrator in when many callers keep all of them busy", () => {
+  it("let an administrator in when many principals keep all of them busy", () => {
     const { handler, state } = slowOrOk()
     return withServer(handler, async (server) => {
-      for (const caller of "abcd") await sent(server, head(caller, "", "/slow"))
+      for (const principal of "abcd") await sent(server, head(principal, "", "/slow"))
       await until(() => state.slow === 4)
       assert.strictEqual(statusOf(await server.ask(whole("e"))), 503)
       assert.strictEqual(statusOf(await server.ask(whole(""))), 503)

@@ -1,4 +1,4 @@
-// A broker that cannot continue tells its caller, and leaves the process alone.
+// A broker that cannot continue tells its host program, and leaves the process alone.
 import { assert, it } from "@effect/vitest"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { connect, failureOf, start, temporaryFolder } from "./withBroker.ts"

@@ -1,4 +1,4 @@
-// The start and the end of a broker in the caller's program, and its settings.
+// The start and the end of a broker in the host program, and its settings.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { AsyncLocalStorage } from "node:async_hooks"
@@ -108,7 +108,7 @@ describe("close", () => {
     assert.strictEqual((await failureOf(connect(broker.url))).code as string, "ECONNREFUSED")
   })
 
-  it("does not wait for timers that the caller's test has replaced", async () => {
+  it("does not wait for timers that the host program's test has replaced", async () => {
     const real = { setImmediate, setInterval, setTimeout }
     vi.useFakeTimers()
     onTestFinished(() => void vi.useRealTimers())

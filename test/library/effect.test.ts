@@ -13,7 +13,7 @@ const authenticate = ({ userName = "" }: { readonly userName: string | undefined
     return (yield* Users).has(userName)
   })
 
-it.live("runs functions with the services of the caller, and streams messages and events", () => {
+it.live("runs functions with the services of the host program, and streams messages and events", () => {
   const errors: Array<string> = []
   return Effect.gen(function* () {
     const broker = yield* Broker

@@ -1,4 +1,4 @@
-// The functions of the caller: authenticate, authorize and onMessage. Each may answer at once or later.
+// The functions of the host program: authenticate, authorize and onMessage. Each may answer at once or later.
 import { assert, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import { join } from "node:path"

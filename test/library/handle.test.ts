@@ -1,4 +1,4 @@
-// Connections that the caller's own server hands to the broker.
+// Connections that the host program's own server hands to the broker.
 import { assert, it } from "@effect/vitest"
 import { once } from "node:events"
 import { type AddressInfo, createServer } from "node:net"

@@ -1,4 +1,4 @@
-// The caller's own messages and subscriptions, and the events of clients.
+// The host program's own messages and subscriptions, and the events of clients.
 import { assert, describe, it } from "@effect/vitest"
 import type { Message, PublishOptions } from "../../src/library/index.ts"
 import { connect, failureOf, Seen, start } from "./withBroker.ts"

@@ -34,8 +34,8 @@ it("lists a group while messages wait for it", async () => {
 /** An event stream that nobody reads yet. */
 const reader = (name: string, filter: string) => {
   const subject = { ...nobodyKnown, clientId: name, superuser: true, owner: `key ${name}` }
-  const caller = { name, role: "administrator", subject, mountpoint: "" } as const
-  return openStream(inner.broker, { filters: [filter], retained: false }, caller)
+  const principal = { name, role: "administrator", subject, mountpoint: "" } as const
+  return openStream(inner.broker, { filters: [filter], retained: false }, principal)
 }
 const held = (name: string) => inner.broker.services.ledger.held.queued_bytes.of(`key ${name}`)
 const publish = async (topic: string, last: number) => publishJobs(await inner.connect(5), range(1, last), () => topic)

@@ -1,20 +1,20 @@
 // Publishing without a socket in a running broker: what the answer waits for, and who has to wait.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { Authorization } from "../../src/access/rules/Authorization.ts"
 import type { AskedSource } from "../../src/access/rules/AskedRules.ts"
+import { Authorization } from "../../src/access/rules/Authorization.ts"
 import { nobodyKnown } from "../../src/access/rules/Rule.ts"
-import type { CallerFacts } from "../../src/manage/Caller.ts"
-import { readMessage } from "../../src/manage/messages/readMessages.ts"
 import type { Settings } from "../../src/config/Settings.ts"
+import { publishMessages } from "../../src/manage/messages/publishMessages.ts"
+import { readMessage } from "../../src/manage/messages/readMessages.ts"
+import type { Principal } from "../../src/manage/Principal.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
-import { publishMessages } from "../../src/manage/messages/publishMessages.ts"
 
-const callerOf = (name: string): CallerFacts => ({
+const principalOf = (name: string): Principal => ({
   name: `user ${name}`,
   role: "user",
   subject: { ...nobodyKnown(`http:${name}`), userName: name, listener: "tcp" },
@@ -46,9 +46,9 @@ describe("publishMessages", () => {
   afterEach(() => broker.stop())
 
   const publisher = () => {
-    return async (caller: string, topic: string, qos = 1, count = 1) => {
+    return async (principal: string, topic: string, qos = 1, count = 1) => {
       const given = Array.from({ length: count }, () => readMessage({ topic, payload: "x", qos }))
-      const answer = await publishMessages(broker.broker, given, callerOf(caller))
+      const answer = await publishMessages(broker.broker, given, principalOf(principal))
       return "fault" in answer ? answer.fault.reasonCode : answer.results[0]?.reasonCode
     }
   }

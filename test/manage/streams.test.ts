@@ -171,7 +171,7 @@ describe("a long export", () => {
     return socket
   }
 
-  it("takes a share of its caller until the client leaves", async () => {
+  it("takes a share of its principal until the client leaves", async () => {
     const open = [await stalledExport(), await stalledExport()]
     const refused = await request("/large/messages")
     assert.strictEqual(refused.status, 409)

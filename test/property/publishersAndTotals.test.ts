@@ -1,10 +1,10 @@
 // Random histories of the queues and limits for publishers without a socket, of the store's quota, and of the sums of
 // workers. Each test compares the structure with a simple model after every step.
 import { nobodyKnown } from "../../src/access/rules/Rule.ts"
-import { CallerPermissions } from "../../src/manage/messages/CallerPermissions.ts"
-import { CallerRates } from "../../src/manage/messages/CallerRates.ts"
-import { MessageStream } from "../../src/manage/messages/MessageStream.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
+import { MessageStream } from "../../src/manage/messages/MessageStream.ts"
+import { PrincipalPermissions } from "../../src/manage/messages/PrincipalPermissions.ts"
+import { PrincipalRates } from "../../src/manage/messages/PrincipalRates.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { WorkerTotals } from "../../src/metrics/WorkerTotals.ts"
 import { Message } from "../../src/mqtt/Message.ts"
@@ -18,27 +18,35 @@ import { history, takeOne } from "./histories.ts"
 const messageOn = (topic, size = 1) =>
   Message.make({ topic, payload: Buffer.alloc(size), qos: 1, retain: false, publisher: "p", properties: null, now: 0 })
 
-history("CallerRates keeps its bound, and a crowd of callers does not free a fast one from its rate", (random) => {
-  const rates = new CallerRates({ counters: new Counters(), log: { about: () => {} } })
-  const limits = { messageRate: 10, messageBurst: 0, byteRate: 0, byteBurst: 0 }
-  const settings = { http: { maxPublishRate: 20 }, limits }
-  const user = (name) => ({ name, role: "user", subject: nobodyKnown(name) })
-  const fast = [
-    { caller: user("fast"), rate: 10, taken: 0 },
-    { caller: { ...user("fast"), role: "publisher", keyName: "fast" }, rate: 20, taken: 0 }
-  ]
-  return (now) => {
-    same(rates.excessOf(user(`user ${now}`), settings, 1, 1, now), undefined, "the excess of a new caller")
-    const one = random.one(fast)
-    const allowed = one.rate * (1 + now / 1_000)
-    if (rates.excessOf(one.caller, settings, 1, 1, now) === undefined) rule(++one.taken <= allowed, "the rate holds")
-    else rule(one.taken > allowed - 2, "a caller gets its rate")
-    rule(rates.byCaller.size <= 10_000, "the number of callers is limited")
-  }
-}, { seeds: 2, steps: 11_000 })
+history(
+  "PrincipalRates keeps its bound, and a crowd of principals does not free a fast one from its rate",
+  (random) => {
+    const rates = new PrincipalRates({ counters: new Counters(), log: { about: () => {} } })
+    const limits = { messageRate: 10, messageBurst: 0, byteRate: 0, byteBurst: 0 }
+    const settings = { http: { maxPublishRate: 20 }, limits }
+    const user = (name) => ({ name, role: "user", subject: nobodyKnown(name) })
+    const fast = [
+      { principal: user("fast"), rate: 10, taken: 0 },
+      { principal: { ...user("fast"), role: "publisher", keyName: "fast" }, rate: 20, taken: 0 }
+    ]
+    return (now) => {
+      same(rates.excessOf(user(`user ${now}`), settings, 1, 1, now), undefined, "the excess of a new principal")
+      const one = random.one(fast)
+      const allowed = one.rate * (1 + now / 1_000)
+      if (rates.excessOf(one.principal, settings, 1, 1, now) === undefined) {
+        rule(
+          ++one.taken <= allowed,
+          "the rate holds"
+        )
+      } else rule(one.taken > allowed - 2, "a principal gets its rate")
+      rule(rates.byPrincipal.size <= 10_000, "the number of principals is limited")
+    }
+  },
+  { seeds: 2, steps: 11_000 }
+)
 
-history("CallerPermissions keeps its bound, and gives each request its own permissions", (random) => {
-  const kept = new CallerPermissions({ rules: {}, settings: defaultSettings })
+history("PrincipalPermissions keeps its bound, and gives each request its own permissions", (random) => {
+  const kept = new PrincipalPermissions({ rules: {}, settings: defaultSettings })
   const requests = []
   return (now) => {
     const subject = {

@@ -125,7 +125,7 @@ describe("a change", () => {
     assert.strictEqual(node.broker.currentSettings.access.anonymous, "loopback")
   })
 
-  it("wins once if several callers have seen the same revision, and takes turns if they name none", async () => {
+  it("wins once if several HTTP clients have seen the same revision, and takes turns if they name none", async () => {
     const before = revision()
     const rates = [1, 2, 3].map((rate) => change({ revision: before, set: { "limits.message_rate": rate } }))
     assert.deepStrictEqual((await Promise.all(rates)).map(({ status }) => status).sort(), [200, 409, 409])
@@ -185,7 +185,12 @@ describe("a change is refused, and changes nothing,", () => {
     ["for a key of a flag", { set: { "listeners.tcp.port": 1 } }, 409, /set by --set listeners\.tcp\.port/],
     ["for the end of the API", { set: { "http.enabled": false } }, 409, /^http\.enabled: this could lock you out/],
     ["for another path of the API", { set: { "http.path": "/x" } }, 409, /lock you out/],
-    ["for networks without the caller", { set: { "http.allow": "10.0.0.0/8" } }, 409, /^http\.allow: .*lock you out/],
+    [
+      "for networks without the HTTP client",
+      { set: { "http.allow": "10.0.0.0/8" } },
+      409,
+      /^http\.allow: .*lock you out/
+    ],
     ["for a limit that no browser can keep", { set: { "http.max_header": "1KiB" } }, 409, /lock you out/]
   ]
 
@@ -208,7 +213,7 @@ describe("a change is refused, and changes nothing,", () => {
     await free()
   })
 
-  it("but the caller may keep others out, and the local ctl may keep out everybody", async () => {
+  it("but the HTTP client may keep others out, and the local ctl may keep out everybody", async () => {
     assert.strictEqual((await change({ set: { "http.allow": "127.0.0.1" } })).status, 200)
     assert.strictEqual((await patch(node, { set: { "http.allow": "10.0.0.0/8" } })).status, 200)
   })
@@ -230,7 +235,7 @@ describe("roles", () => {
     assert.strictEqual(revision(), before)
   })
 
-  it("no caller reaches the questions that nodes ask each other", async () => {
+  it("no HTTP client reaches the questions that nodes ask each other", async () => {
     const response = await fetch(`${node.url}/between-nodes/settings`, {
       method: "POST",
       headers: node.as.administrator,

@@ -4,8 +4,8 @@ import { generateKeyPairSync } from "node:crypto"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { ApiClient } from "../cluster/ApiClient.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
-import { HttpCaller } from "../cluster/HttpCaller.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
@@ -85,7 +85,7 @@ describe("a backup of a cluster", () => {
 
     const local = await backUp((method, path) => adminCall(a, method, path))
     assert.deepStrictEqual([local.left_out, local.copies.map(secretsIn)], [undefined, [secrets, secrets]])
-    const http = new HttpCaller(a.broker)
+    const http = new ApiClient(a.broker)
     const remote = await backUp((method, path) => http.call(method, path))
     assert.deepStrictEqual([remote.left_out, remote.copies.map(secretsIn)], [["sinks.s.password", name], [[], []]])
 

@@ -107,14 +107,14 @@ describe("a lock-out", () => {
   const keysOf = (before: Record<string, unknown>, after: Record<string, unknown>, address: string) =>
     lockOutFaults(settingsOf("", before), settingsOf("", after), address).map(({ key }) => key)
 
-  it("depends on the listeners that the caller can reach", () => {
+  it("depends on the listeners that the HTTP client can reach", () => {
     assert.deepStrictEqual(keysOf(outer, {}, "127.0.0.1"), [])
     assert.deepStrictEqual(keysOf(outer, {}, "192.0.2.1"), ["http_listeners.outer.enabled"])
     assert.deepStrictEqual(keysOf({}, { "http.address": "0.0.0.0" }, "127.0.0.1"), [])
     assert.deepStrictEqual(keysOf({ "http.address": "0.0.0.0" }, {}, "192.0.2.1"), ["http.address"])
   })
 
-  it("is assumed if the address of the caller is not known", () => {
+  it("is assumed if the address of the HTTP client is not known", () => {
     assert.deepStrictEqual(keysOf({}, { "http.deny": "10.0.0.0/8" }, ""), ["http.deny"])
     assert.deepStrictEqual(keysOf({ "http.hosts": "a.example" }, {}, "127.0.0.1"), ["http.hosts"])
   })

@@ -99,7 +99,7 @@ describe("GET /api/v1/messages", () => {
     await allClosed()
   })
 
-  it("sends the retained messages first if the caller asks for them, and lines of JSON", async () => {
+  it("sends the retained messages first if the client asks for them, and lines of JSON", async () => {
     const publisher = await client()
     await publisher.publish("r/1", "kept", { retain: true })
     const without = await open("topic=r/%23", broker.as.user)
@@ -156,7 +156,7 @@ describe("GET /api/v1/messages", () => {
     await allClosed()
   })
 
-  it("refuses filters that the caller may not read, invalid ones, other roles, and too many streams", async () => {
+  it("refuses filters that the principal may not read, invalid ones, other roles, and too many streams", async () => {
     const rule = { effect: "deny", action: "subscribe", topics: ["secret/#"] }
     const { body } = await adminCall(broker, "POST", "/api/v1/rules/", { rule })
     const status = async (query: string, headers = broker.as.user) => {
@@ -175,7 +175,7 @@ describe("GET /api/v1/messages", () => {
     await adminCall(broker, "DELETE", `/api/v1/rules/${body.number}`)
   })
 
-  it("ends when the rules change so that the caller may no longer read, and sends nothing more", async () => {
+  it("ends when the rules change so that the principal may no longer read, and sends nothing more", async () => {
     const stream = await open("topic=private", broker.as.user)
     const rule = { effect: "deny", action: "subscribe", topics: ["private"] }
     await adminCall(broker, "POST", "/api/v1/rules/", { rule })

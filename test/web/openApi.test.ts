@@ -47,7 +47,7 @@ describe("the OpenAPI document", () => {
     assert.hasAllKeys(document.components.securitySchemes, ["api_key", "mqtt_user"])
   })
 
-  it("asks every caller without valid credentials for them", async () => {
+  it("asks every HTTP client without valid credentials for them", async () => {
     for (const one of operations()) {
       const name = one.operation.operationId
       assert.strictEqual(await statusOf(one, {}), 401, `${name} without credentials`)

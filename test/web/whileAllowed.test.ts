@@ -1,4 +1,4 @@
-// A streamed answer ends when its caller has lost the right to it.
+// A streamed answer ends when its principal has lost the right to it.
 import { assert, describe, it } from "@effect/vitest"
 import { whileAllowed } from "../../src/web/whileAllowed.ts"
 
@@ -17,7 +17,7 @@ describe("a streamed answer", () => {
     )
   }
 
-  it("goes on while its caller is allowed, and then breaks off", async () => {
+  it("goes on while its principal is allowed, and then breaks off", async () => {
     let checks = 0
     const source = await new Promise<string>((resolve) => {
       const response = whileAllowed(

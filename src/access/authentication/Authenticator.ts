@@ -20,7 +20,7 @@ export interface Credentials {
   /** Whether `userName` is from a certificate that the listener has verified (`listeners.*.certificate_as`). */
   readonly isNameCertified?: boolean
   readonly protocolVersion: 3 | 4 | 5
-  /** True for a caller over HTTP whose credentials were right before. They are no guess, so no pause holds for them. */
+  /** True for an HTTP client whose credentials were right before. They are no guess, so no pause holds for them. */
   readonly isRecheck?: boolean
 }
 

@@ -12,7 +12,7 @@ export interface Ban {
   readonly value: string
   /** For the operator. Clients are not told. */
   readonly reason: string
-  /** The source of the ban: "ctl", "flapping", or a caller of the HTTP API such as "key ops". */
+  /** The source of the ban: "ctl", "flapping", or a principal of the HTTP API such as "key ops". */
   readonly by: string
   /** Milliseconds since 1970. */
   readonly since: number

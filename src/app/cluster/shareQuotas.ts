@@ -61,7 +61,7 @@ const askEarlierRelease = async (
     contentType: "",
     accept: "",
     body: new Uint8Array(0),
-    caller: links.self.name,
+    principal: links.self.name,
     role: "viewer"
   }, lookupMillis)
   if ("reason" in response || response.status !== 200) return nothing

@@ -1,15 +1,15 @@
 // The site behind the HTTP listeners. Its code is loaded at the first request, so a broker without requests spends no
 // memory on it.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
-import { loadDefinition, loadStage } from "../../manage/server/lazyApi.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { HttpHandler } from "../../http/HttpServer.ts"
-import { KnownCallers } from "../../web/KnownCallers.ts"
+import { loadDefinition, loadStage } from "../../manage/server/lazyApi.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { KnownPrincipals } from "../../web/KnownPrincipals.ts"
 import type { LoginLinks } from "../../web/loginLinks.ts"
 import { LoginTokens } from "../../web/LoginTokens.ts"
 import type { HttpSite } from "./openHttpListener.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 export interface LazySiteParts {
   readonly services: ConnectionServices
@@ -22,7 +22,7 @@ export interface LazySiteParts {
 
 export const lazySite = ({ services, ...parts }: LazySiteParts): HttpSite => {
   const tokens = new LoginTokens(parts.keys)
-  const known = new KnownCallers({ ...parts, tokens })
+  const known = new KnownPrincipals({ ...parts, tokens })
   const load = async () => {
     await loadDefinition()
     const { site } = await loadStage(() => import("../../web/site.ts"))

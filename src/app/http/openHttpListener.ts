@@ -66,9 +66,9 @@ export const openHttpListener = Effect.fnUntraced(function* (
   const server = new HttpServer({
     isEncrypted,
     ...site,
-    onRefused: ({ caller, limit, reason, status }: RequestFault, peer) => {
+    onRefused: ({ principal, limit, reason, status }: RequestFault, peer) => {
       counters.http_requests_refused_total++
-      const fields = { listener, peer, caller, status, reason, limit }
+      const fields = { listener, peer, caller: principal, status, reason, limit }
       if (limit === undefined) log.info("HTTP request refused", fields)
       else log.warning("HTTP request refused: a limit was reached", fields)
     },

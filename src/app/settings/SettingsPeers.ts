@@ -4,8 +4,8 @@
 // name among them decides which one.
 import { Effect, Schema } from "effect"
 import { type Revision, type StoredValues, ValuePairs } from "../../config/stored/Revision.ts"
-import type { ApiHandler } from "../../manage/Caller.ts"
 import type { Config, NodeOutcome, NodeRevision } from "../../manage/config/api.ts"
+import type { ApiHandler } from "../../manage/Principal.ts"
 import { jsonOf, whyRefused } from "../../manage/server/OtherNodes.ts"
 import { readJsonBody } from "../../manage/server/readJsonBody.ts"
 import { monotonicMillis } from "../../otp/monotonicMillis.ts"
@@ -67,8 +67,8 @@ export class SettingsPeers {
 
   /** Answers the questions of other nodes, and leaves their other requests to `api`. */
   serve(api: ApiHandler): ApiHandler {
-    return async (request, caller) => {
-      if (new URL(request.url).pathname !== path) return api(request, caller)
+    return async (request, principal) => {
+      if (new URL(request.url).pathname !== path) return api(request, principal)
       const question = await readJsonBody(request)
       return Schema.is(Question)(question)
         ? Response.json(await Effect.runPromise(this.answer(question)))
@@ -183,7 +183,7 @@ export class SettingsPeers {
       contentType: "",
       accept: "",
       body,
-      caller: this.self,
+      principal: this.self,
       role: "administrator"
     }
     return Effect.map(Effect.promise(() => nodes.ask(node, request)), (reply) => {

@@ -38,8 +38,8 @@ export class ApiRequests {
 
 /** Returns undefined if the request is too long for a frame. */
 const writeRequest = (request: ApiRequest): Uint8Array | undefined => {
-  const { accept, body, caller, contentType, method, path, role } = request
-  const texts = [method, path, role, caller, contentType, accept]
+  const { accept, body, principal, contentType, method, path, role } = request
+  const texts = [method, path, role, principal, contentType, accept]
   const sizes = texts.map((text) => Buffer.byteLength(text))
   const total = sizes.reduce((sum, size) => sum + size, body.length)
   if (total > mostRequestBytes || sizes.some((size) => size > mostTextBytes)) return undefined
@@ -48,7 +48,7 @@ const writeRequest = (request: ApiRequest): Uint8Array | undefined => {
 
 const readRequest = (bytes: Buffer): ApiRequest => {
   const reader = new BodyReader(bytes)
-  const [method, path, role, caller, contentType, accept] = [
+  const [method, path, role, principal, contentType, accept] = [
     reader.text(),
     reader.text(),
     reader.text(),
@@ -56,7 +56,7 @@ const readRequest = (bytes: Buffer): ApiRequest => {
     reader.text(),
     reader.text()
   ]
-  return { method, path, role, caller, contentType, accept, body: reader.data() }
+  return { method, path, role, principal, contentType, accept, body: reader.data() }
 }
 
 const writeAnswer = ({ body, headers, status }: ApiAnswer): Uint8Array => {

@@ -13,8 +13,8 @@ export interface ApiRequest {
   /** The wanted type of the answer. Empty for JSON. */
   readonly accept: string
   readonly body: Uint8Array
-  /** The name of the caller, for the log. */
-  readonly caller: string
+  /** The name of the principal, for the log. */
+  readonly principal: string
   readonly role: string
 }
 

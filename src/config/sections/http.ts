@@ -76,7 +76,7 @@ export const http = section({
       True if programs for older brokers may publish with /mqtt/publish, /api/v2/mqtt/publish and
       /api/v4/mqtt/publish.`,
     openMetrics: setting("open_metrics", choice(["loopback", "all", "none"]), "loopback")`
-      The callers that may read /metrics without a key: "loopback" (this machine), "all" or "none".`,
+      The HTTP clients that may read /metrics without a key: "loopback" (this machine), "all" or "none".`,
     viewerPayloads: setting("viewer_payloads", trueOrFalse, false)`
       True if keys with the role viewer may read payloads: values of topics, retained messages, traces and refused
       results of message rules.`,
@@ -87,7 +87,7 @@ export const http = section({
       Memory for the dashboard's topic tree and rates of clients, {range}. The broker uses it only after the tree was
       opened. Above it new topics are left out, and the page says so.`,
     maxConnections: setting("max_connections", integer(1, 100_000), 1_000)`
-      This limit and the following ones apply to each HTTP listener. One caller may take nine tenths of the
+      This limit and the following ones apply to each HTTP listener. One principal may take nine tenths of the
       connections, requests and memory for bodies (docs/http.md). Connections at the same time,
       {range}. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most
       an eighth of the files that the process may open (ulimit -n).`,
@@ -106,7 +106,7 @@ export const http = section({
       have the rates of [limits].`,
     maxStreams: setting("max_streams", integer(0, 100_000), 200)`
       Event streams (GET /api/v1/messages) at the same time, {range}. Others get status 503. The same limit applies to
-      open dashboards. A tenth more is reserved for callers that have few.`,
+      open dashboards. A tenth more is reserved for principals that have few.`,
     streamBuffer: setting("stream_buffer", size("16KiB", "1GiB"), "1MiB")`
       Messages that wait for the reader of one event stream, {range}. If there are more, new messages are dropped, and
       the stream says how many.`,

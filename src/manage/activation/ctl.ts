@@ -62,7 +62,7 @@ export const enableFlag = switchFlag("enable", "Also change the settings so that
 /** Runs after a user or an access rule was added. `isConfirmed` is the value of `enableFlag`. */
 export const offerActivation = Effect.fnUntraced(function* (subject: Subject, isConfirmed: boolean) {
   const { active, command, inactive } = words[subject]
-  // A node of an earlier release does not know the request. That matters only if the caller wants the change.
+  // A node of an earlier release does not know the request. That matters only if the operator wants the change.
   const activation = yield* ask((api) =>
     Effect.catch(api.activation[subject](), (fault) => isConfirmed ? Effect.fail(fault) : Effect.undefined)
   )

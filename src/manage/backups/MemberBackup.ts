@@ -4,13 +4,13 @@ import { Effect, Option } from "effect"
 import * as path from "node:path"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { LiveCopy } from "../../store/backup/LiveCopy.ts"
-import { possibleStores } from "../../store/workers/WorkerStore.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { storeFile } from "../../store/openEngine.ts"
-import { Author } from "../Caller.ts"
+import { possibleStores } from "../../store/workers/WorkerStore.ts"
 import { NotFound, Refused } from "../faults.ts"
+import { Author } from "../Principal.ts"
+import { ctlPrincipal } from "../server/ctlPrincipal.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
-import { socketCaller } from "../server/socketCaller.ts"
 import type { BackupPiece, BackupStep, StepTaken } from "./api.ts"
 
 const idleMillis = 30_000
@@ -19,8 +19,8 @@ const readMillis = 500
 
 const refused = ({ message }: StoreFailure) => new Refused({ message })
 
-/** Only the local `emqttd ctl` gets stored secrets and private keys. The leading member passes its caller's name on. */
-export const getsSecrets: Effect.Effect<boolean> = Author.useSync((name) => name === socketCaller.name)
+/** Only the local `emqttd ctl` gets stored secrets and private keys. The leading member passes its principal on. */
+export const getsSecrets: Effect.Effect<boolean> = Author.useSync((name) => name === ctlPrincipal.name)
 
 export class MemberBackup {
   private readonly node: ManagedNode

@@ -1,12 +1,12 @@
-// Leads a backup of the cluster, and passes the copies of other members on to the caller.
+// Leads a backup of the cluster, and passes the copies of other members on to the HTTP client.
 // Invariant: no member lets its commits go on before all members have their snapshots (store/sqlite/snapshots.ts).
 // Otherwise the backup fails.
 import { Effect, Schema } from "effect"
 import { randomUUID } from "node:crypto"
 import { differenceOf, withoutSecrets } from "../../config/stored/shownValues.ts"
 import { hasPrivateKey } from "../../platform/pem.ts"
-import { Author } from "../Caller.ts"
 import { Refused } from "../faults.ts"
+import { Author } from "../Principal.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import { jsonOf, type OtherNodes, whyRefused } from "../server/OtherNodes.ts"
@@ -97,9 +97,9 @@ const ask = Effect.fnUntraced(
     const request = payload === undefined
       ? { method: "GET", contentType: "", body: new Uint8Array(0) }
       : { method: "POST", contentType: "application/json", body: Buffer.from(JSON.stringify(payload)) }
-    const caller = yield* Author
+    const principal = yield* Author
     const answer = yield* Effect.promise(() =>
-      nodes.ask(member, { ...request, path, accept: "", caller, role: "administrator" })
+      nodes.ask(member, { ...request, path, accept: "", principal, role: "administrator" })
     )
     if ("reason" in answer) return yield* Effect.fail(answer.reason)
     if (answer.status === 404 && payload !== undefined) {

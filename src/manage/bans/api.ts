@@ -10,7 +10,7 @@ export const Ban = Schema.Struct({
   kind: Schema.Literals(["client_id", "user_name", "address"]),
   value: Schema.String,
   reason: Schema.String,
-  /** The source of the ban: "ctl", "flapping", or a caller of the HTTP API such as "key ops". */
+  /** The source of the ban: "ctl", "flapping", or a principal of the HTTP API such as "key ops". */
   by: Schema.String,
   since: Schema.Finite,
   /** Null for a ban without end. */

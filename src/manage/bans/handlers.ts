@@ -2,13 +2,13 @@
 import { Effect } from "effect"
 import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
 import { latestTime } from "../../access/latestTime.ts"
-import { Author } from "../Caller.ts"
 import { Refused } from "../faults.ts"
+import { Author } from "../Principal.ts"
 import { awaitDisk, changedOrNotFound, type Handlers } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import { requireWritable } from "../server/requireWritable.ts"
 import { answerPage } from "../server/pageAnswer.ts"
+import { requireWritable } from "../server/requireWritable.ts"
 import type { Ban as BanAnswer, BansApi, NewBan } from "./api.ts"
 
 export const handlers: Handlers<typeof BansApi> = (node) => ({
@@ -38,7 +38,7 @@ interface DatedBan extends Omit<NewBan, "milliseconds"> {
   readonly since: number | undefined
   /** Infinity means that it never ends. */
   readonly until: number
-  /** The source that lists show. The log also names the caller. */
+  /** The source that lists show. The log also names the principal. */
   readonly by: string | undefined
 }
 

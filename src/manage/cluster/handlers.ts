@@ -13,15 +13,15 @@ import { clusterListensOn } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { differentSettings } from "../../config/uniformSettings.ts"
+import { refusalOf } from "../../platform/limitedTo.ts"
 import { unixPath } from "../../platform/Tcp.ts"
-import { Author } from "../Caller.ts"
 import { Refused } from "../faults.ts"
+import { Author } from "../Principal.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { ClusterApi, ClusterMember, ClusterStatus } from "./api.ts"
 import { inClusterTurn, longestMillis, patienceMillis } from "./inClusterTurn.ts"
 import { keptMessages, removeMember, removeMembers } from "./removeMembers.ts"
-import { refusalOf } from "../../platform/limitedTo.ts"
 
 export const handlers: Handlers<typeof ClusterApi> = (node) => {
   const clustered = node.clusteredNode === undefined ? Effect.fail(noCluster) : Effect.succeed(node.clusteredNode)

@@ -7,7 +7,7 @@ export const InviteRequest = Schema.fromJsonString(Schema.Struct({
   listen: Schema.String,
   advertise: Schema.String,
   force: Schema.Boolean,
-  /** True while the caller waits for the end of the restart that it has caused. */
+  /** True while the HTTP client waits for the end of the restart that it has caused. */
   is_waiting: Schema.Boolean
 }))
 export type InviteRequest = typeof InviteRequest.Type

@@ -135,7 +135,7 @@ const askKeeper = async (
   node: string,
   question: { readonly members: ReadonlyArray<string>; readonly deliver: boolean }
 ): Promise<Keeper | Missing> => {
-  const from = { accept: "", caller: otherNodes.self, role: "administrator", contentType: "application/json" }
+  const from = { accept: "", principal: otherNodes.self, role: "administrator", contentType: "application/json" }
   const body = Buffer.from(JSON.stringify(question))
   const kept = await otherNodes.ask(node, { ...from, method: "POST", path: "/api/v1/cluster/kept", body })
   if ("reason" in kept) return kept

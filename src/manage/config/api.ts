@@ -104,7 +104,7 @@ export const ConfigSchema = Schema.Struct({ tables: Schema.Array(TableDeclaratio
 const RevisionName = Schema.Union([Schema.Int, Schema.String])
 
 export const ConfigChange = Schema.Struct({
-  /** The revision that the caller has seen. If there is a later one, the answer is 409. */
+  /** The revision that the HTTP client has seen. If there is a later one, the answer is 409. */
   revision: Schema.optional(RevisionName),
   /** Returns to the stored settings of this revision. It cannot go together with `set` or `unset`. */
   restore: Schema.optional(RevisionName),

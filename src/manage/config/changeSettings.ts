@@ -5,12 +5,12 @@ import { Clock, Effect } from "effect"
 import { fileWarnings } from "../../app/settings/fileFaults.ts"
 import { type Revision, revisionAfter } from "../../config/stored/Revision.ts"
 import { differenceOf } from "../../config/stored/shownValues.ts"
-import { Caller } from "../Caller.ts"
 import { Invalid, NotFound, Refused } from "../faults.ts"
+import { CurrentPrincipal } from "../Principal.ts"
+import { ctlPrincipal } from "../server/ctlPrincipal.ts"
 import { awaitDisk, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { requireWritable } from "../server/requireWritable.ts"
-import { socketCaller } from "../server/socketCaller.ts"
 import type { ConfigChange, ConfigChanged } from "./api.ts"
 import { type Draft, draftChange, invalid, refused } from "./draftChange.ts"
 import { lockOutFaults } from "./lockOut.ts"
@@ -28,7 +28,7 @@ export const revisionNamed = (node: ManagedNode, name: number | string): Effect.
 export const changeSettings = Effect.fnUntraced(function* (
   node: ManagedNode,
   change: ConfigChange
-): Effect.fn.Return<ConfigChanged, Invalid | NotFound | Refused, Caller> {
+): Effect.fn.Return<ConfigChanged, Invalid | NotFound | Refused, CurrentPrincipal> {
   if (change.restore !== undefined && (change.set !== undefined || change.unset !== undefined)) {
     return yield* new Invalid({ message: "a request with restore cannot have set or unset" })
   }
@@ -55,9 +55,9 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   }
   const draft = yield* draftChange(node, change, restored?.values)
   const { after, before, parent, values } = draft
-  const caller = yield* Caller
-  if (caller !== socketCaller) {
-    const faults = lockOutFaults(before.settings, after.settings, caller.subject.address ?? "")
+  const principal = yield* CurrentPrincipal
+  if (principal !== ctlPrincipal) {
+    const faults = lockOutFaults(before.settings, after.settings, principal.subject.address ?? "")
     if (faults.length > 0) return yield* refused("lock_out", faults)
   }
   yield* Effect.mapError(nodeSettings.check(values), invalid)
@@ -86,7 +86,7 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
 
   const time = yield* Clock.currentTimeMillis
   const revision = revisionAfter(revisions.traced(parent), {
-    author: caller.name,
+    author: principal.name,
     node: nodeName(node),
     time,
     settles,
@@ -100,7 +100,7 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
         keys: difference.slice(0, 50).map(({ key }) => key).join(", ")
       })
   )
-  // The caller may hang up, but the claim has to be used or given back.
+  // The HTTP client may hang up, but the claim has to be used or given back.
   const batch = yield* Effect.uninterruptible(settingsPeers.withClaim(revision, commit))
   if (batch === undefined) return undefined
   yield* awaitDisk(node, batch)

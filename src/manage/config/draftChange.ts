@@ -1,6 +1,7 @@
 // Works out the settings that a change would give, and refuses the change if they are wrong or forbidden. It stores and
 // applies nothing. A change begins with this, and so does the test of a draft.
 import { Effect } from "effect"
+import { usableSettings } from "../../app/settings/usableSettings.ts"
 import { changeFaults } from "../../config/guard/changeFaults.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { type Change, type ChangedValues, changeValues } from "../../config/stored/changeValues.ts"
@@ -8,9 +9,8 @@ import { isWithinTable, tableOf } from "../../config/stored/keys.ts"
 import type { Revision, StoredValues } from "../../config/stored/Revision.ts"
 import { hasHiddenPart, shownValue } from "../../config/stored/shownValues.ts"
 import { faultLine, fixedAt, withStored } from "../../config/stored/withStored.ts"
-import { usableSettings } from "../../app/settings/usableSettings.ts"
-import type { Caller } from "../Caller.ts"
 import { Invalid, type KeyFault, Refused } from "../faults.ts"
+import type { CurrentPrincipal } from "../Principal.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { limitGuesses } from "./limitGuesses.ts"
 
@@ -44,7 +44,7 @@ export const draftChange = Effect.fnUntraced(function* (
   node: ManagedNode,
   change: Change,
   restored?: StoredValues
-): Effect.fn.Return<Draft, Invalid | Refused, Caller> {
+): Effect.fn.Return<Draft, Invalid | Refused, CurrentPrincipal> {
   const message = readOnlyBecause(node)
   if (message !== undefined) return yield* new Refused({ message, code: "switched_off" })
   const { inForce: { base }, revisions: { latest: parent } } = node.nodeSettings

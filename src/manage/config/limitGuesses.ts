@@ -5,10 +5,10 @@ import { createHmac, randomBytes } from "node:crypto"
 import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
 import type { ChangedValues } from "../../config/stored/changeValues.ts"
 import { hasHiddenPart, shownValue } from "../../config/stored/shownValues.ts"
-import { Caller } from "../Caller.ts"
 import { Refused } from "../faults.ts"
+import { CurrentPrincipal } from "../Principal.ts"
+import { ctlPrincipal } from "../server/ctlPrincipal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
-import { socketCaller } from "../server/socketCaller.ts"
 
 /** Different values for one key. The dashboard sends a dry run at each pause in typing. */
 const mostGuesses = 100
@@ -28,8 +28,8 @@ const guardOf = oncePerNode(() =>
 )
 
 export const limitGuesses = Effect.fnUntraced(function* (node: ManagedNode, { setKeys, values }: ChangedValues) {
-  const caller = yield* Caller
-  if (caller === socketCaller) return
+  const principal = yield* CurrentPrincipal
+  if (principal === ctlPrincipal) return
   const { log, scheduler: { now } } = node.services
   const guard = guardOf(node)
   for (const key of setKeys) {
@@ -41,7 +41,7 @@ export const limitGuesses = Effect.fnUntraced(function* (node: ManagedNode, { se
         `${key}: too many different values for this secret. Wait ${minutes} minutes, or use emqttd ctl on the node.`
       return yield* new Refused({ message })
     }
-    const fields = { key, by: caller.name, address: caller.subject.address }
+    const fields = { key, by: principal.name, address: principal.subject.address }
     const guess = createHmac("sha256", salt).update(JSON.stringify(values.get(key))).digest("base64")
     if (guard.failed(guesser, guess, now).length > 0) log.warning("too many values for a stored secret", fields)
     else log.info("value for a stored secret received", fields)

@@ -9,7 +9,7 @@ import type { KeyFault } from "../faults.ts"
 
 const advice = "Run emqttd ctl config on the machine of a node for this change"
 
-/** A caller has to use another address or protocol after a change of these. */
+/** An HTTP client has to use another address or protocol after a change of these. */
 const wayIn = ["address", "port", "path", "proxyProtocol", "trustForwardedFor", "tlsVersions", "ciphers"] as const
 
 /** A browser cannot load the page or send a change below these limits. */
@@ -23,7 +23,7 @@ const leastLimits = [
 
 const loopback = networksOf(["127.0.0.0/8", "::1"])
 
-/** `address` is that of the caller. It is "" if another node has passed the request on. */
+/** `address` is that of the HTTP client. It is "" if another node has passed the request on. */
 export const lockOutFaults = (before: Settings, after: Settings, address: string): ReadonlyArray<KeyFault> => {
   const reachable = enabledHttpListeners(before).filter((one) => mayHaveUsed(one, address))
   const barred = reachable.flatMap((one) => {
@@ -39,16 +39,16 @@ export const lockOutFaults = (before: Settings, after: Settings, address: string
   return keys.map((key) => ({ key, message: `this could lock you out of the HTTP API. ${advice}` }))
 }
 
-/** Behind a proxy, the address of the caller is not the one that the listener sees. */
-const seesCaller = (listener: NamedHttpListener, address: string): boolean =>
+/** Behind a proxy, the address of the HTTP client is not the one that the listener sees. */
+const seesClient = (listener: NamedHttpListener, address: string): boolean =>
   address !== "" && address !== unknownAddress && !listener.trustForwardedFor
 
 const mayHaveUsed = (listener: NamedHttpListener, address: string): boolean => {
-  if (!seesCaller(listener, address) || listener.proxyProtocol) return true
+  if (!seesClient(listener, address) || listener.proxyProtocol) return true
   return admitsBy(listener)(address) && (isWithin(loopback, address) || !isWithin(loopback, listener.address))
 }
 
-/** Returns the key whose change keeps the caller from using this listener as before. */
+/** Returns the key whose change keeps the HTTP client from using this listener as before. */
 const barringKey = (before: NamedHttpListener, after: NamedHttpListener | undefined, address: string) => {
   if (after === undefined) return "enabled"
   const differs = (name: keyof NamedHttpListener) => JSON.stringify(before[name]) !== JSON.stringify(after[name])
@@ -56,6 +56,6 @@ const barringKey = (before: NamedHttpListener, after: NamedHttpListener | undefi
   const changed = wayIn.find((name) => differs(name) && !(name === "address" && after.address === "0.0.0.0"))
   if (changed !== undefined) return http.fields[changed].key
   if ((before.certificate === "") !== (after.certificate === "")) return "certificate"
-  const isAdmitted = seesCaller(after, address) && admitsBy(after)(address)
+  const isAdmitted = seesClient(after, address) && admitsBy(after)(address)
   return isAdmitted ? undefined : (["allow", "deny"] as const).find(differs)
 }

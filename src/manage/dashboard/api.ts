@@ -8,7 +8,7 @@ import { Refused } from "../faults.ts"
 
 export const LoginLink = Schema.Struct({
   url: Schema.String,
-  /** The path and query of `url`, for callers who know the node by another address. */
+  /** The path and query of `url`, for HTTP clients who know the node by another address. */
   path: Schema.String,
   expires_at: Schema.Finite
 })

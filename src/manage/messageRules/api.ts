@@ -14,7 +14,7 @@ export const UnreadablePayload = Schema.Struct({
   reason: Schema.String,
   /** Counted from 1: in characters, or in bytes if the payload is not UTF-8. */
   position: Schema.Int,
-  /** The payload around the position. Only callers who may read payloads get it. */
+  /** The payload around the position. Only principals who may read payloads get it. */
   excerpt: Schema.optional(Schema.String)
 })
 
@@ -25,7 +25,7 @@ export const ListedMessageRule = Schema.Struct({
   state: Schema.Literals(["running", "troubled", "disabled", "faulty"]),
   /** The reason for the state, in words. It is empty while the rule runs. */
   reason: Schema.String,
-  /** The words of the sink about its trouble. Only callers who may read payloads get them. */
+  /** The words of the sink about its trouble. Only principals who may read payloads get them. */
   sink_answer: Schema.optional(Schema.String),
   /** The sink is tried again within this time. It is missing unless the rule pauses after a failure. */
   retry_seconds: Schema.optional(Schema.Int),

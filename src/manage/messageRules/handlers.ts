@@ -3,7 +3,7 @@ import { Effect, Struct } from "effect"
 import type { UnreadableExample } from "../../messageRules/RuleNotices.ts"
 import type { RuleStatus } from "../../messageRules/RuleStatus.ts"
 import { forStringify, isOrdinary, writeJson } from "../../platform/json/writeJson.ts"
-import { callerSeesPayloads, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { type Handlers, logChange, maySeePayloads, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ListedMessageRule, MessageRulesApi } from "./api.ts"
 
@@ -13,7 +13,7 @@ const mostListed = 1_000
 export const handlers: Handlers<typeof MessageRulesApi> = (node) => {
   const listed = Effect.gen(function* () {
     const all = yield* listMessageRules(node)
-    return (yield* callerSeesPayloads(node)) ? all : all.map(withoutPayloads)
+    return (yield* maySeePayloads(node)) ? all : all.map(withoutPayloads)
   })
   const changed = Effect.fnUntraced(function* (rule: string, count: number | undefined, how: string) {
     const results = yield* orNotFound(count, noRule(rule))

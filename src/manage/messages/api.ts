@@ -3,9 +3,9 @@
 // Invariant: a message over HTTP means the same as a PUBLISH of an MQTT client.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import type { CallerRole } from "../Caller.ts"
 import { alone } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
+import type { PrincipalRole } from "../Principal.ts"
 
 const Pair = Schema.Tuple([Schema.String, Schema.String])
 
@@ -74,10 +74,10 @@ export type NewMessage = typeof NewMessage.Type
 export type PublishedMessage = typeof PublishedMessage.Type
 export type PublishedList = typeof PublishedList.Type
 
-/** The roles that may publish. The rules of each caller decide which topics it may use. */
-export const publishers: ReadonlyArray<CallerRole> = ["administrator", "publisher", "user"]
+/** The roles that may publish. The rules of each principal decide which topics it may use. */
+export const publishers: ReadonlyArray<PrincipalRole> = ["administrator", "publisher", "user"]
 
-export const subscribers: ReadonlyArray<CallerRole> = ["administrator", "user"]
+export const subscribers: ReadonlyArray<PrincipalRole> = ["administrator", "user"]
 
 export const MessagesApi = group("messages", {
   prefix: "/api/v1",
@@ -93,7 +93,7 @@ export const MessagesApi = group("messages", {
     {
       summary: "Publish one message or a list",
       description:
-        "The broker treats a message like a PUBLISH of an MQTT client with the rights of the caller. With QoS 1 and 2 the answer comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published.",
+        "The broker treats a message like a PUBLISH of an MQTT client with the rights of the principal. With QoS 1 and 2 the answer comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published.",
       roles: publishers,
       combining: alone
     }
@@ -110,7 +110,7 @@ export const MessagesApi = group("messages", {
     {
       summary: "Receive messages as a stream",
       description:
-        "Subscribes to each topic filter with the rights of the caller and sends the messages as server-sent events, or with accept: application/x-ndjson as lines of JSON. With retained=true the retained messages come first. A slow reader loses messages: the event dropped says how many. The event end gives the reason why the broker ends the stream.",
+        "Subscribes to each topic filter with the rights of the principal and sends the messages as server-sent events, or with accept: application/x-ndjson as lines of JSON. With retained=true the retained messages come first. A slow reader loses messages: the event dropped says how many. The event end gives the reason why the broker ends the stream.",
       roles: subscribers,
       combining: alone
     }

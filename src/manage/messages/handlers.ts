@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import { Caller, type CallerFacts } from "../Caller.ts"
+import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { BodyFault, deepestMessages, readJsonBody } from "../server/readJsonBody.ts"
@@ -16,28 +16,28 @@ import { FieldInvalid, readMessage, type RequestedMessage } from "./readMessages
 export const handlers: Handlers<typeof MessagesApi> = (node) => {
   const handlerOf = (answer: typeof publishRequest) => ({
     raw: Effect.fnUntraced(function* () {
-      const caller = yield* Caller
+      const principal = yield* CurrentPrincipal
       // webHandler.ts gets web standard requests only.
       const request = (yield* HttpServerRequest.HttpServerRequest).source as Request
-      return HttpServerResponse.raw(yield* Effect.promise(() => answer(node, request, caller)))
+      return HttpServerResponse.raw(yield* Effect.promise(() => answer(node, request, principal)))
     })
   })
   return { publish: handlerOf(publishRequest), receive: handlerOf(streamRequest) }
 }
 
-const streamRequest = async (node: ManagedNode, request: Request, caller: CallerFacts): Promise<Response> => {
+const streamRequest = async (node: ManagedNode, request: Request, principal: Principal): Promise<Response> => {
   const { searchParams } = new URL(request.url)
   const filters = searchParams.getAll("topic")
   if (filters.length === 0) {
     return refused(400, { reasonCode: ReasonCode.TopicFilterInvalid, message: "topic=FILTER is missing" })
   }
-  const opened = await openStream(node, { filters, retained: searchParams.get("retained") === "true" }, caller)
+  const opened = await openStream(node, { filters, retained: searchParams.get("retained") === "true" }, principal)
   if ("fault" in opened) return refused(statusOf(opened.fault.reasonCode), opened.fault)
   if (request.signal.aborted) opened.close()
   return eventStream(opened, (request.headers.get("accept") ?? "").includes("application/x-ndjson"), request.signal)
 }
 
-export const publishRequest = async (node: ManagedNode, request: Request, caller: CallerFacts): Promise<Response> => {
+export const publishRequest = async (node: ManagedNode, request: Request, principal: Principal): Promise<Response> => {
   const body = await readJsonBody(request, deepestMessages)
   if (body instanceof BodyFault) {
     return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: body.message })
@@ -56,7 +56,7 @@ export const publishRequest = async (node: ManagedNode, request: Request, caller
     if (!(fault instanceof FieldInvalid)) throw fault
     return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: fault.message })
   }
-  const answer = await publishMessages(node, read, caller)
+  const answer = await publishMessages(node, read, principal)
   if ("fault" in answer) {
     const { fault, index } = answer
     return refused(statusOf(fault.reasonCode, fault.retryAfterSeconds), {

@@ -1,12 +1,13 @@
 // Opens the event streams of the HTTP API. A stream has a subscription with QoS 0 in the router, with the rights of its
-// caller and the limits of the caller's zone. Access rules and plugins check its filters like those of a SUBSCRIBE.
+// principal and the limits of the principal's zone. Access rules and plugins check its filters like those of a
+// SUBSCRIBE.
 // Invariant: after each change of the access rules, the stream checks them again before it sends another message.
 import { setImmediate } from "node:timers"
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
-import { admitsCaller } from "../../http/callerLimits.ts"
+import { admitsPrincipal } from "../../http/principalLimits.ts"
 import { ownerOf } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -17,7 +18,7 @@ import { mountedFilter } from "../../session/mountpoint.ts"
 import type { Holding } from "../../session/SessionTallies.ts"
 import { validateSubscription } from "../../session/subscriptions/grantSubscriptions.ts"
 import { subscriptionCost } from "../../session/subscriptions/subscriptionCost.ts"
-import type { CallerFacts } from "../Caller.ts"
+import type { Principal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { OpenStream, StreamEntry } from "./eventStream.ts"
 import { MessageStream } from "./MessageStream.ts"
@@ -37,21 +38,21 @@ const openStreamsOf = oncePerNode(() => new Tally<string>())
 export const openStream = async (
   node: ManagedNode,
   request: { readonly filters: ReadonlyArray<string>; readonly retained: boolean },
-  caller: CallerFacts
+  principal: Principal
 ): Promise<OpenStream | { readonly fault: MessageFault }> => {
   const { counters, log } = node.services
   const open = openStreamsOf(node)
   const { maxStreams } = node.builtIn.settings().http
-  if (!admitsCaller(open, caller, maxStreams)) {
+  if (!admitsPrincipal(open, principal, maxStreams)) {
     counters.event_streams_refused_total++
-    const fields = { caller: caller.name, limit: "http.max_streams", maxStreams }
-    log.about(caller.name, "warning", "event stream refused: too many", fields)
+    const fields = { caller: principal.name, limit: "http.max_streams", maxStreams }
+    log.about(principal.name, "warning", "event stream refused: too many", fields)
     const message =
-      `there are ${open.total} streams already, and ${caller.name} has no further share (http.max_streams)`
+      `there are ${open.total} streams already, and ${principal.name} has no further share (http.max_streams)`
     return refused(ReasonCode.ServerBusy, message)
   }
-  open.add(caller.name, 1)
-  const reader = new StreamReader(node, caller, request.filters, () => open.add(caller.name, -1))
+  open.add(principal.name, 1)
+  const reader = new StreamReader(node, principal, request.filters, () => open.add(principal.name, -1))
   const fault = await reader.subscribe(request.retained).catch((defect: unknown) => {
     reader.close()
     throw defect
@@ -63,7 +64,7 @@ export const openStream = async (
 
 class StreamReader implements OpenStream {
   private readonly node: ManagedNode
-  private readonly caller: CallerFacts
+  private readonly principal: Principal
   private readonly filters: ReadonlyArray<string>
   private readonly permissions: Permissions
   private readonly holding: Holding
@@ -71,22 +72,22 @@ class StreamReader implements OpenStream {
   private checkedRules: object | undefined
   private onClosed: (() => void) | undefined
 
-  constructor(node: ManagedNode, caller: CallerFacts, filters: ReadonlyArray<string>, onClosed: () => void) {
+  constructor(node: ManagedNode, principal: Principal, filters: ReadonlyArray<string>, onClosed: () => void) {
     this.onClosed = onClosed
     this.node = node
-    this.caller = caller
+    this.principal = principal
     this.filters = filters
-    const subscriptions = filters.reduce((cost, filter) => cost + subscriptionCost(caller.mountpoint + filter), 0)
-    this.holding = { owner: ownerOf(caller.subject), connections: 0, sessions: 0, subscriptions }
+    const subscriptions = filters.reduce((cost, filter) => cost + subscriptionCost(principal.mountpoint + filter), 0)
+    this.holding = { owner: ownerOf(principal.subject), connections: 0, sessions: 0, subscriptions }
     const { rules, settings } = node.services
-    this.permissions = new Permissions(rules, caller.subject, settings.authorization.cacheSize)
+    this.permissions = new Permissions(rules, principal.subject, settings.authorization.cacheSize)
   }
 
-  /** Returns the fault if the caller may not subscribe. */
+  /** Returns the fault if the principal may not subscribe. */
   async subscribe(withRetained: boolean): Promise<{ readonly fault: MessageFault } | undefined> {
-    const { node, caller: { mountpoint, subject }, filters } = this
+    const { node, principal: { mountpoint, subject }, filters } = this
     const { counters, log, retainer, router, scheduler } = node.services
-    const settings = settingsFor(node, this.caller)
+    const settings = settingsFor(node, this.principal)
     const { maxSubscriptions } = settings.session
     if (filters.length > maxSubscriptions) {
       return refused(ReasonCode.TopicFilterInvalid, `more than ${maxSubscriptions} filters (session.max_subscriptions)`)
@@ -139,7 +140,7 @@ class StreamReader implements OpenStream {
         if (limit === "http.stream_buffer") return
         if (limit !== "queue.max_memory") counters.quota_exceeded_total++
         const fields = { limit, owner: ownerOf(subject) }
-        log.about(this.caller.name, "warning", "event stream is too slow: message dropped", fields)
+        log.about(this.principal.name, "warning", "event stream is too slow: message dropped", fields)
       }
     })
     stream.mayRead = this.authorizerOf(decisions)
@@ -223,11 +224,11 @@ class StreamReader implements OpenStream {
   private refusedByPlugins(subscriptions: ReadonlyArray<Subscription>): Promise<ReadonlySet<number>> {
     const { subscribing } = this.node.services.clientHooks
     return new Promise((resolve) =>
-      subscribing === null ? resolve(new Set()) : subscribing(this.caller.subject, subscriptions, resolve)
+      subscribing === null ? resolve(new Set()) : subscribing(this.principal.subject, subscriptions, resolve)
     )
   }
 
-  /** Ends the stream if the caller may no longer read it. */
+  /** Ends the stream if the principal may no longer read it. */
   private async check(stream: MessageStream): Promise<void> {
     if (this.checkedRules === this.node.services.rules.authorization) return
     const decisions = await this.decisions()
@@ -256,7 +257,7 @@ class StreamReader implements OpenStream {
   private authorizerOf(decisions: ReadonlyArray<Decision>): ((topic: string) => boolean) | null {
     if (!decisions.some(({ filtered }) => filtered)) return null
     return (topic) => {
-      const own = unmountedTopic(this.caller.mountpoint, topic)
+      const own = unmountedTopic(this.principal.mountpoint, topic)
       const { filters, permissions } = this
       return permissions.delivers(own, own, 0) ||
         filters.some((one) => matches(parseSharedFilter(one)?.filter ?? one, own) && permissions.delivers(one, own, 0))
@@ -268,7 +269,7 @@ class StreamReader implements OpenStream {
     const { expiresAt, payload, properties, qos, receivedAt, topic } = message
     return {
       _tag: "Message",
-      topic: unmountedTopic(this.caller.mountpoint, topic),
+      topic: unmountedTopic(this.principal.mountpoint, topic),
       payload,
       qos,
       retain: isRetained,

@@ -1,6 +1,6 @@
 // Publishes the messages of the management API. Each message is written as an MQTT 5 packet and read by the decoder
 // that reads the packets of clients, so the same checks and limits hold.
-// Invariant: a caller waits only for its own messages: a slow access rule holds up one request.
+// Invariant: a principal waits only for its own messages: a slow access rule holds up one request.
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import { isOutOfCluster, leavingReason } from "../../app/cluster/ClusteredNode.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
@@ -19,12 +19,12 @@ import type { Task } from "../../otp/Scheduler.ts"
 import { originOf } from "../../publish/originOf.ts"
 import { type Acknowledgement, publishAcknowledged } from "../../publish/publishAcknowledged.ts"
 import { PublishQueue } from "../../publish/PublishQueue.ts"
-import { Answer } from "../../publish/Source.ts"
 import { renamedMessage } from "../../publish/renamedMessage.ts"
-import type { CallerFacts } from "../Caller.ts"
+import { Answer } from "../../publish/Source.ts"
+import type { Principal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
-import { CallerPermissions } from "./CallerPermissions.ts"
-import { CallerRates, type Excess } from "./CallerRates.ts"
+import { PrincipalPermissions } from "./PrincipalPermissions.ts"
+import { type Excess, PrincipalRates } from "./PrincipalRates.ts"
 import type { RequestedMessage } from "./readMessages.ts"
 
 /** The reason why a message was not published. `message` is written for people. */
@@ -48,25 +48,25 @@ type Outcome = { readonly results: ReadonlyArray<PublishedResult> } | {
 
 const partsOf = oncePerNode(({ services }): PublishingParts => ({
   services,
-  permissions: new CallerPermissions(services),
-  rates: new CallerRates(services)
+  permissions: new PrincipalPermissions(services),
+  rates: new PrincipalRates(services)
 }))
 
 /**
- * Publishes the messages in their order, with the rights of the caller. Completes when an MQTT client would have
+ * Publishes the messages in their order, with the rights of the principal. Completes when an MQTT client would have
  * received all acknowledgements. If one of them is not valid, none is published, and `index` says which one it is.
  */
 export const publishMessages = (
   node: ManagedNode,
   messages: ReadonlyArray<RequestedMessage>,
-  caller: CallerFacts
+  principal: Principal
 ): Promise<Outcome> =>
   new Promise((resolve, reject) => {
     if (messages.length === 0) return resolve({ results: [] })
     if (isOutOfCluster(node.clusteredNode)) {
       return resolve({ fault: { reasonCode: ReasonCode.ServerMoved, message: leavingReason }, index: 0 })
     }
-    const publishing = new Publishing(partsOf(node), settingsFor(node, caller), messages, caller, resolve, reject)
+    const publishing = new Publishing(partsOf(node), settingsFor(node, principal), messages, principal, resolve, reject)
     node.services.scheduler.enqueue(publishing)
   })
 
@@ -74,7 +74,7 @@ export const publishMessages = (
 export const maxPublishList = ({ builtIn }: ManagedNode): number => builtIn.settings().http.maxPublishList
 
 /** An MQTT user gets the settings of the listener `http.users_of` and its zone. A key gets those of the node. */
-export const settingsFor = ({ builtIn, listeners }: ManagedNode, { subject }: CallerFacts): Settings => {
+export const settingsFor = ({ builtIn, listeners }: ManagedNode, { subject }: Principal): Settings => {
   if (subject.listener === undefined) return builtIn.settings()
   for (const { currentSettings, settings } of listeners.open) {
     if (settings.name === subject.listener) return currentSettings
@@ -84,8 +84,8 @@ export const settingsFor = ({ builtIn, listeners }: ManagedNode, { subject }: Ca
 
 interface PublishingParts {
   readonly services: ConnectionServices
-  readonly permissions: CallerPermissions
-  readonly rates: CallerRates
+  readonly permissions: PrincipalPermissions
+  readonly rates: PrincipalRates
 }
 
 /** The messages of one request. Long lists take several turns. */
@@ -93,7 +93,7 @@ class Publishing implements Task {
   private readonly parts: PublishingParts
   private readonly settings: Settings
   private readonly requested: ReadonlyArray<RequestedMessage>
-  private readonly caller: CallerFacts
+  private readonly principal: Principal
   private readonly origin: Identity
   private readonly resolve: (answer: Outcome) => void
   private readonly reject: (defect: unknown) => void
@@ -109,15 +109,15 @@ class Publishing implements Task {
     parts: PublishingParts,
     settings: Settings,
     requested: ReadonlyArray<RequestedMessage>,
-    caller: CallerFacts,
+    principal: Principal,
     resolve: (answer: Outcome) => void,
     reject: (defect: unknown) => void
   ) {
     this.parts = parts
     this.settings = settings
     this.requested = requested
-    this.caller = caller
-    this.origin = originOf(caller.subject, sessionIdOf(caller.subject.clientId))
+    this.principal = principal
+    this.origin = originOf(principal.subject, sessionIdOf(principal.subject.clientId))
     this.resolve = resolve
     this.reject = reject
     this.waiting = requested.length
@@ -146,12 +146,12 @@ class Publishing implements Task {
       if (this.parts.services.scheduler.spend(stepsPerMessage)) return false
     }
     const bytes = messages.reduce((sum, { end, start }) => sum + end - start, 0)
-    const excess = this.parts.rates.excessOf(this.caller, this.settings, messages.length, bytes, this.now) ??
+    const excess = this.parts.rates.excessOf(this.principal, this.settings, messages.length, bytes, this.now) ??
       this.quotaExcess()
     if (excess === undefined) return true
     const fault = {
       reasonCode: excess.setting === rateQuota ? ReasonCode.QuotaExceeded : ReasonCode.MessageRateTooHigh,
-      message: `${this.caller.name} publishes faster than ${excess.setting} allows`,
+      message: `${this.principal.name} publishes faster than ${excess.setting} allows`,
       retryAfterSeconds: Math.ceil(excess.waitMillis / 1_000)
     }
     return this.end({ fault, index: 0 })
@@ -165,7 +165,7 @@ class Publishing implements Task {
 
   /** Returns false if the next turn has to go on. */
   private publishAll(): boolean {
-    const { caller: { mountpoint, subject }, messages, parts: { permissions, services } } = this
+    const { principal: { mountpoint, subject }, messages, parts: { permissions, services } } = this
     this.permissions ??= permissions.take(subject)
     this.queue ??= new PublishQueue(
       services,
@@ -187,17 +187,17 @@ class Publishing implements Task {
     const { counters, log } = this.parts.services
     if (denied !== undefined) {
       counters.messages_denied_total++
-      const { subject: { clientId, userName } } = this.caller
+      const { subject: { clientId, userName } } = this.principal
       log.warning("message denied", { client_id: clientId, user_name: userName, topic: message.topic, by: denied.by })
     }
     this.results[index] = { reasonCode, receivers, message: explain(reasonCode) }
     if (--this.waiting > 0) return
-    if (this.permissions !== undefined) this.parts.permissions.giveBack(this.caller.subject, this.permissions)
+    if (this.permissions !== undefined) this.parts.permissions.giveBack(this.principal.subject, this.permissions)
     this.resolve({ results: this.results })
   }
 
   private read({ payload, properties, qos, retain, topic }: RequestedMessage): Message | MessageFault {
-    const { caller: { mountpoint }, origin, settings: { connection }, parts: { services } } = this
+    const { principal: { mountpoint }, origin, settings: { connection }, parts: { services } } = this
     const { topics } = services
     if (qos > connection.maximumQoS) {
       return { reasonCode: ReasonCode.QoSNotSupported, message: `connection.maximum_qos is ${connection.maximumQoS}` }
@@ -251,7 +251,7 @@ const stepsPerMessage = 32
 const explain = (reasonCode: number): string => {
   switch (reasonCode) {
     case ReasonCode.NotAuthorized:
-      return "the access rules do not allow this caller to publish to this topic"
+      return "the access rules do not allow this principal to publish to this topic"
     case ReasonCode.QuotaExceeded:
       return "the broker cannot store the message, because the store fails or a limit is reached; its log says more"
     case ReasonCode.TopicNameInvalid:

@@ -1,15 +1,15 @@
 // Lists, loads and unloads plugins.
-// Invariant: only callers who may read payloads see the error of a plugin. It often quotes the message.
+// Invariant: only principals who may read payloads see the error of a plugin. It often quotes the message.
 import { Effect } from "effect"
 import { Refused } from "../faults.ts"
-import { callerSeesPayloads, changedOrNotFound, type Handlers, logChange } from "../server/Handlers.ts"
+import { changedOrNotFound, type Handlers, logChange, maySeePayloads } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ListedPlugin, PluginsApi } from "./api.ts"
 
 export const handlers: Handlers<typeof PluginsApi> = (node) => ({
   list: () =>
     Effect.map(
-      callerSeesPayloads(node),
+      maySeePayloads(node),
       (withErrors) => ({ node: nodeName(node), plugins: listPlugins(node, withErrors) })
     ),
   load: Effect.fnUntraced(function* ({ params: { name } }) {

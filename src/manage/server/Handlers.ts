@@ -5,12 +5,12 @@ import type { HttpServerRequest } from "effect/http"
 import type { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { awaitBatch } from "../../store/awaitBatch.ts"
-import { Author, Caller } from "../Caller.ts"
 import { NotFound, Refused } from "../faults.ts"
+import { Author, CurrentPrincipal } from "../Principal.ts"
 import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
 
 /** The scope ends when the answer is sent. */
-type Services = Caller | HttpServerRequest.HttpServerRequest | Scope.Scope
+type Services = CurrentPrincipal | HttpServerRequest.HttpServerRequest | Scope.Scope
 
 /** A `raw` handler reads the body of its request itself. */
 export type Handler<E extends HttpApiEndpoint.Constraint> =
@@ -33,8 +33,8 @@ export const changedOrNotFound = <E>(
 ): Effect.Effect<void, E | NotFound> =>
   Effect.flatMap(change, (isFound) => isFound ? Effect.void : new NotFound({ message }))
 
-export const callerSeesPayloads = (node: ManagedNode): Effect.Effect<boolean, never, Caller> =>
-  Caller.useSync(({ role }) => showsPayloads(node, role))
+export const maySeePayloads = (node: ManagedNode): Effect.Effect<boolean, never, CurrentPrincipal> =>
+  CurrentPrincipal.useSync(({ role }) => showsPayloads(node, role))
 
 /** The limit of equal lines does not apply. */
 export const logChange = ({ services }: ManagedNode, message: string, fields: LogFields = {}): Effect.Effect<void> =>

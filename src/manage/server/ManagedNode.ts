@@ -22,9 +22,9 @@ import type { Engine } from "../../store/Engine.ts"
 import type { Losses } from "../../store/Losses.ts"
 import type { NodeState } from "../../store/StoredState.ts"
 import type { LoginLinks } from "../../web/loginLinks.ts"
-import type { CallerRole } from "../Caller.ts"
 import type { Refused } from "../faults.ts"
 import type { Reloaded } from "../node/api.ts"
+import type { PrincipalRole } from "../Principal.ts"
 import type { HostProgram } from "./HostProgram.ts"
 
 export interface ManagedNode {
@@ -66,7 +66,7 @@ export interface ManagedNode {
 export const nodeName = ({ services }: ManagedNode): string => services.settings.node.name
 
 /** True if this role may read the payloads of all topics. */
-export const showsPayloads = ({ currentSettings }: ManagedNode, role: CallerRole): boolean =>
+export const showsPayloads = ({ currentSettings }: ManagedNode, role: PrincipalRole): boolean =>
   role === "administrator" || (role === "viewer" && currentSettings.http.viewerPayloads)
 
 /** Runs the long work of a request without holding the event loop. */

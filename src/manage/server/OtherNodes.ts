@@ -50,7 +50,7 @@ export const askMembers = async <A>(
     contentType: "",
     accept: "",
     body: noBytes,
-    caller: nodes.self,
+    principal: nodes.self,
     role: "viewer"
   }
   const all = await Promise.all(names.map(async (node) => [node, await nodes.ask(node, request)] as const))

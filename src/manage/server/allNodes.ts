@@ -1,14 +1,14 @@
 // Lets one node answer the HTTP API for the whole cluster. It passes a request on to the nodes concerned, and combines
 // their answers as the endpoint declares. `?node=NAME` asks one node.
-// Invariant: a request never leaves the node if its caller is an MQTT user or has the role publisher. Other nodes only
-// know the role of a caller, and not its access rules.
+// Invariant: a request never leaves the node if its principal is an MQTT user or has the role publisher. Other nodes
+// only know the role of a principal, and not its access rules.
 import { Effect } from "effect"
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { combiningAt } from "../Api.ts"
-import type { ApiHandler, CallerFacts } from "../Caller.ts"
 import type { Among, Missing } from "../combining.ts"
 import { linesType } from "../pages.ts"
+import type { ApiHandler, Principal } from "../Principal.ts"
 import {
   answerOf,
   asciiJson,
@@ -29,13 +29,13 @@ export const allNodes = (
   node: ManagedNode,
   nodes = node.clusteredNode?.otherNodes ?? { ...nobodyElse, self: nodeName(node) }
 ): ApiHandler => {
-  return async (request, caller) => {
+  return async (request, principal) => {
     const url = new URL(request.url)
     const name = url.searchParams.get("node")
-    if (name === null && (node.clusteredNode === undefined || !isPassedOn(caller))) return own(request, caller)
+    if (name === null && (node.clusteredNode === undefined || !isPassedOn(principal))) return own(request, principal)
     const combining = combiningAt(request.method, url.pathname)
-    if (name === null && combining._tag === "Alone") return own(request, caller)
-    if (!isPassedOn(caller)) return responseOf(forbidden)
+    if (name === null && combining._tag === "Alone") return own(request, principal)
+    if (!isPassedOn(principal)) return responseOf(forbidden)
     const named = name === null ? undefined : namedNodes(nodes, name)
     if (named?.length === 0) return responseOf(unknownNode(nodes, name ?? ""))
 
@@ -49,8 +49,8 @@ export const allNodes = (
       contentType,
       accept: accept ?? "",
       body,
-      caller: caller.name,
-      role: caller.role
+      principal: principal.name,
+      role: principal.role
     }
     const ownRequest = (accept?: string) =>
       new Request(url, {
@@ -62,14 +62,15 @@ export const allNodes = (
     const question: Omit<Question, "nodes"> = {
       query: url.searchParams,
       body: () => jsonOfBody(body),
-      ask: async (one) => one === nodes.self ? answerOf(await own(ownRequest(accept), caller)) : nodes.ask(one, passed),
+      ask: async (one) =>
+        one === nodes.self ? answerOf(await own(ownRequest(accept), principal)) : nodes.ask(one, passed),
       isDead: nodes.isDead,
       inSlices: (work) => Effect.runPromise(runInSlices(node, work))
     }
     if (combining._tag === "Alone" || (combining._tag === "Anyone" && !combining.when(question))) {
       const [first = nodes.self] = "isNeverPassedOn" in combining ? [] : named ?? []
       // The answer may be an endless stream, so this node passes its own answer on unchanged.
-      return first === nodes.self ? own(ownRequest(), caller) : responseOf(relayed(await nodes.ask(first, passed)))
+      return first === nodes.self ? own(ownRequest(), principal) : responseOf(relayed(await nodes.ask(first, passed)))
     }
     const among = "among" in combining ? combining.among : "members"
     const { answer, missing } = await jointAnswer(combining, { ...question, nodes: named ?? concerned(nodes, among) })
@@ -80,14 +81,14 @@ export const allNodes = (
 
 /** Handles a change from `emqttd ctl`, which asks the workers of this node on their own sockets. */
 export const withOtherNodes =
-  (own: ApiHandler, node: ManagedNode, nodes: OtherNodes): ApiHandler => async (request, caller) => {
+  (own: ApiHandler, node: ManagedNode, nodes: OtherNodes): ApiHandler => async (request, principal) => {
     const others = ofOtherNodes(nodes)
     const asked = request.headers.get(workersHeader)
-    if (asked === null || others.length === 0 || !isChangeOfEachNode(request)) return own(request, caller)
+    if (asked === null || others.length === 0 || !isChangeOfEachNode(request)) return own(request, principal)
     if (Number(asked) === nodes.workers.length + 1) {
-      return allNodes(own, node, { ...nodes, workers: [], members: () => others })(request, caller)
+      return allNodes(own, node, { ...nodes, workers: [], members: () => others })(request, principal)
     }
-    const response = await own(request, caller)
+    const response = await own(request, principal)
     const isComplete = combiningAt(request.method, new URL(request.url).pathname)._tag === "Holder" &&
       response.status !== 404
     return isComplete ? response : responseOf(leavingOut(await answerOf(response), others))
@@ -109,7 +110,7 @@ const nobodyElse: Omit<OtherNodes, "self"> = {
   ask: (node) => Promise.resolve({ node, reason: "this node is in no cluster" })
 }
 
-const isPassedOn = ({ role }: CallerFacts): boolean => role === "administrator" || role === "viewer"
+const isPassedOn = ({ role }: Principal): boolean => role === "administrator" || role === "viewer"
 
 /** This node comes first. */
 const concerned = ({ members, self, workers }: OtherNodes, among: Among): ReadonlyArray<string> => [

@@ -1,5 +1,5 @@
-// Checks the role of the caller, and path, query and body of its request, before the endpoint runs. The answer names the
-// field and the value. If an error answer of Effect has no message, this file adds one.
+// Checks the role of the principal, and path, query and body of its request, before the endpoint runs. The answer names
+// the field and the value. If an error answer of Effect has no message, this file adds one.
 // Invariant: every error of the management API has the form {_tag, message}, and a request with a fault changes nothing.
 import { Effect, Layer, Schema, SchemaIssue } from "effect"
 import { Headers, HttpRouter, HttpServerRequest, HttpServerResponse } from "effect/http"
@@ -7,31 +7,34 @@ import type { HttpApiEndpoint } from "effect/http-api"
 import { Decimal } from "../../platform/json/Json.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
 import { endpointsAt, RequestCheck, RoleCheck } from "../Api.ts"
-import { Author, Caller, type CallerFacts, Forbidden, refusalOf, withoutPayloads } from "../Caller.ts"
 import { declarationOf, rolesFor } from "../endpoint.ts"
 import { Invalid } from "../faults.ts"
+import { Author, CurrentPrincipal, Forbidden, type Principal, refusalOf, withoutPayloads } from "../Principal.ts"
 import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
 import { BodyFault, readJsonBody } from "./readJsonBody.ts"
 
 /**
- * "refuse" answers unknown fields with an error, so that callers notice typing errors. "ignore" lets programs of another
- * version talk to this node.
+ * "refuse" answers unknown fields with an error, so that clients notice typing errors. "ignore" lets programs of
+ * another version talk to this node.
  */
 export type UnknownFields = "refuse" | "ignore"
 
-/** `callerOf` returns the caller of a request that webHandler.ts has got. */
-export const roleCheck = (callerOf: (request: object) => CallerFacts | undefined, node: ManagedNode) =>
+/** `principalOf` returns the principal of a request that webHandler.ts has got. */
+export const roleCheck = (principalOf: (request: object) => Principal | undefined, node: ManagedNode) =>
   Layer.succeed(
     RoleCheck,
     RoleCheck.of((answer, { endpoint }) =>
       Effect.gen(function* () {
         const { source } = yield* HttpServerRequest.HttpServerRequest
-        const caller = callerOf(source)
-        const message = caller?.role === "viewer" && declarationOf(endpoint).showsPayloads
-          ? showsPayloads(node, caller.role) ? undefined : withoutPayloads
-          : refusalOf(caller, rolesFor(endpoint))
-        if (caller === undefined || message !== undefined) return yield* new Forbidden({ message: message ?? "" })
-        return yield* answer.pipe(Effect.provideService(Caller, caller), Effect.provideService(Author, caller.name))
+        const principal = principalOf(source)
+        const message = principal?.role === "viewer" && declarationOf(endpoint).showsPayloads
+          ? showsPayloads(node, principal.role) ? undefined : withoutPayloads
+          : refusalOf(principal, rolesFor(endpoint))
+        if (principal === undefined || message !== undefined) return yield* new Forbidden({ message: message ?? "" })
+        return yield* answer.pipe(
+          Effect.provideService(CurrentPrincipal, principal),
+          Effect.provideService(Author, principal.name)
+        )
       })
     )
   )

@@ -82,7 +82,7 @@ const readAll = async (
   const { answers, missing } = await askAll(question)
   const [first] = answers
   if (first === undefined) return unavailable(missing, "No node has answered:")
-  // The request is invalid, or the caller has no right to make it.
+  // The request is invalid, or the principal has no right to make it.
   if (!isOk(first.answer)) return { answer: first.answer, missing }
   const refused = answers.filter(({ answer }) => !isOk(answer))
   const there = answers.filter(({ answer }) => isOk(answer))
@@ -154,7 +154,7 @@ const ofStreams = async (question: Question, lost: (missing: Missing) => object)
   const streams = answers.flatMap(({ answer: { stream }, node }) => stream === undefined ? [] : [{ node, stream }])
   const first = answers[0]?.answer ?? { status: 503, headers: [], body: new Uint8Array(0) }
   if (first.stream !== undefined) return { answer: { ...first, stream: mergeStreams(streams, lost) }, missing }
-  // The request is invalid, or the caller has no right to make it.
+  // The request is invalid, or the principal has no right to make it.
   await Promise.all(streams.map(({ stream }) => stream.cancel()))
   return { answer: first, missing }
 }

@@ -1,6 +1,6 @@
 // Loads the code of the management API at its first request, in stages. The broker serves its clients between them.
 import { setTimeout as sleep } from "node:timers/promises"
-import type { ApiHandler } from "../Caller.ts"
+import type { ApiHandler } from "../Principal.ts"
 import type { UnknownFields } from "./checkRequest.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
 
@@ -25,5 +25,5 @@ export const lazyApi = (node: ManagedNode, unknownFields: UnknownFields): ApiHan
     return webHandler(node, unknownFields)
   }
   let loaded: Promise<ApiHandler> | undefined
-  return async (request, caller) => (await (loaded ??= load()))(request, caller)
+  return async (request, principal) => (await (loaded ??= load()))(request, principal)
 }

@@ -7,9 +7,9 @@ import { type ApiRequests, mostAnswerBytes, mostForPeer } from "../../cluster/re
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
-import { admitsWithin } from "../../http/callerLimits.ts"
+import { admitsWithin } from "../../http/principalLimits.ts"
 import { Tally } from "../../ledger/Tally.ts"
-import { type ApiHandler, type CallerFacts, roles } from "../Caller.ts"
+import { type ApiHandler, type Principal, roles } from "../Principal.ts"
 import type { OtherNodes } from "./OtherNodes.ts"
 import { isEventStream, SentStreams, withStream } from "./streamsBetweenNodes.ts"
 
@@ -27,17 +27,17 @@ export const otherNodes = (
   // A node answers only some requests of this one at a time. Viewers must leave room for others.
   const ofViewers = new Map<string, Tally<string>>()
   const ask: OtherNodes["ask"] = async (node, request) => {
-    const caller = { name: request.caller, role: request.role }
-    const waiting = caller.role === "viewer" ? ofViewers.get(node) ?? new Tally<string>() : undefined
+    const principal = { name: request.principal, role: request.role }
+    const waiting = principal.role === "viewer" ? ofViewers.get(node) ?? new Tally<string>() : undefined
     if (waiting !== undefined) {
-      if (!admitsWithin(waiting, caller, { limit: mostForPeer - forAdministrators })) {
-        return { node, reason: `too many requests of ${caller.name} wait for it` }
+      if (!admitsWithin(waiting, principal, { limit: mostForPeer - forAdministrators })) {
+        return { node, reason: `too many requests of ${principal.name} wait for it` }
       }
-      waiting.add(caller.name, 1)
+      waiting.add(principal.name, 1)
       ofViewers.set(node, waiting)
     }
     const answer = await apiRequests.ask(node, request, patienceMillis)
-    waiting?.add(caller.name, -1)
+    waiting?.add(principal.name, -1)
     if (waiting?.total === 0) ofViewers.delete(node)
     return "reason" in answer ? { node, ...answer } : withStream(ask, node, answer)
   }
@@ -60,7 +60,7 @@ export const answerOtherNodes = (apiRequests: ApiRequests, api: ApiHandler): voi
   apiRequests.answer = async (request, limitMillis) => {
     const ofStream = streams.answer(request, limitMillis)
     if (ofStream !== undefined) return ofStream
-    const response = await api(webRequest(request), callerOf(request))
+    const response = await api(webRequest(request), principalOf(request))
     return isEventStream(response) ? streams.open(response) : answered(response, limitMillis)
   }
 }
@@ -75,11 +75,11 @@ const webRequest = ({ accept, body, contentType, method, path }: ApiRequest): Re
     ...(body.length === 0 ? {} : { body: new Uint8Array(body) })
   })
 
-/** The other node has checked the caller's credentials. It passes on only requests of administrators and viewers. */
-const callerOf = ({ caller, role }: ApiRequest): CallerFacts => ({
-  name: caller,
+/** The other node has checked the principal's credentials. It passes on only requests of administrators and viewers. */
+const principalOf = ({ principal, role }: ApiRequest): Principal => ({
+  name: principal,
   role: roles.find((one) => one === role) ?? "user",
-  subject: { ...nobodyKnown(caller), owner: caller, superuser: role === "administrator" },
+  subject: { ...nobodyKnown(principal), owner: principal, superuser: role === "administrator" },
   mountpoint: ""
 })
 

@@ -8,10 +8,10 @@ import type { Settings } from "../../config/Settings.ts"
 import { serveOnSocket } from "../../http/serveOnSocket.ts"
 import type { Supervisor } from "../../otp/Supervisor.ts"
 import { hasPrivateSockets, probeSocket, removeSocket } from "../../platform/unixSocket.ts"
-import type { ApiHandler } from "../Caller.ts"
+import type { ApiHandler } from "../Principal.ts"
+import { ctlPrincipal } from "./ctlPrincipal.ts"
 import { lazyApi, loadDefinition } from "./lazyApi.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
-import { socketCaller } from "./socketCaller.ts"
 
 /** The socket cannot be used. The message is one line for the operator. */
 export class AdminSocketUnusable extends Data.TaggedError("AdminSocketUnusable")<{ readonly message: string }> {}
@@ -55,18 +55,18 @@ const serveAdmin = (
 
 const asOwner = (node: ManagedNode) => {
   const own = lazyApi(node, "ignore")
-  const api: ApiHandler = async (request, caller) => {
+  const api: ApiHandler = async (request, principal) => {
     const nodes = node.clusteredNode?.otherNodes
-    if (nodes === undefined || request.method === "GET") return own(request, caller)
+    if (nodes === undefined || request.method === "GET") return own(request, principal)
     await loadDefinition()
     const { withOtherNodes } = await import("./allNodes.ts")
-    return withOtherNodes(own, node, nodes)(request, caller)
+    return withOtherNodes(own, node, nodes)(request, principal)
   }
   // A member gets all stored secrets. So only this socket has a route to invitations.
   const respond = (request: Request) =>
     request.method === "POST" && new URL(request.url).pathname === "/invite"
       ? import("../cluster/invite.ts").then(({ respondToInvite }) => respondToInvite(node, request))
-      : api(request, socketCaller)
+      : api(request, ctlPrincipal)
   return (request: Request) =>
     respond(request).catch((defect: unknown) =>
       Response.json({ _tag: "Failed", message: `the node failed to answer: ${String(defect)}` }, { status: 500 })

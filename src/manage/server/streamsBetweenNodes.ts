@@ -94,7 +94,7 @@ export const withStream = (ask: OtherNodes["ask"], node: string, answer: ApiAnsw
     contentType: "",
     accept: "",
     body: Buffer.alloc(0),
-    caller: "",
+    principal: "",
     role: ""
   })
   const stream = new ReadableStream<Uint8Array>({

@@ -5,7 +5,7 @@ import { HttpRouter, HttpServer } from "effect/http"
 import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup } from "effect/http-api"
 import { setImmediate as nextRound } from "node:timers/promises"
 import { Api, resources } from "../Api.ts"
-import type { ApiHandler, CallerFacts } from "../Caller.ts"
+import type { ApiHandler, Principal } from "../Principal.ts"
 import { checkRequest, roleCheck, type UnknownFields, withMessage } from "./checkRequest.ts"
 import type { Handler } from "./Handlers.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
@@ -42,13 +42,13 @@ const served = (
   ) as Layer.Layer<HttpApiGroup.Service<"emqttd", keyof typeof Api.groups>>
 
 export const webHandler = (node: ManagedNode, unknownFields: UnknownFields): ApiHandler => {
-  const callers = new WeakMap<object, CallerFacts>()
+  const principals = new WeakMap<object, Principal>()
   const defects = new WeakMap<object, unknown>()
   const later = oneInEachRound()
   const routes = later(HttpApiBuilder.layer(Api)).pipe(
     Layer.provide(Arrays.map(resources, ({ group, load }) => later(served(node, group, load)))),
     Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),
-    Layer.provide(roleCheck((request) => callers.get(request), node)),
+    Layer.provide(roleCheck((request) => principals.get(request), node)),
     Layer.provide(HttpServer.layerServices),
     // The first request runs much new code, so it gets a round of its own too.
     Layer.tap(() => Effect.sleep(2))
@@ -59,8 +59,8 @@ export const webHandler = (node: ManagedNode, unknownFields: UnknownFields): Api
     // byte may take three characters in a URL. The HTTP server limits the whole head.
     routerConfig: { maxParamLength: 3 * 65_535 }
   })
-  return async (request, caller) => {
-    callers.set(request, caller)
+  return async (request, principal) => {
+    principals.set(request, principal)
     const response = await handler(request)
     // The server logs the defect and answers with 500.
     if (defects.has(request)) throw defects.get(request)

@@ -5,7 +5,7 @@ import { Effect, Stream } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { lossText } from "../../stream/reading/lossText.ts"
 import type { CursorPage } from "../../stream/reading/StreamCursor.ts"
-import { Caller } from "../Caller.ts"
+import { CurrentPrincipal } from "../Principal.ts"
 import { missingHeaders } from "../server/jointAnswer.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import type { ExportQuery } from "./api.ts"
@@ -27,7 +27,7 @@ export const exportRange = Effect.fnUntraced(
   function* (node: ManagedNode, name: string, query: ExportQuery, appendsGap: boolean) {
     const { format = "jsonl" } = query
     const { contentType, head, line } = exportFormats[format]
-    const caller = yield* Caller
+    const principal = yield* CurrentPrincipal
     const cursor = yield* openRange(node, name, query)
     const first = yield* cursor.next(messagesAtOnce)
     let reason: string | undefined
@@ -37,7 +37,7 @@ export const exportRange = Effect.fnUntraced(
     }
     const finish = Effect.gen(function* () {
       if (reason === undefined) return new Uint8Array(0)
-      node.services.log.warning("stream: export broken off", { stream: name, caller: caller.name, reason })
+      node.services.log.warning("stream: export broken off", { stream: name, caller: principal.name, reason })
       // A client may discard its unread bytes when the connection breaks. No format has a zero byte.
       return appendsGap ? Buffer.from(`\0${reason}`) : yield* Effect.fail(reason)
     })

@@ -1,16 +1,16 @@
 // Opens a cursor for the range that a request names. Pages, exports and charts all begin here.
-// Invariant: each open range counts against the share of its caller, until its scope ends.
+// Invariant: each open range counts against the share of its principal, until its scope ends.
 import { Effect } from "effect"
-import { admitsCaller } from "../../http/callerLimits.ts"
+import { admitsPrincipal } from "../../http/principalLimits.ts"
+import { parseOwner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { allTopics } from "../../stream/log/TopicChoice.ts"
-import { parseOwner } from "../../ledger/Owner.ts"
 import { Position } from "../../stream/reading/Position.ts"
 import type { CursorOptions } from "../../stream/reading/StreamCursor.ts"
 import { parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
-import { Caller, type CallerFacts } from "../Caller.ts"
 import { Invalid, Refused } from "../faults.ts"
+import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import { orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { MessagesQuery } from "./api.ts"
@@ -38,7 +38,7 @@ const rangeOf = Effect.fnUntraced(
       const [, text = "", fixedEnd = until] = /^([^_]+)(?:_(\d{1,16}))?$/.exec(cursor) ?? []
       const position = Position.parse(text)
       if (position === undefined) return yield* invalid("cursor", cursor, "next or cursor of an earlier answer")
-      // Without a fixed end, the caller asks for all that has come since.
+      // Without a fixed end, the client asks for all that has come since.
       if (!cursor.includes("_")) position.floor = 0
       return { position, until: Number(fixedEnd) }
     }
@@ -49,25 +49,25 @@ const rangeOf = Effect.fnUntraced(
   }
 )
 
-const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, caller: CallerFacts) {
+const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, principal: Principal) {
   const { totals } = yield* findStream(node, name)
   const open = openRangesOf(node)
-  if (admitsCaller(open, caller, node.currentSettings.http.maxStreams)) return open.add(caller.name, 1)
+  if (admitsPrincipal(open, principal, node.currentSettings.http.maxStreams)) return open.add(principal.name, 1)
   totals.readersRefused++
-  const fields = { stream: name, caller: caller.name, limit: "http.max_streams" }
-  node.services.log.about(caller.name, "warning", "stream: request refused, too many readers", fields)
+  const fields = { stream: name, caller: principal.name, limit: "http.max_streams" }
+  node.services.log.about(principal.name, "warning", "stream: request refused, too many readers", fields)
   return yield* new Refused({
-    message: `${caller.name} has no share for a further range (http.max_streams). Try again later.`
+    message: `${principal.name} has no share for a further range (http.max_streams). Try again later.`
   })
 })
 
 /** Opens a further cursor within a request that has its share. */
 export const openCursor = (
   { services: { streams } }: ManagedNode,
-  { caller, ...options }: Omit<CursorOptions, "owner"> & { readonly caller: string }
+  { principal, ...options }: Omit<CursorOptions, "owner"> & { readonly principal: string }
 ) =>
   Effect.acquireRelease(
-    Effect.sync(() => streams.open({ ...options, owner: parseOwner(caller) })),
+    Effect.sync(() => streams.open({ ...options, owner: parseOwner(principal) })),
     (cursor) => Effect.sync(() => cursor.close())
   )
 
@@ -78,10 +78,10 @@ export const openRange = Effect.fnUntraced(function* (node: ManagedNode, name: s
     return yield* invalid("filter", filter, "a topic filter")
   }
   const range = yield* rangeOf(node, name, query)
-  const caller = yield* Caller
+  const principal = yield* CurrentPrincipal
   yield* Effect.acquireRelease(
-    takeShare(node, name, caller),
-    () => Effect.sync(() => openRangesOf(node).add(caller.name, -1))
+    takeShare(node, name, principal),
+    () => Effect.sync(() => openRangesOf(node).add(principal.name, -1))
   )
-  return yield* openCursor(node, { subject: { stream: name, filter }, ...range, caller: caller.name })
+  return yield* openCursor(node, { subject: { stream: name, filter }, ...range, principal: principal.name })
 })

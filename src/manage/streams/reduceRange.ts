@@ -8,8 +8,8 @@ import type { Work } from "../../otp/inSlices.ts"
 import { Position } from "../../stream/reading/Position.ts"
 import type { Loss } from "../../stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
-import { Caller } from "../Caller.ts"
 import { Invalid } from "../faults.ts"
+import { CurrentPrincipal } from "../Principal.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import type { Chart, ChartQuery } from "./api.ts"
 import { fieldValue, type ValueReader } from "./fieldValue.ts"
@@ -36,8 +36,8 @@ const valueReaders = Effect.fnUntraced(function* (node: ManagedNode, name: strin
   if (field === "") return yield* new Invalid({ message: "field: a topic of Sparkplug B needs the name of a metric" })
   const keepers = node.services.streams.covering(filter).map((stream) => stream.name)
   const stream = keepers.includes(name) ? name : keepers[0] ?? name
-  const caller = (yield* Caller).name
-  const births = yield* openCursor(node, { subject: { stream, filter }, position: new Position(0), until, caller })
+  const principal = (yield* CurrentPrincipal).name
+  const births = yield* openCursor(node, { subject: { stream, filter }, position: new Position(0), until, principal })
   const known = node.services.publish.hooks.births?.of(topic)?.names ?? noNames
   // A member needs the aliases of its templates too, which the query cannot give.
   const names = alias === undefined && (datatype === undefined || known.withName(field)?.parent !== undefined)

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { listSettings } from "../../config/listSettings.ts"
 import { lineWithoutPluginErrors } from "../plugins/handlers.ts"
-import { callerSeesPayloads, type Handlers, logChange } from "../server/Handlers.ts"
+import { type Handlers, logChange, maySeePayloads } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ListedSetting, SupportApi } from "./api.ts"
 import { diagnostics } from "./diagnostics.ts"
@@ -11,7 +11,7 @@ import { diagnostics } from "./diagnostics.ts"
 export const handlers: Handlers<typeof SupportApi> = (node) => ({
   log: Effect.fnUntraced(function* () {
     const all = node.program.logTail.all.map((line) => ({ node: nodeName(node), ...line }))
-    const lines = (yield* callerSeesPayloads(node)) ? all : all.map(lineWithoutPluginErrors)
+    const lines = (yield* maySeePayloads(node)) ? all : all.map(lineWithoutPluginErrors)
     return HttpServerResponse.jsonUnsafe({ lines })
   }),
   logLevel: () => Effect.succeed({ level: node.services.log.level }),
@@ -25,7 +25,7 @@ export const handlers: Handlers<typeof SupportApi> = (node) => ({
   settings: () => Effect.succeed(settingsInForce(node)),
   diagnostics: Effect.fnUntraced(function* ({ query }) {
     const report = diagnostics(node, settingsInForce(node), query.names === "true")
-    if (yield* callerSeesPayloads(node)) return report
+    if (yield* maySeePayloads(node)) return report
     return { ...report, nodes: report.nodes.map((one) => ({ ...one, log: one.log.map(lineWithoutPluginErrors) })) }
   })
 })

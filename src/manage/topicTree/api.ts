@@ -19,7 +19,7 @@ export const Branch = Schema.Struct({
   messages_per_second: Schema.Finite,
   last_at: Schema.NullOr(Schema.Finite),
   retained: Schema.Boolean,
-  /** The start of the last payload, as text or in hex. Null without one, and for callers who may not read payloads. */
+  /** The start of the last payload, as text or hex. Null without one, or if the principal may not read payloads. */
   preview: Schema.NullOr(Schema.String)
 })
 

@@ -7,7 +7,7 @@ import type { Message } from "../../mqtt/Message.ts"
 import { hasWildcard, splitLevels, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { RetainedNode } from "../../retain/RetainedNode.ts"
-import { callerSeesPayloads, type Handlers, orNotFound } from "../server/Handlers.ts"
+import { type Handlers, maySeePayloads, orNotFound } from "../server/Handlers.ts"
 import { atMost, makePage } from "../server/makePage.ts"
 import { runInSlices } from "../server/ManagedNode.ts"
 import { type Branch, mostBranches, type TopicTreeApi } from "./api.ts"
@@ -149,7 +149,7 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
 
   return {
     branches: Effect.fnUntraced(function* ({ query: { parent, search = "" } }) {
-      const withPayloads = yield* callerSeesPayloads(node)
+      const withPayloads = yield* maySeePayloads(node)
       yield* runInSlices(node, () => watch.addKnownNames())
       const { entries, ...wanted } = listing(parent, search)
       const { rows, total } = yield* runInSlices(node, () =>

@@ -4,10 +4,10 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { payloadForms } from "../../trace/PayloadForm.ts"
 import { aboutTrace } from "../../trace/TraceQueue.ts"
-import { Forbidden } from "../Caller.ts"
 import { mergedStreams } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { Invalid, Refused } from "../faults.ts"
+import { Forbidden } from "../Principal.ts"
 
 export const TraceQuery = Schema.Struct({
   /** A client id. The request names one of client, topic and address. */

@@ -3,8 +3,8 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { TraceFilter, traceSubjects } from "../../trace/TraceFilter.ts"
 import { Tracer } from "../../trace/Tracer.ts"
-import { Caller, Forbidden } from "../Caller.ts"
 import { Invalid, Refused } from "../faults.ts"
+import { CurrentPrincipal, Forbidden } from "../Principal.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { oncePerNode, showsPayloads } from "../server/ManagedNode.ts"
 import { recordersOf } from "../server/recorders.ts"
@@ -21,10 +21,10 @@ const tracerOf = oncePerNode((node) => {
 export const handlers: Handlers<typeof TraceApi> = (node) => ({
   follow: Effect.fnUntraced(function* ({ query }) {
     const { payload = "size", seconds = defaultSeconds } = query
-    const caller = yield* Caller
-    if (payload !== "size" && !showsPayloads(node, caller.role)) {
+    const principal = yield* CurrentPrincipal
+    if (payload !== "size" && !showsPayloads(node, principal.role)) {
       const message =
-        `${caller.name} has the role ${caller.role}, and only administrators may see payloads (http.viewer_payloads). Leave out payload=${payload}.`
+        `${principal.name} has the role ${principal.role}, and only administrators may see payloads (http.viewer_payloads). Leave out payload=${payload}.`
       return yield* new Forbidden({ message })
     }
     const filter = yield* filterOf(query)
@@ -32,10 +32,10 @@ export const handlers: Handlers<typeof TraceApi> = (node) => ({
       return yield* new Invalid({ message: `seconds: ${seconds} is not between 1 and ${mostSeconds}` })
     }
     const tracer = tracerOf(node)
-    const stream = tracer.start({ caller, filter, payload, millis: 1_000 * seconds })
+    const stream = tracer.start({ principal, filter, payload, millis: 1_000 * seconds })
     if (stream === undefined) {
       const message =
-        `there are ${tracer.size} traces on this node already, and ${caller.name} has no further share. End one of them first.`
+        `there are ${tracer.size} traces on this node already, and ${principal.name} has no further share. End one of them first.`
       return yield* new Refused({ message })
     }
     yield* logChange(node, "trace started", { subject: filter.subject, value: filter.value, payload })

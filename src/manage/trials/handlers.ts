@@ -4,9 +4,9 @@ import { Effect } from "effect"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
-import type { Caller } from "../Caller.ts"
 import { draftChange } from "../config/draftChange.ts"
 import { Invalid, Refused } from "../faults.ts"
+import type { CurrentPrincipal } from "../Principal.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { BridgeDraft, SinkDraft, TrialsApi } from "./api.ts"
@@ -45,7 +45,7 @@ const bounded = <A, E, R>(node: ManagedNode, dryRun: Effect.Effect<A, E, R>): Ef
 const settingsOf = (
   node: ManagedNode,
   draft: BridgeDraft | SinkDraft
-): Effect.Effect<Settings, Invalid | Refused, Caller> =>
+): Effect.Effect<Settings, Invalid | Refused, CurrentPrincipal> =>
   Object.keys(draft.set ?? {}).length + (draft.unset?.length ?? 0) === 0
     ? Effect.succeed(node.currentSettings)
     : Effect.map(draftChange(node, draft), ({ after }) => after.settings)

@@ -198,7 +198,7 @@ export class DelayedPublisher extends Actor implements Timed {
   private publish({ delayed, message, source }: Attempt): "done" | "awaited" | "postponed" {
     const { bans, counters, journal, publish, router } = this.parts
     const { origin } = message
-    // Only clients and callers over HTTP have an address. No ban concerns bridges, rules, plugins and `emqttd ctl`.
+    // Only MQTT and HTTP clients have an address. No ban concerns bridges, rules, plugins and `emqttd ctl`.
     const ban = typeof origin === "string" || origin.address === undefined ? undefined : bans.list.find(
       { ...origin, clientId: shownId(origin.clientId) },
       this.scheduler.clock.toSystemTime(this.scheduler.now)

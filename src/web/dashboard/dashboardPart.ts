@@ -1,8 +1,16 @@
 // Answers the paths of the dashboard: the page, its files, its login, its event stream and its test client. All data
 // comes from the management API.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
-import { type ApiHandler, type CallerFacts, type CallerRole, refusalOf, rolesOfMethod } from "../../manage/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { nodeStatus } from "../../manage/node/handlers.ts"
+import {
+  type ApiHandler,
+  type Principal,
+  type PrincipalRole,
+  refusalOf,
+  rolesOfMethod
+} from "../../manage/Principal.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { errorAnswer } from "../answers.ts"
@@ -13,8 +21,6 @@ import { liveAnswers } from "./liveAnswers.ts"
 import { describeLogin, logInWithKey, logOut, openLink } from "./login.ts"
 import { startPage } from "./startPage.ts"
 import { testClient } from "./testClient.ts"
-import { nodeStatus } from "../../manage/node/handlers.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 export interface DashboardParts {
   readonly api: ApiHandler
@@ -31,42 +37,42 @@ type Answering = (asked: SiteRequest) => Response | Promise<Response>
 const readers = rolesOfMethod("GET")
 
 const only = (
-  roles: ReadonlyArray<CallerRole>,
-  answer: (asked: SiteRequest, caller: CallerFacts) => Response | Promise<Response>
+  roles: ReadonlyArray<PrincipalRole>,
+  answer: (asked: SiteRequest, principal: Principal) => Response | Promise<Response>
 ): Answering =>
 async (asked) => {
-  const caller = await asked.caller()
-  if (caller instanceof Response) return caller
-  const refusal = refusalOf(caller, roles)
-  return refusal === undefined ? answer(asked, caller) : errorAnswer(403, "Forbidden", refusal)
+  const principal = await asked.principal()
+  if (principal instanceof Response) return principal
+  const refusal = refusalOf(principal, roles)
+  return refusal === undefined ? answer(asked, principal) : errorAnswer(403, "Forbidden", refusal)
 }
 
 export const dashboardPart = (parts: DashboardParts): SitePart => {
   const page: Answering = async (asked) => {
-    const caller = await asked.caller()
-    const mayRead = !(caller instanceof Response) && readers.includes(caller.role)
+    const principal = await asked.principal()
+    const mayRead = !(principal instanceof Response) && readers.includes(principal.role)
     return startPage(mayRead ? nodeStatus(parts.node) : undefined, parts.settings().http.frameAncestors)
   }
   // Some proxies decode paths. A client with the id "../users/ann" could then turn a request to disconnect it into a
   // request to delete the user ann. So the page names the path of a change in the query, which proxies do not change.
-  const change = only(readers, async ({ request, url }, caller) => {
+  const change = only(readers, async ({ request, url }, principal) => {
     const { headers, method } = request
     const target = `http://localhost/api/v1/${url.searchParams.get("path") ?? ""}`
     const body = await request.arrayBuffer()
-    return parts.api(new Request(target, { method, headers, body: body.byteLength === 0 ? null : body }), caller)
+    return parts.api(new Request(target, { method, headers, body: body.byteLength === 0 ? null : body }), principal)
   })
   const paths = new Map<string, Readonly<Record<string, Answering>>>([
     ["/", { GET: page, HEAD: page }],
     ["/login", {
       GET: (asked) => openLink(parts, asked),
-      POST: only(readers, (asked, caller) => logInWithKey(parts, asked, caller))
+      POST: only(readers, (asked, principal) => logInWithKey(parts, asked, principal))
     }],
     ["/logout", { POST: only(readers, (asked) => logOut(parts, asked)) }],
     ["/dashboard/page.js", { GET: ({ request }) => fileAnswer("page.js", request) }],
     ["/dashboard/uplot.js", { GET: ({ request }) => fileAnswer("uplot.js", request) }],
     ["/dashboard/page.css", { GET: ({ request }) => fileAnswer("page.css", request) }],
     ["/dashboard/icon.svg", { GET: ({ request }) => fileAnswer("icon.svg", request) }],
-    ["/dashboard/login", { GET: only(readers, (asked, caller) => describeLogin(parts, asked, caller)) }],
+    ["/dashboard/login", { GET: only(readers, (asked, principal) => describeLogin(parts, asked, principal)) }],
     ["/dashboard/live", { POST: only(readers, liveAnswers(parts)) }],
     ["/dashboard/change", { POST: change, PUT: change, PATCH: change, DELETE: change }],
     ["/dashboard/mqtt", { GET: only(["administrator"], (asked) => testClient(parts.node, asked)) }]

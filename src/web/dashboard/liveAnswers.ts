@@ -1,13 +1,13 @@
 // The one event stream of a dashboard. The page names the GET requests whose answers it shows. The stream repeats them
-// with the rights of the caller, and sends each answer that has changed.
+// with the rights of the principal, and sends each answer that has changed.
 // Invariant: a request is repeated only after the page has read its answer. Expensive requests are repeated less often.
 import { Buffer } from "node:buffer"
 import { setTimeout as sleep } from "node:timers/promises"
-import type { ApiHandler, CallerFacts } from "../../manage/Caller.ts"
-import { readJsonBody } from "../../manage/server/readJsonBody.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { admitsCaller } from "../../http/callerLimits.ts"
+import { admitsPrincipal } from "../../http/principalLimits.ts"
 import { Tally } from "../../ledger/Tally.ts"
+import type { ApiHandler, Principal } from "../../manage/Principal.ts"
+import { readJsonBody } from "../../manage/server/readJsonBody.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { errorAnswer } from "../answers.ts"
@@ -44,22 +44,22 @@ const isQuestions = (value: unknown): value is ReadonlyArray<string> =>
 
 export const liveAnswers = ({ api, counters, log, settings }: LiveParts) => {
   const open = new Tally<string>()
-  return async ({ request }: SiteRequest, caller: CallerFacts): Promise<Response> => {
+  return async ({ request }: SiteRequest, principal: Principal): Promise<Response> => {
     const questions: unknown = await readJsonBody(request)
     if (!isQuestions(questions)) {
       return errorAnswer(400, "Invalid", `Expected a list of 1 to ${mostQuestions} paths below /api/v1/.`)
     }
-    if (!admitsCaller(open, caller, settings().http.maxStreams)) {
+    if (!admitsPrincipal(open, principal, settings().http.maxStreams)) {
       counters.event_streams_refused_total++
-      log.about(caller.name, "warning", "dashboard refused: too many", {
-        caller: caller.name,
+      log.about(principal.name, "warning", "dashboard refused: too many", {
+        caller: principal.name,
         limit: "http.max_streams"
       })
       const message =
-        `${open.total} dashboards are open already, and ${caller.name} has no further share (http.max_streams).`
+        `${open.total} dashboards are open already, and ${principal.name} has no further share (http.max_streams).`
       return errorAnswer(503, "Busy", message, { "retry-after": "5" })
     }
-    open.add(caller.name, 1)
+    open.add(principal.name, 1)
     counters.event_streams_opened_total++
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
     const writer = writable.getWriter()
@@ -67,11 +67,11 @@ export const liveAnswers = ({ api, counters, log, settings }: LiveParts) => {
     const { signal } = ending
     // The stream only ends by an error: its reader has cancelled it, or a request has failed.
     void writer.closed.catch(() => {
-      open.add(caller.name, -1)
+      open.add(principal.name, -1)
       ending.abort()
     })
     for (const [index, path] of questions.entries()) {
-      const ask = () => api(new Request(`http://localhost/api/v1/${path}`), caller)
+      const ask = () => api(new Request(`http://localhost/api/v1/${path}`), principal)
       const send: Send = (status, json) =>
         writer.write(Buffer.from(`data: {"question":${index},"status":${status},"body":${json}}\n\n`))
       void sleep(index * staggerMillis).then(() => repeat(ask, send, signal)).catch((fault) => writer.abort(fault))

@@ -1,14 +1,14 @@
 // Logs browsers in and out. A login needs a one-time link or an API key.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
-import type { CallerFacts, CallerRole } from "../../manage/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
+import type { Principal, PrincipalRole } from "../../manage/Principal.ts"
+import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { errorAnswer } from "../answers.ts"
 import { html, htmlPage } from "../htmlPage.ts"
 import type { LoginLinks } from "../loginLinks.ts"
 import { cookieHeader, cookieOf, tokenOf } from "../loginLinksCookie.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
-import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 
 interface LoginParts {
   readonly keys: ApiKeys
@@ -21,7 +21,7 @@ interface LoginParts {
 /** The information that the page needs before it asks the API. */
 export interface Login {
   readonly name: string
-  readonly role: CallerRole
+  readonly role: PrincipalRole
   /** The page sends it with each request that changes something. */
   readonly token: string
   readonly payloads: boolean
@@ -52,10 +52,10 @@ export const openLink = ({ log, loginLinks }: LoginParts, asked: SiteRequest): R
   })
 }
 
-export const logInWithKey = ({ keys, log, loginLinks }: LoginParts, asked: SiteRequest, caller: CallerFacts) => {
+export const logInWithKey = ({ keys, log, loginLinks }: LoginParts, asked: SiteRequest, principal: Principal) => {
   // A cookie or a token must not be able to prolong itself.
   const hasSecret = /^basic /i.test(asked.request.headers.get("authorization") ?? "")
-  const key = hasSecret ? keys.find(caller.keyName ?? "") : undefined
+  const key = hasSecret ? keys.find(principal.keyName ?? "") : undefined
   if (key === undefined) return errorAnswer(403, "Forbidden", "A login needs the name and the secret of an API key.")
   log.info("login with a key", { key: key.name, peer: asked.peer.address })
   const cookie = cookieHeader(loginLinks, loginLinks.openWithKey(key), asked)
@@ -70,7 +70,7 @@ export const logOut = ({ loginLinks }: LoginParts, asked: SiteRequest): Response
 export const describeLogin = (
   { loginLinks, node, settings }: LoginParts,
   { request }: SiteRequest,
-  { name, role }: CallerFacts
+  { name, role }: Principal
 ): Response => {
   const { access, authentication: { links }, listeners } = settings()
   const login: Login = {

@@ -1,4 +1,4 @@
-// The errors of the endpoints below /api/v5, in the form that EMQX's callers know: {code, message}.
+// The errors of the endpoints below /api/v5, in the form that EMQX's HTTP clients know: {code, message}.
 import { Data } from "effect"
 import type { Refused } from "../../manage/faults.ts"
 

@@ -1,9 +1,9 @@
-// A path below /api/v5 and what its methods do. emqxPart.ts has checked the caller's role before.
+// A path below /api/v5 and what its methods do. emqxPart.ts has checked the principal's role before.
 import { Effect, Schema } from "effect"
-import type { CallerFacts } from "../../manage/Caller.ts"
-import type { Refused } from "../../manage/faults.ts"
-import { BodyFault, readJsonBody } from "../../manage/server/readJsonBody.ts"
 import type { HttpPeer } from "../../http/HttpServer.ts"
+import type { Refused } from "../../manage/faults.ts"
+import type { Principal } from "../../manage/Principal.ts"
+import { BodyFault, readJsonBody } from "../../manage/server/readJsonBody.ts"
 import { badRequest, type EmqxFault } from "./EmqxFault.ts"
 
 export interface EmqxRequest {
@@ -12,7 +12,7 @@ export interface EmqxRequest {
   readonly query: URLSearchParams
   /** The decoded texts in place of each `*` of the path. */
   readonly names: ReadonlyArray<string>
-  readonly caller: CallerFacts
+  readonly principal: Principal
 }
 
 export type EmqxHandler = (asked: EmqxRequest) => Effect.Effect<Response, EmqxFault | Refused>

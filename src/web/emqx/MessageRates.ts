@@ -8,7 +8,7 @@ interface Sample {
   readonly dropped: number
 }
 
-/** Callers that ask more often than this get rates that are measured from the same start time. */
+/** HTTP clients that ask more often than this get rates that are measured from the same start time. */
 const shortestMillis = 5_000
 
 const sumOf = (counters: Counts, names: RegExp): number =>

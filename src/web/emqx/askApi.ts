@@ -1,7 +1,7 @@
-// Asks /api/v1 on behalf of a caller of /api/v5. Endpoints use it if their answer concerns all nodes of a cluster.
+// Asks /api/v1 on behalf of a principal of /api/v5. Endpoints use it if their answer concerns all nodes of a cluster.
 import { Effect } from "effect"
+import type { ApiHandler, Principal } from "../../manage/Principal.ts"
 import { missingHeader, nodeHeader } from "../../manage/server/jointAnswer.ts"
-import type { ApiHandler, CallerFacts } from "../../manage/Caller.ts"
 import { EmqxFault } from "./EmqxFault.ts"
 
 export interface ApiReply<A> {
@@ -12,12 +12,14 @@ export interface ApiReply<A> {
   readonly missing: Readonly<Record<string, string>>
 }
 
-export type AskApi = <A>(caller: CallerFacts, method: string, path: string) => Effect.Effect<ApiReply<A>, EmqxFault>
+export type AskApi = <A>(principal: Principal, method: string, path: string) => Effect.Effect<ApiReply<A>, EmqxFault>
 
 /** `A` is the answer that the definition of /api/v1 gives for this path. */
-export const askApi = (api: ApiHandler): AskApi => <A>(caller: CallerFacts, method: string, path: string) =>
+export const askApi = (api: ApiHandler): AskApi => <A>(principal: Principal, method: string, path: string) =>
   Effect.gen(function* () {
-    const answer = yield* Effect.promise(() => api(new Request(`http://localhost/api/v1${path}`, { method }), caller))
+    const answer = yield* Effect.promise(() =>
+      api(new Request(`http://localhost/api/v1${path}`, { method }), principal)
+    )
     const text = yield* Effect.promise(() => answer.text())
     const body: unknown = text === "" ? undefined : JSON.parse(text)
     if (!answer.ok) {

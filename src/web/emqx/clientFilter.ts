@@ -21,7 +21,7 @@ export interface ClientFilter {
   /** False if `common` does the same as `matches`. */
   readonly hasOthers: boolean
   readonly matches: (client: EmqxClient) => boolean
-  /** Returns the client with the fields that the caller wants. */
+  /** Returns the client with the fields that the HTTP client wants. */
   readonly shown: (client: EmqxClient) => object
 }
 

@@ -1,11 +1,12 @@
 // EMQX's endpoints for clients: the list of clients, one client, and its disconnection.
 import { Effect } from "effect"
-import type { CallerFacts } from "../../manage/Caller.ts"
-import type { Client, ClientDetails } from "../../manage/clients/api.ts"
-import type { ListedSession } from "../../manage/sessions/api.ts"
 import { databaseTypes } from "../../config/sections/databases.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
+import type { Client, ClientDetails } from "../../manage/clients/api.ts"
+import type { Principal } from "../../manage/Principal.ts"
+import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
+import type { ListedSession } from "../../manage/sessions/api.ts"
 import type { ApiReply, AskApi } from "./askApi.ts"
 import { type ClientFilter, clientFilter } from "./clientFilter.ts"
 import { absentClient, clientDetails, connectedClient, type EmqxClient } from "./EmqxClient.ts"
@@ -14,13 +15,12 @@ import { type EmqxRequest, type EmqxRoute, noContent } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
 import { foundAnswer, pageOfList } from "./pageOfList.ts"
 import { pageAsked, pageOf } from "./pages.ts"
-import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 
 const maximumNames = 100
 
 export const askAboutClient = <A>(
   ask: AskApi,
-  caller: CallerFacts,
+  principal: Principal,
   method: string,
   clientId: string
 ): Effect.Effect<ApiReply<A>, EmqxFault> => {
@@ -28,21 +28,21 @@ export const askAboutClient = <A>(
   // In a URL these names would stand for other paths.
   if (/^\.{0,2}$/.test(clientId)) return unknown(`There is no path for the client id "${clientId}".`)
   return Effect.mapError(
-    ask<A>(caller, method, `/clients/${encodeURIComponent(clientId)}`),
+    ask<A>(principal, method, `/clients/${encodeURIComponent(clientId)}`),
     (fault) => fault.status === 404 ? unknown(fault.message) : fault
   )
 }
 
 export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Settings): ReadonlyArray<EmqxRoute> => {
   const nameOf = nodeNames(node)
-  const askAbout = <A>(caller: CallerFacts, method: string, clientId: string) =>
-    askAboutClient<A>(ask, caller, method, clientId)
-  const shown = (caller: CallerFacts, clientId: string) =>
+  const askAbout = <A>(principal: Principal, method: string, clientId: string) =>
+    askAboutClient<A>(ask, principal, method, clientId)
+  const shown = (principal: Principal, clientId: string) =>
     Effect.map(
-      askAbout<ClientDetails>(caller, "GET", clientId),
+      askAbout<ClientDetails>(principal, "GET", clientId),
       (reply) => clientDetails(reply.body, nameOf(reply.node ?? nodeName(node)))
     )
-  const listed = ({ caller, query }: EmqxRequest, filter: ClientFilter) =>
+  const listed = ({ principal, query }: EmqxRequest, filter: ClientFilter) =>
     Effect.gen(function* () {
       const asked = yield* pageAsked(query)
       const isAway = filter.state === "disconnected"
@@ -50,7 +50,7 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
         "peer" in row
           ? connectedClient(row, nameOf(row.node ?? nodeName(node)))
           : absentClient(row, nameOf(row.node ?? nodeName(node)))
-      const found = yield* pageOfList<Client | ListedSession>(ask, caller, {
+      const found = yield* pageOfList<Client | ListedSession>(ask, principal, {
         name: isAway ? "sessions" : "clients",
         filters: { ...filter.common, node: filter.node, sort: "client_id", connected: isAway ? "false" : undefined },
         matches: filter.hasOthers ? (row) => filter.matches(asEmqx(row)) : undefined
@@ -71,24 +71,25 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
     {
       path: "/clients/*",
       methods: {
-        GET: ({ caller, names: [name = ""] }) => Effect.map(shown(caller, name), (client) => Response.json(client)),
-        DELETE: ({ caller, names: [name = ""] }) => Effect.map(askAbout(caller, "DELETE", name), noContent)
+        GET: ({ principal, names: [name = ""] }) =>
+          Effect.map(shown(principal, name), (client) => Response.json(client)),
+        DELETE: ({ principal, names: [name = ""] }) => Effect.map(askAbout(principal, "DELETE", name), noContent)
       }
     },
     {
       path: "/clients/*/authorization/cache",
       methods: {
         // A change of files and built-in rules holds at once. Only answers of services and databases are remembered.
-        DELETE: ({ caller, names: [name = ""] }) =>
+        DELETE: ({ principal, names: [name = ""] }) =>
           Effect.gen(function* () {
             if (!settings().authorization.sources.some(({ type }) => remembered.has(type))) return noContent()
             const of = yield* Effect.catch(
-              Effect.map(askAbout<ClientDetails>(caller, "GET", name), (reply) => reply.node ?? nodeName(node)),
+              Effect.map(askAbout<ClientDetails>(principal, "GET", name), (reply) => reply.node ?? nodeName(node)),
               // A client that is away may come back to this node.
               (fault) => fault.status === 404 ? Effect.succeed(nodeName(node)) : fault
             )
             const isHere = nameOf(of) === nameOf(nodeName(node))
-            yield* ask(caller, "POST", `/rules/reload${isHere ? "" : `?node=${encodeURIComponent(of)}`}`)
+            yield* ask(principal, "POST", `/rules/reload${isHere ? "" : `?node=${encodeURIComponent(of)}`}`)
             return noContent()
           })
       }
@@ -100,9 +101,9 @@ const remembered: ReadonlySet<string> = new Set(["http", ...databaseTypes])
 
 /** Answers `clientid=…`, which may be repeated. Unknown clients are left out. */
 const named = (
-  { caller, query }: EmqxRequest,
+  { principal, query }: EmqxRequest,
   filter: ClientFilter,
-  shown: (caller: CallerFacts, clientId: string) => Effect.Effect<EmqxClient, EmqxFault>
+  shown: (principal: Principal, clientId: string) => Effect.Effect<EmqxClient, EmqxFault>
 ): Effect.Effect<Response, EmqxFault> =>
   Effect.gen(function* () {
     const asked = yield* pageAsked(query)
@@ -112,7 +113,7 @@ const named = (
     const found: Array<EmqxClient> = []
     for (const name of names) {
       const client = yield* Effect.catch(
-        shown(caller, name),
+        shown(principal, name),
         (fault) => fault.status === 404 ? Effect.succeed(undefined) : fault
       )
       if (client !== undefined && filter.matches(client) && isOnNode(client)) found.push(client)

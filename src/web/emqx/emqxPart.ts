@@ -2,8 +2,9 @@
 // their own: each asks ManagedNode or /api/v1. docs/compatible-api.md lists them.
 // Invariant: the same roles apply as in /api/v1. Viewers read, and only administrators change something.
 import { Effect } from "effect"
-import { type ApiHandler, Author, type CallerFacts, refusalOf, rolesOfMethod } from "../../manage/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { type ApiHandler, Author, type Principal, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"
 import { askApi } from "./askApi.ts"
@@ -19,7 +20,6 @@ import { rulesRoutes } from "./rules.ts"
 import { subscriptionsRoutes } from "./subscriptions.ts"
 import { unsupported } from "./unsupported.ts"
 import { usersRoutes } from "./users.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 const prefix = "/api/v5"
 
@@ -60,13 +60,16 @@ export const emqxPart = (parts: EmqxParts): SitePart => {
       const message = `${request.method} is not supported here. Possible: ${allow}.`
       return faultAnswer({ status: 405, code: "METHOD_NOT_ALLOWED", message }, { allow })
     }
-    const caller = await asked.caller()
-    if (caller instanceof Response) return withoutCaller(caller)
-    const refusal = refusalOf(caller, rolesOfMethod(request.method))
+    const principal = await asked.principal()
+    if (principal instanceof Response) return emqxRefusal(principal)
+    const refusal = refusalOf(principal, rolesOfMethod(request.method))
     if (refusal !== undefined) return faultAnswer({ status: 403, code: "UNAUTHORIZED_ROLE", message: refusal })
     const names = segments.filter((_, index) => route.segments[index] === "*")
     const query = url.searchParams
-    return run(Effect.flatMap(refuseNamespace(query), () => handler({ request, peer, query, names, caller })), caller)
+    return run(
+      Effect.flatMap(refuseNamespace(query), () => handler({ request, peer, query, names, principal })),
+      principal
+    )
   }
   return (asked) => {
     const { pathname } = asked.url
@@ -93,12 +96,12 @@ const matches = (route: ReadonlyArray<string>, path: ReadonlyArray<string>): boo
 
 const run = (
   handled: Effect.Effect<Response, EmqxFault | Parameters<typeof faultOf>[0]>,
-  caller?: CallerFacts
+  principal?: Principal
 ): Promise<Response> =>
   Effect.runPromise(
     handled.pipe(
       Effect.catch((fault) => Effect.succeed(faultAnswer(fault instanceof EmqxFault ? fault : faultOf(fault)))),
-      Effect.provideService(Author, caller?.name ?? "nobody")
+      Effect.provideService(Author, principal?.name ?? "nobody")
     )
   )
 
@@ -108,8 +111,8 @@ const codes: Readonly<Record<number, string>> = {
   429: "TOO_MANY_REQUESTS"
 }
 
-/** Converts a refusal of credentials into the form that callers of EMQX know. */
-const withoutCaller = async (refused: Response): Promise<Response> => {
+/** Converts a refusal of credentials into the form that HTTP clients of EMQX know. */
+const emqxRefusal = async (refused: Response): Promise<Response> => {
   const { message } = await refused.json() as { readonly message: string }
   const headers = Object.fromEntries(
     ["www-authenticate", "retry-after"].flatMap((name) => {

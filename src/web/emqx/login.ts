@@ -1,15 +1,15 @@
-// Implements EMQX's dashboard login for API keys. The caller sends name and secret, and gets a token that is valid for
-// an hour.
+// Implements EMQX's dashboard login for API keys. The HTTP client sends name and secret, and gets a token that is valid
+// for an hour.
 import { Effect, Schema } from "effect"
 import packageJson from "../../../package.json" with { type: "json" }
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
-import type { IdentifyCaller } from "../identifyCaller.ts"
+import type { IdentifyPrincipal } from "../identifyPrincipal.ts"
 import type { LoginTokens } from "../LoginTokens.ts"
 import { EmqxFault } from "./EmqxFault.ts"
 import { type EmqxRequest, readBody } from "./EmqxRoute.ts"
 
 export interface LoginParts {
-  readonly identify: IdentifyCaller
+  readonly identify: IdentifyPrincipal
   readonly keys: Pick<ApiKeys, "find">
   readonly tokens: LoginTokens
 }
@@ -26,17 +26,19 @@ export const login = (
   Effect.gen(function* () {
     const { password, username } = yield* readBody(request, Login)
     const authorization = `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`
-    const caller = yield* Effect.promise(() => identify(new Request(request.url, { headers: { authorization } }), peer))
-    if (caller instanceof Response) {
+    const principal = yield* Effect.promise(() =>
+      identify(new Request(request.url, { headers: { authorization } }), peer)
+    )
+    if (principal instanceof Response) {
       return yield* refused(
-        caller.status,
-        caller.status === 401
+        principal.status,
+        principal.status === 401
           ? `The name or the secret is wrong. Log in with an API key: "emqttd ctl keys add NAME" makes one.`
           : "The broker refuses this name or address for now."
       )
     }
     const key = keys.find(username)
-    if (key === undefined || (caller.role !== "administrator" && caller.role !== "viewer")) {
+    if (key === undefined || (principal.role !== "administrator" && principal.role !== "viewer")) {
       return yield* refused(403, "Only API keys with the role administrator or viewer can log in.")
     }
     const token = tokens.make(key, Date.now())

@@ -1,4 +1,4 @@
-// The workers of this node are members of the cluster, but callers of EMQX's endpoints see them as one node.
+// The workers of this node are members of the cluster, but HTTP clients of EMQX's endpoints see them as one node.
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 

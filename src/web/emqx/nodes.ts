@@ -12,8 +12,8 @@ import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 
 export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
   const nameOf = nodeNames(node)
-  const all = ({ caller }: EmqxRequest) =>
-    Effect.map(ask<JointStatus>(caller, "GET", "/status"), ({ body }) => {
+  const all = ({ principal }: EmqxRequest) =>
+    Effect.map(ask<JointStatus>(principal, "GET", "/status"), ({ body }) => {
       const running = nodesOf(body.nodes ?? [body], nameOf)
       const names = new Set(running.map((one) => one.node))
       const missing = new Set(
@@ -30,8 +30,8 @@ export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxR
   const current = (asked: EmqxRequest, name: string) =>
     Effect.gen(function* () {
       const query = name === "" ? "" : `?node=${encodeURIComponent(name)}`
-      const { body: status } = yield* ask<Status>(asked.caller, "GET", `/status${query}`)
-      const { body: counters } = yield* ask<Counts>(asked.caller, "GET", `/counters${query}`)
+      const { body: status } = yield* ask<Status>(asked.principal, "GET", `/status${query}`)
+      const { body: counters } = yield* ask<Counts>(asked.principal, "GET", `/counters${query}`)
       // Only valid node names get here. Any other name has already caused an error.
       let known = rates.get(name)
       if (known === undefined) rates.set(name, known = new MessageRates(status.uptime_seconds * 1_000))

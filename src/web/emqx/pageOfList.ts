@@ -1,7 +1,7 @@
 // Makes a numbered page of EMQX out of a list of /api/v1, which has cursors.
 // Invariant: a request looks at a limited number of entries. /api/v1 has no such limit.
 import { Effect } from "effect"
-import type { CallerFacts } from "../../manage/Caller.ts"
+import type { Principal } from "../../manage/Principal.ts"
 import type { AskApi } from "./askApi.ts"
 import { badRequest, type EmqxFault } from "./EmqxFault.ts"
 import type { PageAsked } from "./pages.ts"
@@ -34,7 +34,7 @@ type ListAnswer<Row> = Record<ListSource<Row>["name"], ReadonlyArray<Row>> & {
 
 export const pageOfList = <Row>(
   ask: AskApi,
-  caller: CallerFacts,
+  principal: Principal,
   { filters, matches, name }: ListSource<Row>,
   { limit, page }: PageAsked
 ): Effect.Effect<FoundPage<Row>, EmqxFault> =>
@@ -50,7 +50,7 @@ export const pageOfList = <Row>(
     let missing = {}
     for (let found = 0, looked = 0; looked <= mostLooked + rowsAtOnce * 2;) {
       search.set("limit", String(matches === undefined ? Math.min(to - found, rowsAtOnce) : rowsAtOnce))
-      const reply = yield* ask<ListAnswer<Row>>(caller, "GET", `/${name}?${search}`)
+      const reply = yield* ask<ListAnswer<Row>>(principal, "GET", `/${name}?${search}`)
       const { [name]: some, next, total } = reply.body
       missing = { ...missing, ...reply.missing }
       looked += some.length

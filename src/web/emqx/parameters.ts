@@ -35,7 +35,7 @@ export const booleanParameter = (query: URLSearchParams, name: string): Effect.E
 /** Returns ms since 1970. */
 export const timeParameter = (query: URLSearchParams, name: string): Effect.Effect<number | undefined, EmqxFault> =>
   Effect.flatMap(textParameter(query, name), (value) => {
-    // The + of a time zone becomes a space if the caller does not encode it.
+    // The + of a time zone becomes a space if the HTTP client does not encode it.
     const at = value === undefined ? undefined : timeOf(value.replace(/ (?=\d\d:\d\d$)/, "+"), 1)
     return value === undefined || at !== undefined ? Effect.succeed(at) : invalidParameter(
       `${name}: expected ms since 1970 or a time such as 2030-01-31T12:00:00Z, not ${quoted(value)}.`

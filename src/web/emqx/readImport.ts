@@ -31,7 +31,7 @@ export const readImport = (
     if ((yield* choiceParameter(query, "type", ["plain", "hash"])) === "hash") return yield* badRequest(onlyPasswords)
     const text = decodeText(yield* bytesOf(request))
     if (Result.isFailure(text)) return yield* faultIn(text.failure)
-    // Callers give a file any name and any type, so its content decides.
+    // HTTP clients give a file any name and any type, so its content decides.
     const users = /^\s*[[{]/.test(text.success) ? yield* jsonUsers(text.success) : csvUsers(text.success)
     if ("message" in users) return yield* faultIn(users)
     if (users.length === 0) return yield* badRequest("There are no users in the request.")

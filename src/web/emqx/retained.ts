@@ -2,9 +2,11 @@
 import { Effect } from "effect"
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
-import { withoutPayloads } from "../../manage/Caller.ts"
 import type { Invalid, Refused } from "../../manage/faults.ts"
+import { withoutPayloads } from "../../manage/Principal.ts"
 import type { ListedRetained } from "../../manage/retained/api.ts"
+import { firstRetainedTopic, removeAllRetained, removeRetained, showRetained } from "../../manage/retained/handlers.ts"
+import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 import { hasWildcard, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
 import { badRequest, EmqxFault, notFound } from "./EmqxFault.ts"
@@ -12,8 +14,6 @@ import { type EmqxRoute, noContent } from "./EmqxRoute.ts"
 import { foundAnswer, pageOfList } from "./pageOfList.ts"
 import { pageAsked } from "./pages.ts"
 import { quoted, refuseParameters, textParameter } from "./parameters.ts"
-import { firstRetainedTopic, removeAllRetained, removeRetained, showRetained } from "../../manage/retained/handlers.ts"
-import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 
 const asEmqx = ({ publisher, qos, received_at, topic }: ListedRetained) => ({
   // Messages have no identifier in this broker. This one changes with the message of a topic.
@@ -38,11 +38,16 @@ export const retainedRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<Em
   {
     path: "/mqtt/retainer/messages",
     methods: {
-      GET: ({ caller, query }) =>
+      GET: ({ principal, query }) =>
         Effect.gen(function* () {
           const asked = yield* pageAsked(query)
           const filter = yield* checkFilter((yield* textParameter(query, "topic")) ?? "#")
-          const found = yield* pageOfList<ListedRetained>(ask, caller, { name: "retained", filters: { filter } }, asked)
+          const found = yield* pageOfList<ListedRetained>(
+            ask,
+            principal,
+            { name: "retained", filters: { filter } },
+            asked
+          )
           return foundAnswer(found, asked, asEmqx)
         }),
       DELETE: ({ query }) =>
@@ -57,9 +62,9 @@ export const retainedRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<Em
     path: "/mqtt/retainer/message/*",
     methods: {
       // As in EMQX, a filter stands for the first message that it matches.
-      GET: ({ caller, names: [filter = ""] }) =>
+      GET: ({ principal, names: [filter = ""] }) =>
         Effect.gen(function* () {
-          if (!showsPayloads(node, caller.role)) {
+          if (!showsPayloads(node, principal.role)) {
             return yield* new EmqxFault({ status: 403, code: "UNAUTHORIZED_ROLE", message: withoutPayloads })
           }
           const topic = yield* firstRetainedTopic(node, yield* checkFilter(filter))

@@ -118,7 +118,7 @@ const ownedRoutes = (
   ]
 }
 
-/** The caller must learn that a rule has no effect, or it would rely on the rule. */
+/** The HTTP client must learn that a rule has no effect, or it would rely on the rule. */
 const ifAsked = (node: ManagedNode, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute["methods"] =>
   Object.fromEntries(
     Object.entries(methods).map(([method, handler]): [string, EmqxHandler] => [

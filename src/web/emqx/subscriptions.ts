@@ -31,21 +31,21 @@ export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArr
     {
       path: "/subscriptions",
       methods: {
-        GET: ({ caller, query }) =>
+        GET: ({ principal, query }) =>
           Effect.gen(function* () {
             const asked = yield* pageAsked(query)
-            return foundAnswer(yield* pageOfList(ask, caller, yield* sourceOf(query), asked), asked, asEmqx)
+            return foundAnswer(yield* pageOfList(ask, principal, yield* sourceOf(query), asked), asked, asEmqx)
           })
       }
     },
     {
       path: "/clients/*/subscriptions",
       methods: {
-        GET: ({ caller, names: [client_id = ""] }) =>
+        GET: ({ principal, names: [client_id = ""] }) =>
           Effect.gen(function* () {
-            const { body: { session } } = yield* askAboutClient<ClientDetails>(ask, caller, "GET", client_id)
+            const { body: { session } } = yield* askAboutClient<ClientDetails>(ask, principal, "GET", client_id)
             const source = { name: "subscriptions", filters: { client_id } } as const
-            const all = yield* pageOfList<ListedSubscription>(ask, caller, source, { page: 1, limit: mostOfClient })
+            const all = yield* pageOfList<ListedSubscription>(ask, principal, source, { page: 1, limit: mostOfClient })
             if (all.hasNext) {
               return yield* badRequest(`The client has over ${mostOfClient} subscriptions. /subscriptions has pages.`)
             }

@@ -67,11 +67,15 @@ export const usersRoutes = (node: ManagedNode, log: EventLog): ReadonlyArray<Emq
             const rows = yield* readImport(asked)
             const counts = { total: rows.length, success: 0, override: 0, skipped: 0, failed: 0 }
             for (const row of rows) {
-              // The caller has gone. It will send the users again.
+              // The HTTP client has gone. It will send the users again.
               if (asked.request.signal.aborted) break
               const outcome = yield* Effect.catch(imported(node, row), ({ message }) =>
                 Effect.sync(() => {
-                  log.warning("user not imported", { user_name: row.user_id, reason: message, by: asked.caller.name })
+                  log.warning("user not imported", {
+                    user_name: row.user_id,
+                    reason: message,
+                    by: asked.principal.name
+                  })
                   return "failed" as const
                 }))
               counts[outcome]++

@@ -1,6 +1,6 @@
 // Answers Prometheus. `/metrics` uses the metric names of this broker. The paths below `/api/v5/prometheus` use the
 // names of EMQX.
-// Invariant: only the callers that `http.open_metrics` names may read metrics without credentials.
+// Invariant: only the HTTP clients that `http.open_metrics` names may read metrics without credentials.
 import { Effect } from "effect"
 import { isLoopback } from "../../platform/addresses.ts"
 import type { HttpSettings, Settings } from "../../config/Settings.ts"
@@ -80,13 +80,13 @@ const textOf = (families: ReadonlyArray<Family>): Response =>
 const refusalOf = async (asked: SiteRequest, http: HttpSettings): Promise<Response | undefined> => {
   // A wrong key is refused even where no key is needed, so that its owner notices.
   if (!asked.request.headers.has("authorization") && isOpenFor(asked, http)) return undefined
-  const caller = await asked.caller()
-  if (caller instanceof Response) return caller
-  if (caller.role === "administrator" || caller.role === "viewer") return undefined
+  const principal = await asked.principal()
+  if (principal instanceof Response) return principal
+  if (principal.role === "administrator" || principal.role === "viewer") return undefined
   return errorAnswer(
     403,
     "Forbidden",
-    `${caller.name} has the role ${caller.role}, and metrics are only for administrator and viewer. ` +
+    `${principal.name} has the role ${principal.role}, and metrics are only for administrator and viewer. ` +
       "Make a key for them with: emqttd ctl keys add NAME --role viewer"
   )
 }

@@ -3,16 +3,14 @@
 // Invariant: the rights and limits are those of `POST /api/v1/publish`. A client id in a request gives no rights.
 import { Buffer, isUtf8 } from "node:buffer"
 import { randomUUID } from "node:crypto"
+import { publishers } from "../../manage/messages/api.ts"
+import { statusOf } from "../../manage/messages/handlers.ts"
 import {
   maxPublishList,
   type MessageFault,
   type PublishedResult,
   publishMessages
 } from "../../manage/messages/publishMessages.ts"
-import type { CallerFacts } from "../../manage/Caller.ts"
-import { publishers } from "../../manage/messages/api.ts"
-import { statusOf } from "../../manage/messages/handlers.ts"
-import { BodyFault, deepestMessages, type Fields, isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import {
   bytesOf,
   FieldInvalid,
@@ -21,26 +19,28 @@ import {
   type RequestedMessage,
   utf8Of
 } from "../../manage/messages/readMessages.ts"
+import type { Principal } from "../../manage/Principal.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { BodyFault, deepestMessages, type Fields, isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
 import { textAnswer } from "../answers.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 import { readForm } from "./readForm.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 /** The first fault or refusal, or the results. */
 type Outcome = { readonly refused: MessageFault | undefined; readonly results: ReadonlyArray<PublishedResult> }
 
 /** `maxBody` is `http.max_body`. */
 export const formerPublish = async (
-  { caller: identify, request, url }: SiteRequest,
+  { principal: identify, request, url }: SiteRequest,
   node: ManagedNode,
   maxBody: number
 ): Promise<Response> => {
-  const caller = await identify()
-  if (caller instanceof Response) return caller
-  if (!publishers.includes(caller.role)) return textAnswer(403, "Forbidden")
-  const publish = (messages: ReadonlyArray<RequestedMessage>) => publishAll(node, messages, caller)
+  const principal = await identify()
+  if (principal instanceof Response) return principal
+  if (!publishers.includes(principal.role)) return textAnswer(403, "Forbidden")
+  const publish = (messages: ReadonlyArray<RequestedMessage>) => publishAll(node, messages, principal)
   const body = Buffer.from(await request.arrayBuffer())
   const json = () => jsonOfBody(body, deepestMessages)
   const hasRoom = roomForCopies(maxBody)
@@ -63,9 +63,9 @@ type Publish = (messages: ReadonlyArray<RequestedMessage>) => Promise<Outcome>
 const publishAll = async (
   node: ManagedNode,
   messages: ReadonlyArray<RequestedMessage>,
-  caller: CallerFacts
+  principal: Principal
 ): Promise<Outcome> => {
-  const answer = await publishMessages(node, messages, caller)
+  const answer = await publishMessages(node, messages, principal)
   if ("fault" in answer) return { refused: answer.fault, results: [] }
   return { refused: answer.results.find(({ reasonCode }) => reasonCode >= 0x80), results: answer.results }
 }
@@ -244,5 +244,5 @@ const resultOf = ({ reasonCode }: MessageFault) => ({
   message: reasonName(reasonCode).toLowerCase().replaceAll(" ", "_")
 })
 
-/** Messages have no identifier in this broker. Callers only write this value into their log. */
+/** Messages have no identifier in this broker. HTTP clients only write this value into their log. */
 const identifier = (): string => randomUUID().replaceAll("-", "").toUpperCase()

@@ -1,11 +1,11 @@
 // Answers the paths for publishing. `POST /api/v1/publish` skips the general code of the API, which costs more than the
 // message itself. The code for the paths of older programs is loaded at their first request.
+import type { HttpSettings } from "../../config/Settings.ts"
 import { publishers } from "../../manage/messages/api.ts"
 import { publishRequest } from "../../manage/messages/handlers.ts"
-import type { ApiHandler } from "../../manage/Caller.ts"
-import type { HttpSettings } from "../../config/Settings.ts"
-import type { SitePart } from "../SiteRequest.ts"
+import type { ApiHandler } from "../../manage/Principal.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { SitePart } from "../SiteRequest.ts"
 
 /** `http.legacy_publish` turns these off. */
 const legacyPaths: ReadonlySet<string> = new Set([
@@ -16,17 +16,17 @@ const legacyPaths: ReadonlySet<string> = new Set([
 ])
 const emqxPaths: ReadonlySet<string> = new Set(["/api/v5/publish", "/api/v5/publish/bulk"])
 
-/** `api` refuses callers that may not publish. */
+/** `api` refuses principals that may not publish. */
 export const publishPart = (
   node: ManagedNode,
   api: ApiHandler,
   settings: () => Pick<HttpSettings, "legacyPublish" | "maxBody">
 ): SitePart =>
 (asked) => {
-  const { caller, request, url } = asked
+  const { principal, request, url } = asked
   if (request.method !== "POST") return undefined
   if (url.pathname === "/api/v1/publish" && url.search === "") {
-    return caller().then((found) =>
+    return principal().then((found) =>
       found instanceof Response
         ? found
         : publishers.includes(found.role)

@@ -188,7 +188,7 @@ const contract = (product: MysqlProduct) => () => {
     server.query(`CREATE TABLE t (a longtext, b int NOT NULL);
       CREATE TABLE parts (v int) PARTITION BY LIST (v) (PARTITION one VALUES IN (1));
       CREATE PROCEDURE raise(n int) SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = n`)
-    const caller = sink("INSERT, EXECUTE")
+    const executor = sink("INSERT, EXECUTE")
     for (
       const [verdict, statement = "", v = ""] of [
         ["data", "INSERT INTO t VALUES (${v}, 1)", "x".repeat(2_000_000)],
@@ -205,7 +205,7 @@ const contract = (product: MysqlProduct) => () => {
         ["doubtful", "CALL raise(${v})", "1105"]
       ]
     ) {
-      const failure = await writeOnce(caller, statement, { v })
+      const failure = await writeOnce(executor, statement, { v })
       assert.strictEqual(verdictOf(failure), verdict, `${statement} ${v.slice(0, 20)}: ${failure?.answer}`)
     }
   })

@@ -4,8 +4,8 @@ import { Effect, Exit, Scope } from "effect"
 import { MessageRates } from "../../../src/web/emqx/MessageRates.ts"
 import { nodeNames } from "../../../src/web/emqx/nodeNames.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
+import { ApiClient, withHttp } from "../../cluster/ApiClient.ts"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
-import { HttpCaller, withHttp } from "../../cluster/HttpCaller.ts"
 import { type CurlBroker, startCurlBroker } from "./curlBroker.ts"
 
 const odd = "Gerät/1 ?#"
@@ -24,7 +24,7 @@ describe("EMQX's calls for clients, bans and nodes", () => {
   const post = (path: string, body: unknown) =>
     call(path, "-H", "Content-Type: application/json", "-d", JSON.stringify(body))
 
-  it("lists connected clients with the fields that callers read, in pages and with filters", async () => {
+  it("lists connected clients with the fields that HTTP clients read, in pages and with filters", async () => {
     const clients = []
     for (const [clientId, username] of [["l1", "ann"], ["l2", "ann"], ["l3", "bob"]] as const) {
       clients.push(await broker.connect(5, { clientId, username, keepalive: 33 }))
@@ -158,7 +158,7 @@ it("one node shows and disconnects the clients of all", { timeout: 120_000 }, as
   const cluster = new BrokerCluster(withHttp)
   try {
     const [a, b] = await cluster.start("a", "b")
-    const http = new HttpCaller(a!.broker)
+    const http = new ApiClient(a!.broker)
     await a!.connect(5, { clientId: "on/a" })
     const client = await b!.connect(5, { clientId: "on/b" })
     const { body } = await http.call("GET", "/api/v5/clients?limit=1&page=2")
@@ -204,7 +204,7 @@ it("a client's node forgets the answers about access rules", { timeout: 120_000 
     service.reply = () => ({ status: 403 })
     assert.notStrictEqual(await publish(2), 0x87)
     const path = "/api/v5/clients/on%2Fb/authorization/cache"
-    assert.strictEqual((await new HttpCaller(a!.broker).call("DELETE", path)).status, 204)
+    assert.strictEqual((await new ApiClient(a!.broker).call("DELETE", path)).status, 204)
     assert.strictEqual(await publish(3), 0x87)
   } finally {
     await cluster.stop()

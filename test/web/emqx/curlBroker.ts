@@ -1,4 +1,5 @@
-// A broker of a test with its HTTP listener and API keys, and curl to call it, because most callers of these endpoints are shell scripts.
+// A broker of a test with its HTTP listener and API keys, and curl to call it, because most HTTP clients of these
+// endpoints are shell scripts.
 import { execFile } from "node:child_process"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { adminCall } from "../../support/adminCall.ts"

@@ -57,7 +57,7 @@ describe("the parameters of EMQX", () => {
     async (query, expected) => assert.strictEqual(await listed(`/clients?${query}`, "clientid"), expected)
   )
 
-  it("/clients has only the fields that the caller names, and knows of the next page", async () => {
+  it("/clients has only the fields that the HTTP client names, and knows of the next page", async () => {
     assert.deepStrictEqual((await call("/clients?fields=clientid,proto_ver&like_username=b")).json, {
       data: [{ clientid: "lamp", proto_ver: 4 }],
       meta: { page: 1, limit: 100, count: 1, hasnext: false }

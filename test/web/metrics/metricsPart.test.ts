@@ -108,7 +108,7 @@ describe("GET /metrics", () => {
 })
 
 describe("http.open_metrics", () => {
-  it("none: every caller needs a key; all: no caller does", async () => {
+  it("none: every HTTP client needs a key; all: no HTTP client does", async () => {
     for (const [openMetrics, status] of [["none", 401], ["all", 200]] as const) {
       const broker = await startMetricsBroker({ openMetrics })
       try {

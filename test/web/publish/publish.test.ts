@@ -1,4 +1,5 @@
-// POST /api/v1/publish of a running broker: a message over HTTP means the same as a PUBLISH, with the rights of its caller.
+// POST /api/v1/publish of a running broker: a message over HTTP means the same as a PUBLISH, with the rights of its
+// principal.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { readMessage } from "../../../src/manage/messages/readMessages.ts"
 import { adminCall } from "../../support/adminCall.ts"

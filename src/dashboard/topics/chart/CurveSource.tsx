@@ -39,7 +39,7 @@ const longestPauseMillis = 60_000
 /** The pause after a request is at least this many times its duration. */
 const pauseFactor = 20
 
-/** A caller may read only a few ranges at a time, so the requests of all curves wait for each other. */
+/** A principal may read only a few ranges at a time, so the requests of all curves wait for each other. */
 let queue: Promise<unknown> = Promise.resolve()
 
 /** Reads the curve, and returns the pause until it should be read again. */

@@ -28,26 +28,26 @@ export const openSharedDatabase = Effect.fnUntraced(function* (
 ): Effect.fn.Return<SharedDatabase, StoreFailure, Scope.Scope> {
   const address = yield* clusterAddress(options)
   // Only a node that starts uses this connection. It closes when the node has its lease.
-  const caller = yield* ClusterConnection.open(address)
+  const client = yield* ClusterConnection.open(address)
   return {
-    id: yield* prepareTables(caller, address),
+    id: yield* prepareTables(client, address),
     call: Effect.fnUntraced(function* (name) {
-      yield* caller.query(
+      yield* client.query(
         `UPDATE ${address.schema}.member SET calls = calls + 1 WHERE ${withSettings} AND name = $1`,
         PgTypes.text(name)
       )
       // In this order, a member that is removed meanwhile counts in one of the two.
-      const roster = yield* readRoster(caller)
-      const [row] = yield* caller.query(`SELECT removed_epoch FROM ${address.schema}.cluster`)
+      const roster = yield* readRoster(client)
+      const [row] = yield* client.query(`SELECT removed_epoch FROM ${address.schema}.cluster`)
       return { ...roster, removedEpoch: Number(row?.["removed_epoch"]) }
     }),
-    take: (request) => Effect.andThen(caller.connector.drop(), takeLease(options, address, request))
+    take: (request) => Effect.andThen(client.connector.drop(), takeLease(options, address, request))
   }
 })
 
 /** Returns the id of the database. */
-const prepareTables = Effect.fnUntraced(function* (caller: ClusterConnection, { name, schema }: PgAddress) {
-  yield* caller.connector.use((connection) =>
+const prepareTables = Effect.fnUntraced(function* (client: ClusterConnection, { name, schema }: PgAddress) {
+  yield* client.connector.use((connection) =>
     Effect.flatMap(
       hasTable(connection, schema, "cluster"),
       (isThere) =>
@@ -56,7 +56,7 @@ const prepareTables = Effect.fnUntraced(function* (caller: ClusterConnection, { 
           : createTables(connection, { name, schema, purpose: "the cluster", statements: clusterStatements(schema) })
     )
   )
-  const [row] = yield* caller.query(`SELECT * FROM ${schema}.cluster`)
+  const [row] = yield* client.query(`SELECT * FROM ${schema}.cluster`)
   const version = Number(row?.["version"])
   if (version <= clusterVersion) return String(row?.["database_id"])
   return yield* Effect.fail(storeFailure(

@@ -2,9 +2,9 @@
 // values in force, and an acknowledged value has given way only to a later or a concurrent change of its key.
 // The nodes start with tiny queues, and the first change raises the limit. So a part that keeps its first limit loses messages.
 import { Effect, Result } from "effect"
-import { Caller } from "../../../../src/manage/Caller.ts"
 import { changeSettings } from "../../../../src/manage/config/changeSettings.ts"
-import { socketCaller } from "../../../../src/manage/server/socketCaller.ts"
+import { CurrentPrincipal } from "../../../../src/manage/Principal.ts"
+import { ctlPrincipal } from "../../../../src/manage/server/ctlPrincipal.ts"
 import type { Finding } from "../check.ts"
 import type { Machine } from "../Machine.ts"
 import type { Run } from "../Run.ts"
@@ -34,7 +34,7 @@ interface Change {
 
 /** Like `emqttd ctl config set`. */
 export const configure = ({ broker }: Machine, change: Parameters<typeof changeSettings>[1]) =>
-  Effect.provideService(changeSettings(broker, change), Caller, socketCaller)
+  Effect.provideService(changeSettings(broker, change), CurrentPrincipal, ctlPrincipal)
 
 const storedOn = ({ broker }: Machine) => broker.nodeSettings.revisions.latest.values
 

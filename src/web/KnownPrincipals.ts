@@ -1,21 +1,21 @@
-// Recognises callers at once, by the head of a request. A known caller has its own share of each limit, and wrong
-// passwords of others at its address do not pause it. Being known gives no rights: identifyCaller.ts decides these.
+// Recognises principals at once, by the head of a request. A known principal has its own share of each limit, and wrong
+// passwords of others at its address do not pause it. Being known gives no rights: identifyPrincipal.ts decides these.
 // Invariant: recognition is no way to try passwords. A secret that can be guessed counts only until there were too many
 // wrong ones for its name from that address.
 import { createHmac, randomBytes } from "node:crypto"
-import { networkKey } from "../platform/addresses.ts"
 import { FailureGuard } from "../access/authentication/FailureGuard.ts"
 import type { ApiKey } from "../access/keys/ApiKey.ts"
 import type { ApiKeys } from "../access/keys/ApiKeys.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { HttpRequest } from "../http/parseRequest.ts"
-import type { Holder } from "../http/callerLimits.ts"
+import type { Holder } from "../http/principalLimits.ts"
+import { networkKey } from "../platform/addresses.ts"
 import { basicCredentials, bearerToken, type NameAndSecret } from "./authorizationHeader.ts"
 import type { LoginLinks } from "./loginLinks.ts"
 import { secretInCookies } from "./loginLinksCookie.ts"
 import type { LoginTokens } from "./LoginTokens.ts"
 
-export interface KnownCallersParts {
+export interface KnownPrincipalsParts {
   readonly keys: ApiKeys
   readonly tokens: LoginTokens
   readonly loginLinks: LoginLinks
@@ -28,15 +28,15 @@ const mostUsers = 10_000
 
 const holderOf = (key: ApiKey | undefined): Holder | undefined => key && { name: `key ${key.name}`, role: key.role }
 
-export class KnownCallers {
-  private readonly parts: KnownCallersParts
+export class KnownPrincipals {
+  private readonly parts: KnownPrincipalsParts
   private readonly secret = randomBytes(32)
   /** MQTT users whose password was right, by `userKeyOf`. */
   private readonly users = new Map<string, { readonly proof: string; readonly holder: Holder }>()
   /** Counts the wrong secrets for one name from one network, in its table of client ids. */
   private readonly guesses: FailureGuard
 
-  constructor(parts: KnownCallersParts) {
+  constructor(parts: KnownPrincipalsParts) {
     this.parts = parts
     this.guesses = new FailureGuard(parts.settings().authentication)
   }
@@ -57,7 +57,7 @@ export class KnownCallers {
     return credentials && this.withSecret(credentials, address)
   }
 
-  /** Returns the caller if the secret is that of its key, or the password that was right before at this address. */
+  /** Returns the principal if the secret is that of its key, or the password that was right before at this address. */
   withSecret(credentials: NameAndSecret, address: string): Holder | undefined {
     const { keys, settings } = this.parts
     const key = keys.check(credentials.name, credentials.secret, Date.now())

@@ -1,4 +1,4 @@
-// Keeps the permissions of callers of the HTTP API between their requests. Permissions hold answers of the access
+// Keeps the permissions of principals of the HTTP API between their requests. Permissions hold answers of the access
 // rules, which would otherwise be fetched for every request.
 // Invariants: two requests at the same time never share permissions. The number of kept permissions is limited.
 import { Permissions } from "../../access/rules/Permissions.ts"
@@ -7,7 +7,7 @@ import type { SessionServices } from "../../session/SessionServices.ts"
 
 const keptAtMost = 1_000
 
-export class CallerPermissions {
+export class PrincipalPermissions {
   private readonly services: Pick<SessionServices, "rules" | "settings">
   private readonly idle = new Map<string, Permissions>()
 
@@ -39,6 +39,6 @@ export class CallerPermissions {
   }
 }
 
-/** Undefined if making the permissions again costs nothing, or if the caller has rules of its own. */
+/** Undefined if making the permissions again costs nothing, or if the principal has rules of its own. */
 const keyOf = ({ address, by, clientId, listener, rules, superuser, userName }: Subject): string | undefined =>
   superuser || rules !== undefined ? undefined : JSON.stringify([clientId, userName, address, listener, by])

@@ -16,7 +16,7 @@ export const withHttp = (settings: Settings): Settings => ({
   http: { ...settings.http, enabled: true, port: 0 }
 })
 
-export class HttpCaller {
+export class ApiClient {
   readonly url: string
 
   constructor({ builtIn, httpAddresses: [address] }: Broker) {

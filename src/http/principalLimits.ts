@@ -1,5 +1,5 @@
-// Applies the rule of the ledger (Tally.admits) to the limits that all callers of the HTTP API have in common. Pure.
-// Invariant: administrators have a further reserve, so they get in even if many callers have used everything up.
+// Applies the rule of the ledger (Tally.admits) to the limits that all principals of the HTTP API have in common. Pure.
+// Invariant: administrators have a further reserve, so they get in even if many principals have used everything up.
 import { reserveOf, type Tally } from "../ledger/Tally.ts"
 
 export interface Holder {
@@ -25,19 +25,20 @@ const admitsAdministrator = (
   return role === "administrator" && tally.of(name) + amount <= reserve && tally.total + amount <= maxOfOthers + reserve
 }
 
-/** For one more stream, dashboard or trace. One caller may use the whole limit. */
-export const admitsCaller = (tally: Tally<string>, caller: Holder, limit: number): boolean =>
-  tally.admits(caller.name, 1, limit) || admitsAdministrator(tally, caller, { limit }, limit + reserveOf(limit))
+/** For one more stream, dashboard or trace. One principal may use the whole limit. */
+export const admitsPrincipal = (tally: Tally<string>, principal: Holder, limit: number): boolean =>
+  tally.admits(principal.name, 1, limit) || admitsAdministrator(tally, principal, { limit }, limit + reserveOf(limit))
 
-/** For a limit that guards open files or memory. The reserve for modest callers is a part of it. */
-export const admitsWithin = (tally: Tally<string>, caller: Holder, wanted: Wanted): boolean => {
+/** For a limit that guards open files or memory. The reserve for modest principals is a part of it. */
+export const admitsWithin = (tally: Tally<string>, principal: Holder, wanted: Wanted): boolean => {
   const { amount = 1, limit, unit = 1 } = wanted
   const reserve = Math.max(unit, reserveOf(limit))
-  const isFair = tally.of(caller.name) + amount <= unit || tally.admits(caller.name, amount, limit - reserve, reserve)
-  return (isFair && tally.total + amount <= limit) || admitsAdministrator(tally, caller, wanted, limit)
+  const isFair = tally.of(principal.name) + amount <= unit ||
+    tally.admits(principal.name, amount, limit - reserve, reserve)
+  return (isFair && tally.total + amount <= limit) || admitsAdministrator(tally, principal, wanted, limit)
 }
 
-/** Strangers get only half of what the others have left, so they cannot push known callers into the reserve. */
+/** Strangers get only half of what the others have left, so they cannot push known principals into the reserve. */
 export const admitsStrangers = (tally: Tally<string>, group: string, { amount = 1, limit, unit = 1 }: Wanted) => {
   const left = limit - tally.total + tally.of(group)
   return tally.of(group) + amount <= Math.min(left, Math.max(unit, Math.ceil(left / 2)))

@@ -1,4 +1,4 @@
-// Callers with credentials get in, whatever others at their address do.
+// Clients with credentials get in, whatever others at their address do.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { connect, type Socket } from "node:net"
@@ -14,7 +14,7 @@ const viewer = "board:Lw55-hd02-Ty64-bbn9"
 const short = "old:s3cret"
 const publish = { method: "POST", body: `{"topic":"a","payload":"${"b".repeat(5_000)}"}` }
 
-describe("known callers", () => {
+describe("known principals", () => {
   let broker: HttpBroker
   let folder = ""
   const sockets: Array<Socket> = []

@@ -1,18 +1,18 @@
-// Limits how fast callers publish over HTTP. An MQTT user has the rates of `[limits]`. All its requests together count
-// as one connection. An API key has the rate `http.max_publish_rate`. `emqttd ctl` and browsers have no limit.
-// Invariant: the number of callers whose rate is remembered is limited.
+// Limits how fast principals publish over HTTP. An MQTT user has the rates of `[limits]`. All its requests together
+// count as one connection. An API key has the rate `http.max_publish_rate`. `emqttd ctl` and browsers have no limit.
+// Invariant: the number of principals whose rate is remembered is limited.
 import type { Settings } from "../../config/Settings.ts"
 import { TokenBucket } from "../../connection/TokenBucket.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import type { CallerFacts } from "../Caller.ts"
+import type { Principal } from "../Principal.ts"
 
 const rememberedAtMost = 10_000
 
-/** A limit that a caller has exceeded. */
+/** A limit that a principal has exceeded. */
 export interface Excess {
   readonly setting: string
-  /** The time until the caller may publish again. */
+  /** The time until the principal may publish again. */
   readonly waitMillis: number
 }
 
@@ -34,30 +34,30 @@ interface Rates {
   readonly byteBurst: number
 }
 
-const ratesOf = ({ keyName, role }: CallerFacts, { http, limits }: Pick<Settings, "http" | "limits">): Rates =>
+const ratesOf = ({ keyName, role }: Principal, { http, limits }: Pick<Settings, "http" | "limits">): Rates =>
   role === "user"
     ? limits
     : { messageRate: keyName !== undefined ? http.maxPublishRate : 0, messageBurst: 0, byteRate: 0, byteBurst: 0 }
 
-export class CallerRates {
+export class PrincipalRates {
   private readonly parts: RateParts
-  private readonly byCaller = new Map<string, Buckets>()
+  private readonly byPrincipal = new Map<string, Buckets>()
 
   constructor(parts: RateParts) {
     this.parts = parts
   }
 
-  /** Returns undefined if the caller may publish these messages. They then count towards its rate. */
+  /** Returns undefined if the principal may publish these messages. They then count towards its rate. */
   excessOf(
-    caller: CallerFacts,
+    principal: Principal,
     settings: Pick<Settings, "http" | "limits">,
     messages: number,
     bytes: number,
     now: number
   ): Excess | undefined {
-    const rates = ratesOf(caller, settings)
+    const rates = ratesOf(principal, settings)
     if (rates.messageRate === 0 && rates.byteRate === 0) return undefined
-    const buckets = this.bucketsOf(caller, rates, now)
+    const buckets = this.bucketsOf(principal, rates, now)
     const messagesWait = buckets.messages.waitMillis(now)
     const waitMillis = Math.max(messagesWait, buckets.bytes.waitMillis(now))
     if (waitMillis === 0) {
@@ -69,34 +69,37 @@ export class CallerRates {
     counters.messages_rate_refused_total += messages
     counters.messages_refused_total += messages
     counters.quota_exceeded_total += messages
-    const setting = caller.role !== "user"
+    const setting = principal.role !== "user"
       ? "http.max_publish_rate"
       : waitMillis === messagesWait
       ? "limits.message_rate"
       : "limits.byte_rate"
-    log.about(caller.name, "warning", "messages over HTTP refused: too fast", { caller: caller.name, limit: setting })
+    log.about(principal.name, "warning", "messages over HTTP refused: too fast", {
+      caller: principal.name,
+      limit: setting
+    })
     return { setting, waitMillis }
   }
 
-  private bucketsOf({ keyName, subject }: CallerFacts, rates: Rates, now: number): Buckets {
+  private bucketsOf({ keyName, subject }: Principal, rates: Rates, now: number): Buckets {
     const messageRate = rates.messageRate || Infinity
     const byteRate = rates.byteRate || Infinity
-    const caller = `${keyName !== undefined ? "key" : "user"} ${subject.clientId}`
-    const known = this.byCaller.get(caller)
-    this.byCaller.delete(caller)
+    const key = `${keyName !== undefined ? "key" : "user"} ${subject.clientId}`
+    const known = this.byPrincipal.get(key)
+    this.byPrincipal.delete(key)
     const isValid = known?.messages.sets(messageRate, rates.messageBurst) === true &&
       known.bytes.sets(byteRate, rates.byteBurst)
     const buckets = isValid ? known : {
       messages: new TokenBucket(messageRate, rates.messageBurst, now),
       bytes: new TokenBucket(byteRate, rates.byteBurst, now)
     }
-    if (this.byCaller.size >= rememberedAtMost) {
-      for (const longestInactive of this.byCaller.keys()) {
-        this.byCaller.delete(longestInactive)
+    if (this.byPrincipal.size >= rememberedAtMost) {
+      for (const longestInactive of this.byPrincipal.keys()) {
+        this.byPrincipal.delete(longestInactive)
         break
       }
     }
-    this.byCaller.set(caller, buckets)
+    this.byPrincipal.set(key, buckets)
     return buckets
   }
 }

@@ -10,21 +10,21 @@ import type { Bans } from "../access/bans/Bans.ts"
 import type { ApiKey } from "../access/keys/ApiKey.ts"
 import type { ApiKeys } from "../access/keys/ApiKeys.ts"
 import { nobodyKnown, type RuleFile } from "../access/rules/Rule.ts"
-import type { CallerFacts } from "../manage/Caller.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { HttpPeer } from "../http/HttpServer.ts"
+import type { Principal } from "../manage/Principal.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { mountpointFor } from "../session/mountpoint.ts"
 import { errorAnswer } from "./answers.ts"
 import { basicCredentials, bearerToken } from "./authorizationHeader.ts"
-import type { KnownCallers } from "./KnownCallers.ts"
+import type { KnownPrincipals } from "./KnownPrincipals.ts"
 import type { LoginLinks } from "./loginLinks.ts"
 import { cookieOf, refuseCookie } from "./loginLinksCookie.ts"
 import type { LoginTokens } from "./LoginTokens.ts"
 
 export interface IdentifyParts {
   readonly keys: ApiKeys
-  readonly known: KnownCallers
+  readonly known: KnownPrincipals
   readonly tokens: LoginTokens
   readonly loginLinks: LoginLinks
   readonly authentication: AuthenticationInForce
@@ -33,21 +33,21 @@ export interface IdentifyParts {
   readonly settings: () => Settings
 }
 
-export type IdentifyCaller = (
+export type IdentifyPrincipal = (
   request: Request,
   peer: HttpPeer,
   options?: Pick<Credentials, "isRecheck">
-) => Promise<CallerFacts | Response>
+) => Promise<Principal | Response>
 
-export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
+export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
   const { authentication, bans, keys, known, settings } = parts
   // Requests with the same credentials share one check. So one wrong password, which never causes a pause, cannot fill the
   // queue of checks.
-  const checks = new Map<string, ReturnType<typeof callerWithPassword>>()
+  const checks = new Map<string, ReturnType<typeof principalWithPassword>>()
   const check = (chain: Authentication, credentials: Credentials) => {
     const same = credentialsKey(credentials)
     const answer = checks.get(same) ??
-      callerWithPassword(chain, credentials, settings()).finally(() => checks.delete(same))
+      principalWithPassword(chain, credentials, settings()).finally(() => checks.delete(same))
     checks.set(same, answer)
     return answer
   }
@@ -56,23 +56,23 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
     const haveUsers = usersMayCall(settings())
     const header = request.headers.get("authorization")
     if (header === null) {
-      return callerWithCookie(parts, request, peer) ??
+      return principalWithCookie(parts, request, peer) ??
         unauthorized("This request needs credentials.", haveUsers)
     }
     const token = bearerToken(header)
-    if (token !== undefined) return callerWithToken(parts, token, peer)
+    if (token !== undefined) return principalWithToken(parts, token, peer)
     const basic = basicCredentials(header)
     if (basic === undefined) return unauthorized("The Authorization header has no Basic credentials.", haveUsers)
     const { name, secret } = basic
     const { address } = peer
-    if (bans.refusal({ clientId: callerId(name), userName: name, address }) !== undefined) {
+    if (bans.refusal({ clientId: httpClientId(name), userName: name, address }) !== undefined) {
       return banned()
     }
     const now = Date.now()
     const key = keys.check(name, secret, now)
-    // Wrong guesses by others at this address do not lock out a known caller.
+    // Wrong guesses by others at this address do not lock out a known principal.
     const isKnown = known.withSecret(basic, address) !== undefined
-    if (key !== undefined && isKnown) return callerWithKey(key, peer)
+    if (key !== undefined && isKnown) return principalWithKey(key, peer)
     const credentials: Credentials = {
       // A client may have one connection, but a program may send several requests at the same time.
       clientId: randomUUID(),
@@ -93,14 +93,14 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
       const message = `There were too many wrong passwords from this address. Try again in ${seconds} seconds.`
       return errorAnswer(429, "TooManyFailures", message, { "retry-after": String(seconds) })
     }
-    if (key !== undefined) return callerWithKey(key, peer)
+    if (key !== undefined) return principalWithKey(key, peer)
     const user = keys.find(name) === undefined ? await check(chain, credentials) : undefined
     if (user === "busy") {
       return errorAnswer(503, "Busy", "The source of users does not answer at the moment.", { "retry-after": "1" })
     }
     if (user !== undefined) known.remember(basic, address, user)
     else if (isKnown) known.forget(basic, address)
-    // The authenticator may know the caller by other names than the one in the request, and bans apply to those too.
+    // The authenticator may know the principal by other names than the one in the request, and bans apply to those too.
     if (user !== undefined) return bans.refusal({ ...user.subject, address }) === undefined ? user : banned()
     chain.countGuess(credentials, credentialsKey(credentials))
     return unauthorized("The name or the password is wrong, or the key has expired.", haveUsers)
@@ -125,14 +125,14 @@ const unauthorized = (message: string, haveUsers: boolean): Response => {
   )
 }
 
-/** The client id of a caller in access rules and in the log. */
-const callerId = (name: string): string => `http:${name}`
+/** The client id of a principal in access rules and in the log. */
+const httpClientId = (name: string): string => `http:${name}`
 
-const callerWithToken = (
+const principalWithToken = (
   { bans, settings, tokens }: IdentifyParts,
   token: string,
   peer: HttpPeer
-): CallerFacts | Response => {
+): Principal | Response => {
   const key = tokens.find(token, Date.now())
   if (key === undefined) {
     return unauthorized("The token is not valid, or it has expired.", usersMayCall(settings()))
@@ -141,11 +141,11 @@ const callerWithToken = (
 }
 
 /** Returns undefined if the request has no valid cookie. A session with a key ends with its key. */
-const callerWithCookie = (
+const principalWithCookie = (
   { bans, keys, loginLinks }: IdentifyParts,
   request: Request,
   peer: HttpPeer
-): CallerFacts | Response | undefined => {
+): Principal | Response | undefined => {
   const secret = cookieOf(loginLinks, request)
   if (secret === undefined) return undefined
   if (loginLinks.hasSession(secret)) {
@@ -156,20 +156,20 @@ const callerWithCookie = (
   return key && (refuseCookie(secret, request) ?? unlessBanned(bans, key, peer))
 }
 
-const unlessBanned = (bans: IdentifyParts["bans"], key: ApiKey, peer: HttpPeer): CallerFacts | Response => {
-  const refusal = bans.refusal({ clientId: callerId(key.name), userName: key.name, address: peer.address })
-  return refusal === undefined ? callerWithKey(key, peer) : banned()
+const unlessBanned = (bans: IdentifyParts["bans"], key: ApiKey, peer: HttpPeer): Principal | Response => {
+  const refusal = bans.refusal({ clientId: httpClientId(key.name), userName: key.name, address: peer.address })
+  return refusal === undefined ? principalWithKey(key, peer) : banned()
 }
 
 const banned = (): Response =>
   errorAnswer(403, "Forbidden", "This user or address is banned. `emqttd ctl bans` lists the bans.")
 
-const callerWithKey = ({ name, role, topics }: ApiKey, { address }: HttpPeer): CallerFacts => ({
+const principalWithKey = ({ name, role, topics }: ApiKey, { address }: HttpPeer): Principal => ({
   name: `key ${name}`,
   role,
   keyName: name,
   subject: {
-    ...nobodyKnown(callerId(name)),
+    ...nobodyKnown(httpClientId(name)),
     owner: `key ${name}`,
     address,
     superuser: topics.length === 0,
@@ -197,11 +197,11 @@ const onlyTopics = (name: string, topics: ReadonlyArray<string>): RuleFile => {
 }
 
 /** An MQTT user has the same rights as on the listener `http.users_of`. */
-const callerWithPassword = async (
+const principalWithPassword = async (
   chain: Authentication,
   credentials: Credentials,
   { listeners }: Settings
-): Promise<CallerFacts | "busy" | undefined> => {
+): Promise<Principal | "busy" | undefined> => {
   const { address, listener: name, userName: givenName = "" } = credentials
   const listener = listeners.find((one) => one.name === name)
   if (listener === undefined) return undefined
@@ -210,7 +210,7 @@ const callerWithPassword = async (
   const userName = checkedUserName(credentials, verdict)
   // A client that may connect without a password has no rights here. Otherwise a deleted key would still be let in.
   if (userName === undefined || verdict.by === "anonymous") return undefined
-  const clientId = verdict.clientId ?? callerId(givenName)
+  const clientId = verdict.clientId ?? httpClientId(givenName)
   const mountpoint = mountpointFor(listener.mountpoint, clientId, userName)
   if (mountpoint === undefined) return undefined
   const { by, rules, superuser } = verdict

@@ -1,0 +1,55 @@
+// Describes the principals of the management API and the rights of each role. The admin socket and the HTTP listener
+// say who the principal is; the API checks its role before each endpoint.
+// Invariant: an endpoint that changes something is for administrators, unless the endpoint names other roles.
+import { Context, Schema } from "effect"
+import type { Subject } from "../access/rules/Rule.ts"
+
+/** The roles of API keys. */
+export const roles = ["administrator", "viewer", "publisher"] as const
+export type Role = (typeof roles)[number]
+
+/** A client with an MQTT password has the role "user": it may do what its access rules allow, and nothing else. */
+export type PrincipalRole = Role | "user"
+
+export interface Principal {
+  /** The name in the log, such as "ctl", "key backend" or "user ann". */
+  readonly name: string
+  readonly role: PrincipalRole
+  /** The API key of the principal, if it has one. A key has a rate of its own for publishing. */
+  readonly keyName?: string
+  /** The access rules check this subject when the principal publishes or subscribes. */
+  readonly subject: Subject
+  /** The mount point of the principal's topics. It is empty if there is none. */
+  readonly mountpoint: string
+}
+
+/** Answers a request to the management API. The principal's credentials were checked before. */
+export type ApiHandler = (request: Request, principal: Principal) => Promise<Response>
+
+export class CurrentPrincipal
+  extends Context.Service<CurrentPrincipal, Principal>()("emqttd/manage/CurrentPrincipal") {}
+
+/** The name of the principal, for the log line of each change. `emqttd ctl` is "ctl". */
+export const Author = Context.Reference<string>("emqttd/manage/Author", { defaultValue: () => "ctl" })
+
+/** The principal is known, but may not do this. */
+export class Forbidden extends Schema.TaggedError<Forbidden>()("Forbidden", {
+  message: Schema.String
+}, { httpApiStatus: 403 }) {}
+
+export const withoutPayloads = "The role viewer may read payloads only with the setting http.viewer_payloads = true."
+
+/** Viewers may read, and administrators may do everything. */
+export const rolesOfMethod = (method: string): ReadonlyArray<PrincipalRole> =>
+  method === "GET" ? ["administrator", "viewer"] : ["administrator"]
+
+/** Returns the reason for a refusal, or undefined if the principal has one of these roles. */
+export const refusalOf = (
+  principal: Principal | undefined,
+  allowed: ReadonlyArray<PrincipalRole>
+): string | undefined =>
+  principal !== undefined && allowed.includes(principal.role)
+    ? undefined
+    : `${principal?.name ?? "this client"} has the role ${principal?.role ?? "none"}, and this request is only for ${
+      allowed.join(" and ")
+    }. Make a key for it with: emqttd ctl keys add NAME --role ${allowed[0] ?? ""}`
