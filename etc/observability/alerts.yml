@@ -134,7 +134,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: bridge {{ $labels.bridge }} is not connected"
-          description: Its messages are kept until the peer takes them. emqttd ctl bridges show says why it does not connect.
+          description: Its messages are kept until the remote broker takes them. emqttd ctl bridges show says why it does not connect.
 
       - alert: EmqttdBridgeQueueNearLimit
         expr: emqttd_bridge_queue_nearly_full == 1
@@ -142,7 +142,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: bridge {{ $labels.bridge }} has reached 80 % of {{ $labels.limit }}"
-          description: At 100 % it drops messages. Get the peer back, or raise the limit.
+          description: At 100 % it drops messages. Get the remote broker back, or raise the limit.
 
       - alert: EmqttdBridgeDropsMessages
         expr: increase(emqttd_bridge_dropped_total{reason!~"too_old|expired|offline_qos0|loop|duplicate"}[10m]) > 0

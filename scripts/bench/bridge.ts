@@ -1,8 +1,8 @@
-// `make bench WHAT=bridge`: measures bridges of emqttd and Mosquitto to the same kind of peer, and writes its section
-// of docs/benchmarks.md. Publishers are at the broker with the bridge, subscribers at the peer, and only the CPU time
-// of the broker with the bridge counts. Then the peer is frozen while messages are stored for it, and resumed to
-// receive them. Environment: RUNS=3 SECS=3 WARMUP=5, STORED=1000000 (0 = leave it out), MOSQUITTO=path,
-// EMQTTD="command".
+// `make bench WHAT=bridge`: measures bridges of emqttd and Mosquitto to the same kind of remote broker, and writes its
+// section of docs/benchmarks.md. Publishers are at the broker with the bridge, subscribers at the remote broker, and
+// only the CPU time of the broker with the bridge counts. Then the remote broker is frozen while messages are stored
+// for it, and resumed to receive them. Environment: RUNS=3 SECS=3 WARMUP=5, STORED=1000000 (0 = leave it out),
+// MOSQUITTO=path, EMQTTD="command".
 // Invariant: only a complete run changes docs/benchmarks.md.
 import * as os from "node:os"
 import { grouped, median, numberFrom } from "./figures.ts"
@@ -82,7 +82,7 @@ if (stored > 0) lines.push(...await deliveryLines(brokers))
 const section = [
   `${new Date().toISOString().slice(0, 10)}, ${os.cpus()[0]?.model ?? "?"}, ${os.cpus().length} cores, load average ${
     (os.loadavg()[1] ?? 0).toFixed(1)
-  }; \`RUNS=${runs} SECS=${seconds} WARMUP=${warmup} make bench WHAT=bridge\`. Medians of ${runs} runs. 100 publishers, 100 subscribers at the peer.`,
+  }; \`RUNS=${runs} SECS=${seconds} WARMUP=${warmup} make bench WHAT=bridge\`. Medians of ${runs} runs. 100 publishers, 100 subscribers at the remote broker.`,
   "",
   `| | ${brokers.map(({ title }) => title).join(" | ")} | ratio |`,
   "| --- | ---: | ---: | ---: |",

@@ -6,7 +6,7 @@ import { matches, parseSharedFilter } from "../../src/mqtt/Topic.ts"
 import { tuneListener } from "../../src/platform/tuneListener.ts"
 
 interface Client {
-  readonly peer: string
+  readonly address: string
   id: string
   readonly filters: Array<string>
   /** The start of an incomplete packet. */
@@ -15,60 +15,60 @@ interface Client {
   out: Buffer
   outBytes: number
 }
-type Peer = Socket<Client>
+type Connection = Socket<Client>
 
 const noBytes = Buffer.alloc(0)
-const clients = new Map<string, Peer>()
-const subscribers = new Map<string, Array<Peer>>()
+const clients = new Map<string, Connection>()
+const subscribers = new Map<string, Array<Connection>>()
 const wildFilters = new Set<string>()
 const filtersOfTopic = new Map<string, ReadonlyArray<string>>()
-let unflushed: Array<Peer> = []
+let unflushed: Array<Connection> = []
 let turn = 0
 
 const flush = (): void => {
-  const peers = unflushed
+  const sockets = unflushed
   unflushed = []
-  for (const peer of peers) {
-    const { out, outBytes } = peer.data
-    const taken = peer.write(out, 0, outBytes)
-    peer.data.outBytes = taken < 0 ? 0 : outBytes - taken
-    if (peer.data.outBytes > 0) out.copyWithin(0, taken, outBytes)
+  for (const socket of sockets) {
+    const { out, outBytes } = socket.data
+    const taken = socket.write(out, 0, outBytes)
+    socket.data.outBytes = taken < 0 ? 0 : outBytes - taken
+    if (socket.data.outBytes > 0) out.copyWithin(0, taken, outBytes)
   }
 }
 
-const queue = (peer: Peer): void => void (unflushed.push(peer) === 1 && setImmediate(flush))
+const queue = (socket: Connection): void => void (unflushed.push(socket) === 1 && setImmediate(flush))
 
-const send = (peer: Peer, bytes: Buffer, start: number, end: number): void => {
-  const client = peer.data
+const send = (socket: Connection, bytes: Buffer, start: number, end: number): void => {
+  const client = socket.data
   const size = client.outBytes + end - start
   if (size > client.out.length) client.out = Buffer.concat([client.out], size * 2)
-  if (client.outBytes === 0) queue(peer)
+  if (client.outBytes === 0) queue(socket)
   client.outBytes += bytes.copy(client.out, client.outBytes, start, end)
 }
 
 const answer = Buffer.from([0, 2, 0, 0])
 
-const acknowledge = (peer: Peer, header: number, identifier: number): void => {
+const acknowledge = (socket: Connection, header: number, identifier: number): void => {
   answer[0] = header
   answer.writeUInt16BE(identifier, 2)
-  send(peer, answer, 0, 4)
+  send(socket, answer, 0, 4)
 }
 
-const subscribe = (peer: Peer, bytes: Buffer, body: number, end: number): void => {
+const subscribe = (socket: Connection, bytes: Buffer, body: number, end: number): void => {
   const suback = [bytes[body] ?? 0, bytes[body + 1] ?? 0]
   for (let at = body + 2; at < end; at++) {
     const filter = bytes.toString("latin1", at + 2, at += 2 + bytes.readUInt16BE(at))
-    if (subscribers.get(filter)?.push(peer) === undefined) subscribers.set(filter, [peer])
+    if (subscribers.get(filter)?.push(socket) === undefined) subscribers.set(filter, [socket])
     if (filter.includes("+") || filter.includes("#")) wildFilters.add(filter)
-    peer.data.filters.push(filter)
+    socket.data.filters.push(filter)
     suback.push(bytes[at] ?? 0)
   }
   const { length } = suback
   if (filtersOfTopic.size > 0) filtersOfTopic.clear()
-  peer.write(Buffer.from([0x90, ...length < 128 ? [length] : [length | 128, length >> 7], ...suback]))
+  socket.write(Buffer.from([0x90, ...length < 128 ? [length] : [length | 128, length >> 7], ...suback]))
 }
 
-const publish = (peer: Peer, bytes: Buffer, start: number, body: number, end: number): void => {
+const publish = (socket: Connection, bytes: Buffer, start: number, body: number, end: number): void => {
   const topicEnd = body + 2 + bytes.readUInt16BE(body)
   const topic = bytes.toString("latin1", body + 2, topicEnd)
   let filters = filtersOfTopic.get(topic)
@@ -77,61 +77,64 @@ const publish = (peer: Peer, bytes: Buffer, start: number, body: number, end: nu
     filtersOfTopic.set(topic, filters = subscribers.has(topic) ? [topic, ...wild] : wild)
   }
   for (const filter of filters) {
-    const peers = subscribers.get(filter) ?? []
-    const member = filter.startsWith("$share/") ? peers[turn++ % peers.length] : undefined
+    const sockets = subscribers.get(filter) ?? []
+    const member = filter.startsWith("$share/") ? sockets[turn++ % sockets.length] : undefined
     if (member !== undefined) send(member, bytes, start, end)
-    else for (const one of peers) send(one, bytes, start, end)
+    else for (const one of sockets) send(one, bytes, start, end)
   }
   const qos = ((bytes[start] ?? 0) >> 1) & 3
-  if (qos > 0) acknowledge(peer, qos === 1 ? 0x40 : 0x50, bytes.readUInt16BE(topicEnd))
+  if (qos > 0) acknowledge(socket, qos === 1 ? 0x40 : 0x50, bytes.readUInt16BE(topicEnd))
 }
 
 const connack = Buffer.from([0x20, 2, 0, 0])
 const pingresp = Buffer.from([0xd0, 0])
 
-const handle = (peer: Peer, bytes: Buffer, start: number, body: number, end: number): unknown => {
+const handle = (socket: Connection, bytes: Buffer, start: number, body: number, end: number): unknown => {
   switch ((bytes[start] ?? 0) >> 4) {
     case PacketType.Connect:
-      clients.set(peer.data.id = bytes.toString("latin1", body + 12, body + 12 + bytes.readUInt16BE(body + 10)), peer)
-      return peer.write(connack)
+      clients.set(
+        socket.data.id = bytes.toString("latin1", body + 12, body + 12 + bytes.readUInt16BE(body + 10)),
+        socket
+      )
+      return socket.write(connack)
     case PacketType.Publish:
-      return publish(peer, bytes, start, body, end)
+      return publish(socket, bytes, start, body, end)
     case PacketType.Pubrec:
-      return acknowledge(peer, 0x62, bytes.readUInt16BE(body))
+      return acknowledge(socket, 0x62, bytes.readUInt16BE(body))
     case PacketType.Pubrel:
-      return acknowledge(peer, 0x70, bytes.readUInt16BE(body))
+      return acknowledge(socket, 0x70, bytes.readUInt16BE(body))
     case PacketType.Subscribe:
-      return subscribe(peer, bytes, body, end)
+      return subscribe(socket, bytes, body, end)
     case PacketType.Unsubscribe:
-      return acknowledge(peer, 0xb0, bytes.readUInt16BE(body))
+      return acknowledge(socket, 0xb0, bytes.readUInt16BE(body))
     case PacketType.Pingreq:
-      return send(peer, pingresp, 0, 2)
+      return send(socket, pingresp, 0, 2)
     case PacketType.Disconnect:
-      return peer.end()
+      return socket.end()
     default:
       return undefined
   }
 }
 
-const receive = (peer: Peer, chunk: Buffer): void => {
-  const bytes = peer.data.begun === undefined ? chunk : Buffer.concat([peer.data.begun, chunk])
+const receive = (socket: Connection, chunk: Buffer): void => {
+  const bytes = socket.data.begun === undefined ? chunk : Buffer.concat([socket.data.begun, chunk])
   let start = 0
   while (start + 1 < bytes.length) {
     let body = start + 1
     let size = 0
     for (let shift = 0, byte = 128; byte >= 128; shift += 7) size |= ((byte = bytes[body++] ?? 127) & 127) << shift
     if (body + size > bytes.length) break
-    handle(peer, bytes, start, body, body + size)
+    handle(socket, bytes, start, body, body + size)
     start = body + size
   }
-  peer.data.begun = start === bytes.length ? undefined : bytes.subarray(start)
+  socket.data.begun = start === bytes.length ? undefined : bytes.subarray(start)
 }
 
-const leave = (peer: Peer): void => {
-  clients.delete(peer.data.id)
-  for (const filter of peer.data.filters) {
-    const peers = subscribers.get(filter) ?? []
-    if (peers.length > 1) peers.splice(peers.indexOf(peer), 1)
+const leave = (socket: Connection): void => {
+  clients.delete(socket.data.id)
+  for (const filter of socket.data.filters) {
+    const sockets = subscribers.get(filter) ?? []
+    if (sockets.length > 1) sockets.splice(sockets.indexOf(socket), 1)
     else if (subscribers.delete(filter)) wildFilters.delete(filter)
   }
 }
@@ -141,12 +144,12 @@ tuneListener(
     hostname: "127.0.0.1",
     port: Number(process.argv[2]),
     socket: {
-      open: (peer) => {
-        const address = `${peer.remoteAddress}:${peer.remotePort}`
-        peer.data = { peer: address, id: "", filters: [], begun: undefined, out: noBytes, outBytes: 0 }
+      open: (socket) => {
+        const address = `${socket.remoteAddress}:${socket.remotePort}`
+        socket.data = { address, id: "", filters: [], begun: undefined, out: noBytes, outBytes: 0 }
       },
       data: receive,
-      drain: (peer) => void (peer.data.outBytes > 0 && queue(peer)),
+      drain: (socket) => void (socket.data.outBytes > 0 && queue(socket)),
       close: leave
     }
   }),

@@ -1,5 +1,5 @@
 // Measures one bridge of emqttd or Mosquitto, for bridge.ts and store.ts. Publishers are at the broker with the bridge,
-// subscribers at the peer, and only the CPU time of the broker with the bridge counts.
+// subscribers at the remote broker, and only the CPU time of the broker with the bridge counts.
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
@@ -18,7 +18,7 @@ import type { Keeping } from "./scenarios.ts"
 
 export interface BridgeLoad {
   readonly qos: 0 | 1
-  /** Where emqttd keeps the messages until the peer has them. Mosquitto keeps them in memory. */
+  /** Where emqttd keeps the messages until the remote broker has them. Mosquitto keeps them in memory. */
   readonly keeping: Keeping
   /** The version of MQTT for emqttd, if it is not 5. Mosquitto uses its default, 3.1.1. */
   readonly protocol?: "3.1.1"
@@ -26,12 +26,12 @@ export interface BridgeLoad {
 
 export interface Bridging {
   readonly title: string
-  readonly start: (peerPort: number, load: BridgeLoad) => Promise<RunningBroker>
+  readonly start: (remotePort: number, load: BridgeLoad) => Promise<RunningBroker>
 }
 
 export const emqttdBridge = (program: EmqttdProgram = {}): Bridging => ({
   title: "emqttd",
-  start: (peerPort, { keeping, protocol = "5", qos }) =>
+  start: (remotePort, { keeping, protocol = "5", qos }) =>
     startEmqttd({
       ...program,
       keeping,
@@ -39,7 +39,7 @@ export const emqttdBridge = (program: EmqttdProgram = {}): Bridging => ({
         "[http]",
         "enabled = false",
         "[bridges.peer]",
-        `addresses = ["mqtt://127.0.0.1:${peerPort}"]`,
+        `addresses = ["mqtt://127.0.0.1:${remotePort}"]`,
         `protocol = "${protocol}"`,
         'connect_timeout = "2s"',
         'retry_max = "1s"',
@@ -57,7 +57,7 @@ export const mosquittoBridge = (): Bridging => {
   if (version === undefined) throw new Error(`${program} is not Mosquitto. Set MOSQUITTO to its path.`)
   return {
     title: `Mosquitto ${version}`,
-    start: async (peerPort, { qos }) => {
+    start: async (remotePort, { qos }) => {
       const port = await freePort()
       const folder = scratchFolder()
       const file = path.join(folder, "mosquitto.conf")
@@ -69,7 +69,7 @@ export const mosquittoBridge = (): Bridging => {
         "max_queued_messages 0",
         "max_inflight_messages 1000",
         "connection peer",
-        `address 127.0.0.1:${peerPort}`,
+        `address 127.0.0.1:${remotePort}`,
         "notifications false",
         "restart_timeout 1",
         `topic lg/# out ${qos}`
@@ -81,12 +81,12 @@ export const mosquittoBridge = (): Bridging => {
   }
 }
 
-interface Peer extends RunningBroker {
+interface Remote extends RunningBroker {
   /** The number of received messages. */
   readonly received: () => Promise<number>
 }
 
-const startPeer = async (): Promise<Peer> => {
+const startRemote = async (): Promise<Remote> => {
   const httpPort = await freePort()
   // MQTT 3.1.1, which Mosquitto uses, has no limit for messages on their way.
   const limits = ["[connection]", "receive_maximum = 10000"]
@@ -109,16 +109,16 @@ export const throughput = async (
   load: BridgeLoad,
   { seconds, warmup }: { readonly seconds: number; readonly warmup: number }
 ): Promise<Result> => {
-  const peer = await startPeer()
-  const broker = await bridging.start(peer.port, load)
+  const remote = await startRemote()
+  const broker = await bridging.start(remote.port, load)
   try {
     const clients = "--pubs 100 --subs 100 --window 20 --outstanding 20".split(" ")
     const time = ["--warmup", String(warmup), "--secs", String(seconds)]
-    const args = ["pubsub", ...clients, ...time, "--qos", String(load.qos), "--sub-port", String(peer.port)]
+    const args = ["pubsub", ...clients, ...time, "--qos", String(load.qos), "--sub-port", String(remote.port)]
     return await runLoadGenerator(args, broker)
   } finally {
     await broker.stop()
-    await peer.stop()
+    await remote.stop()
   }
 }
 
@@ -131,11 +131,11 @@ export interface Delivery {
   readonly peakBytes: number
 }
 
-/** Stores messages while the peer is away. It is frozen, and not stopped, so no other program can get its port. */
+/** Stores messages while the remote is away. It is frozen, and not stopped, so no other program can get its port. */
 export const delivery = async (bridging: Bridging, stored: number): Promise<Delivery> => {
-  const peer = await startPeer()
-  process.kill(peer.pid, "SIGSTOP")
-  const broker = await bridging.start(peer.port, { qos: 1, keeping: "kept" })
+  const remote = await startRemote()
+  process.kill(remote.pid, "SIGSTOP")
+  const broker = await bridging.start(remote.port, { qos: 1, keeping: "kept" })
   let peakBytes = 0
   const sampling = setInterval(() => (peakBytes = Math.max(peakBytes, residentBytes(broker.pid))), 100)
   try {
@@ -149,10 +149,10 @@ export const delivery = async (bridging: Bridging, stored: number): Promise<Deli
       messages += Number(result["sent"])
     }
     const storingSeconds = (performance.now() - begun) / 1000
-    process.kill(peer.pid, "SIGCONT")
+    process.kill(remote.pid, "SIGCONT")
     const resumed = performance.now()
     for (let before = 0, since = resumed;;) {
-      const received = await peer.received()
+      const received = await remote.received()
       if (received >= messages) break
       if (received > before) since = performance.now()
       before = received
@@ -162,8 +162,8 @@ export const delivery = async (bridging: Bridging, stored: number): Promise<Deli
     return { messages, storingSeconds, deliverySeconds: (performance.now() - resumed) / 1000, peakBytes }
   } finally {
     clearInterval(sampling)
-    process.kill(peer.pid, "SIGCONT")
+    process.kill(remote.pid, "SIGCONT")
     await broker.stop()
-    await peer.stop()
+    await remote.stop()
   }
 }

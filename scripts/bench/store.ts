@@ -2,7 +2,7 @@
 // brokers that keep their messages in memory. The brokers take turns, so a busy machine disturbs all of them.
 // Environment: RUNS=3 SECS=3 WARMUP=3 ONLY=offline,bytes; COUNT=100000 offline and retained messages, STORED=1000000
 // for the bridge; MOSQUITTO=path, FLASHMQ=path, BASE=path of an earlier emqttd, EMQTTD="command"; BROKERS=emqttd leaves
-// the peers out; PROFILE=1 runs the source and writes a CPU profile of each load to dist/profile.
+// the other brokers out; PROFILE=1 runs the source and writes a CPU profile of each load to dist/profile.
 // Invariant: a run that loses or refuses a message ends the benchmark.
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -62,7 +62,7 @@ const using = async (starting: Promise<RunningBroker>, work: (broker: RunningBro
 
 const generated = (name: string, args: ReadonlyArray<string>): Load => {
   const load = (broker: RunningBroker) => runLoadGenerator(args, broker)
-  const inMemory = (peer: Broker) => using(peer.start("tcp", "nothing", time.seconds, "none"), load)
+  const inMemory = (other: Broker) => using(other.start("tcp", "nothing", time.seconds, "none"), load)
   return {
     emqttd: () => using(startOurs(ours(name)), load),
     ...BASE && { BASE: () => using(startOurs({ command: [BASE] }), load) },

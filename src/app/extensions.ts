@@ -23,7 +23,7 @@ import { RecoveryDetails } from "./cluster/ClusteredNode.ts"
 import { ProgramParts } from "./ProgramParts.ts"
 import type { Core, CoreParts } from "./startCore.ts"
 
-/** If a reader of results or a connection to a peer crashes, it ends and its owner starts another one. */
+/** If a reader of results or a connection to a remote broker crashes, it ends and its owner starts another one. */
 const crashes = { times: 100_000, withinMillis: 10_000 }
 
 export type Extensions = Effect.Success<ReturnType<typeof listExtensions>>

@@ -45,7 +45,7 @@ export interface Core {
   readonly services: ConnectionServices
   readonly sessions: Sessions
   readonly ruleSessions: RuleSessions
-  /** The name of this broker or cluster at its peers (bridgeIdentity.ts). */
+  /** The name of this broker or cluster at its remote brokers (bridgeIdentity.ts). */
   readonly identity: () => string
   readonly overload: Overload
 }

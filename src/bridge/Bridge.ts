@@ -38,8 +38,8 @@ export class Bridge {
     this.alarm = new QueueAlarm(log)
   }
 
-  get peerClientId(): string {
-    return this.connections.all[0]?.peerClientId ?? ""
+  get remoteClientId(): string {
+    return this.connections.all[0]?.remoteClientId ?? ""
   }
 
   get isWanted(): boolean {
@@ -58,7 +58,7 @@ export class Bridge {
     return {
       name: this.settings.name,
       node,
-      clientId: this.peerClientId,
+      clientId: this.remoteClientId,
       connections: this.connections.all.map((connection) => connection.status),
       messagesIn,
       messagesOut,

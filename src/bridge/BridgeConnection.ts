@@ -4,7 +4,7 @@
 import type { Effect, Fiber, FileSystem } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { bridgeClientId } from "../config/bridgeNames.ts"
-import { peerLimits } from "../config/peerLimits.ts"
+import { remoteLimits } from "../config/remoteLimits.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
 import { shownAddress } from "../config/shownAddress.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
@@ -24,11 +24,11 @@ import type { Session } from "../session/Session.ts"
 import type { BridgeState, ConnectionStatus } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import { BridgeTranslation } from "./BridgeTranslation.ts"
-import { type PeerAccess, peerAccess } from "./peerAccess.ts"
-import { PeerConnection, type PeerEnding, type PeerOwner } from "./PeerConnection.ts"
-import { PeerHabits } from "./PeerHabits.ts"
-import { loginOf, protocolsFor, sendsRetain, statusPayload } from "./peerLogin.ts"
-import type { FiltersAtPeer } from "./PeerSubscriptions.ts"
+import { type RemoteAccess, remoteAccess } from "./remoteAccess.ts"
+import { RemoteConnection, type RemoteEnding, type RemoteOwner } from "./RemoteConnection.ts"
+import { RemoteHabits } from "./RemoteHabits.ts"
+import { loginOf, protocolsFor, sendsRetain, statusPayload } from "./remoteLogin.ts"
+import type { RemoteFilters } from "./RemoteSubscriptions.ts"
 import { RetryPause } from "./RetryPause.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
@@ -40,21 +40,21 @@ export type RunBeside = <A, E extends Error>(
 ) => Fiber.Fiber<unknown, unknown>
 
 /** Called when a connection comes or goes. Undefined: this node does not run the bridge any more. */
-export type OnState = (peerClientId: string, isConnected: boolean | undefined) => void
+export type OnState = (remoteClientId: string, isConnected: boolean | undefined) => void
 
 type BarredState = Exclude<BridgeState, "connected" | "waiting">
 
 export interface ConnectionParts extends ConsumerParts {
   readonly settings: BridgeSettings
-  /** The client id at the peer. */
-  readonly peerClientId: string
+  /** The client id at the remote broker. */
+  readonly remoteClientId: string
   /** Returns the name of this broker in marks. */
   readonly identity: () => string
   readonly mappings: TopicMappings
   readonly loops: LoopWatch
   /**
-   * The filters that this connection subscribes to at the peer. Only the first connection of a bridge subscribes to
-   * anything.
+   * The filters that this connection subscribes to at the remote broker. Only the first connection of a bridge
+   * subscribes to anything.
    */
   readonly filters: ReadonlyMap<string, QoS>
   readonly tally: BridgeTally
@@ -81,16 +81,16 @@ const maxRefusedTopics = 1_000
 /** Limit of messages for `local_status_topic` that wait for a plugin. */
 const maxWaitingStatuses = 100
 
-/** While the peer is unreachable, the state alternates between "connecting" and "waiting". Both count as one phase. */
+/** While the remote is unreachable, the state alternates between "connecting" and "waiting". Both are one phase. */
 const phaseOf = (state: BridgeState): BridgeState => state === "connecting" ? "waiting" : state
 
-const handlers: Omit<TcpHandlers<PeerConnection>, "open"> = {
+const handlers: Omit<TcpHandlers<RemoteConnection>, "open"> = {
   data: (connection, chunk) => connection.onChunk(chunk),
   drain: (connection) => connection.onDrain(),
   close: (connection) => connection.onSocketClosed()
 }
 
-export class BridgeConnection extends Actor implements PeerOwner, Timed {
+export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private parts: ConnectionParts
   private services: ConnectionServices
   /** Why it must not connect. Undefined: it may. */
@@ -112,24 +112,24 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
   private protocols: ReturnType<typeof protocolsFor>
   private protocolIndex = 0
   /**
-   * True if the earlier protocol versions got no answer from the peer, not even a refusal. If the peer accepts this
-   * version, the bridge tries the first version once more.
+   * True if the earlier protocol versions got no answer from the remote broker, not even a refusal. If the remote
+   * broker accepts this version, the bridge tries the first version once more.
    */
   private isGuess = false
   private isAskedAgain = false
   /** The addresses that have accepted the first protocol version. */
   private readonly accepted = new Set<string>()
   private cancelAttempt: (() => void) | null = null
-  private connection: PeerConnection | null = null
+  private connection: RemoteConnection | null = null
   private serial = 0
   private timer: Timer<Timed> | undefined
   private usedAt = 0
   /** The time of the last attempt to reach the first address while another one is in use. */
   private lookedAt = 0
-  private tls: PeerAccess["tls"] | undefined
-  /** The subscriptions at each peer, by its address. */
-  private readonly filtersAtPeers = new Map<string, FiltersAtPeer>()
-  private readonly habitsOfPeers = new Map<string, PeerHabits>()
+  private tls: RemoteAccess["tls"] | undefined
+  /** The subscriptions at each remote broker, by its address. */
+  private readonly filtersAtRemotes = new Map<string, RemoteFilters>()
+  private readonly habitsOfRemotes = new Map<string, RemoteHabits>()
   private barren = 0
   private strikes = 0
   private readonly refusedTopics = new Set<string>()
@@ -168,7 +168,7 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
     this.protocols = protocolsFor(parts.settings)
     this.protocolIndex = 0
     this.accepted.clear()
-    this.habitsOfPeers.clear()
+    this.habitsOfRemotes.clear()
     this.retryAt = 0
     this.stopAttempt()
     this.connection?.disconnect("the settings of the bridge have changed")
@@ -185,14 +185,14 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
     return this.parts
   }
 
-  get peerClientId(): string {
-    return this.parts.peerClientId
+  get remoteClientId(): string {
+    return this.parts.remoteClientId
   }
 
   get status(): ConnectionStatus {
     const { connection, failedAt, failure, reason, retryAt, since, state } = this
     return {
-      clientId: this.parts.peerClientId,
+      clientId: this.parts.remoteClientId,
       state,
       reason,
       failure,
@@ -249,9 +249,9 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
     return this.parts.settings.addresses[this.address] ?? ""
   }
 
-  private get habits(): PeerHabits {
-    const habits = this.habitsOfPeers.get(this.addressInUse) ?? new PeerHabits()
-    this.habitsOfPeers.set(this.addressInUse, habits)
+  private get habits(): RemoteHabits {
+    const habits = this.habitsOfRemotes.get(this.addressInUse) ?? new RemoteHabits()
+    this.habitsOfRemotes.set(this.addressInUse, habits)
     return habits
   }
 
@@ -263,7 +263,7 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
     return this.session?.owed ?? 0
   }
 
-  private lookAfter(connection: PeerConnection, now: number): void {
+  private lookAfter(connection: RemoteConnection, now: number): void {
     const { lazyIdleMillis } = this.parts.settings
     if (connection.isAccepted && now - connection.connectedAt >= goodAfterMillis) {
       this.pause.reset()
@@ -285,7 +285,7 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
    * While another address is in use, this checks now and then whether the first address answers again. If so, the
    * bridge returns to it.
    */
-  private lookForFirst(connection: PeerConnection, now: number): void {
+  private lookForFirst(connection: RemoteConnection, now: number): void {
     const { addresses: [first], connectTimeoutMillis, dialLimits, retryMaxMillis, roundRobin } = this.parts.settings
     if (this.address === 0 || first === undefined || roundRobin || this.tls === undefined) return
     if (now - Math.max(this.lookedAt, connection.connectedAt) < retryMaxMillis) return
@@ -318,7 +318,7 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
   private tell(isConnected: boolean | undefined): void {
     if (this.reportedState === isConnected) return
     this.reportedState = isConnected
-    this.parts.onState(this.parts.peerClientId, isConnected)
+    this.parts.onState(this.parts.remoteClientId, isConnected)
     this.publishStatus(isConnected === true)
   }
 
@@ -344,7 +344,7 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
     const { run, settings } = this.parts
     this.enter("connecting", this.reason)
     let isCancelled = false
-    const fiber = run(peerAccess(settings), (result) => {
+    const fiber = run(remoteAccess(settings), (result) => {
       if (isCancelled) return
       if (result instanceof Error) return this.failed(result.message)
       this.cancelAttempt = this.dial(result)
@@ -355,18 +355,18 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
     }
   }
 
-  private dial(access: PeerAccess): () => void {
+  private dial(access: RemoteAccess): () => void {
     // Reusing the object also reuses its TLS context, which takes milliseconds to make (platform/dialTls.ts).
     const tls = this.tls = isDeepStrictEqual(this.tls, access.tls) && this.tls !== undefined ? this.tls : access.tls
     const { connectTimeoutMillis, dialLimits } = this.parts.settings
     return dial(
       { address: this.addressInUse, dialLimits, timeoutMillis: connectTimeoutMillis, tls },
-      { ...handlers, open: (socket) => this.open(new PeerConnection(socket, this.connectionParts(access), this)) },
+      { ...handlers, open: (socket) => this.open(new RemoteConnection(socket, this.connectionParts(access), this)) },
       ({ reason, step }: DialFailure) => this.failed(`${step}: ${reason}`)
     )
   }
 
-  private open(connection: PeerConnection): PeerConnection {
+  private open(connection: RemoteConnection): RemoteConnection {
     this.cancelAttempt = null
     this.connection = connection
     const id = `${this.parts.clientId} ${++this.serial}`
@@ -374,20 +374,20 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
     return connection
   }
 
-  private connectionParts(access: PeerAccess) {
-    const { filters, identity, loops, mappings, peerClientId, settings, tally, ...consumer } = this.parts
+  private connectionParts(access: RemoteAccess) {
+    const { filters, identity, loops, mappings, remoteClientId, settings, tally, ...consumer } = this.parts
     const { habits, services: { scheduler, settings: { connection }, topics } } = this
-    const limits = peerLimits(settings.peer)
+    const limits = remoteLimits(settings.peer)
     const login = habits.fitted(
       loginOf(settings, this.protocols[this.protocolIndex], {
         ...access,
-        clientId: peerClientId,
+        clientId: remoteClientId,
         brokerName: identity(),
         connection
       })
     )
-    const atPeer: FiltersAtPeer = this.filtersAtPeers.get(this.addressInUse) ?? new Map()
-    this.filtersAtPeers.set(this.addressInUse, atPeer)
+    const atRemote: RemoteFilters = this.filtersAtRemotes.get(this.addressInUse) ?? new Map()
+    this.filtersAtRemotes.set(this.addressInUse, atRemote)
     return {
       ...consumer,
       login,
@@ -406,11 +406,11 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
       }),
       tally,
       filters,
-      peerLimits: limits,
+      remoteLimits: limits,
       connectTimeoutMillis: settings.connectTimeoutMillis,
       answerTimeoutMillis: settings.answerTimeoutMillis,
       isCautious: this.barren >= barrenAllowed,
-      atPeer
+      atRemote
     }
   }
 
@@ -419,9 +419,9 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
     this.cancelAttempt = null
   }
 
-  // --- PeerOwner ---------------------------------------------------------------------------------------------------
+  // --- RemoteOwner -------------------------------------------------------------------------------------------------
 
-  connectionReady(connection: PeerConnection): void {
+  connectionReady(connection: RemoteConnection): void {
     this.tried = 0
     this.usedAt = this.scheduler.now
     this.habits.mayHaveNewSession = false
@@ -429,7 +429,7 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
       this.protocolIndex = 0
       this.isGuess = false
       this.isAskedAgain = true
-      return connection.disconnect("the peer answers, so it is asked for the newest version of MQTT again")
+      return connection.disconnect("the remote broker answers, so it is asked for the newest version of MQTT again")
     }
     this.isAskedAgain = false
     if (this.protocolIndex === 0) this.accepted.add(this.addressInUse)
@@ -442,13 +442,13 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
     this.setTimer(this.scheduler.now + (this.isLazy ? lookMillis : goodAfterMillis))
   }
 
-  connectionEnded(connection: PeerConnection, ending: PeerEnding): void {
+  connectionEnded(connection: RemoteConnection, ending: RemoteEnding): void {
     if (this.connection !== connection) return
     this.connection = null
     this.detectPoisonMessage(connection, ending)
     if (ending.step === "connack" && ending.reasonCode !== undefined) this.habits.refused(ending.reasonCode)
     else if (ending.step !== "connected") this.habits.mayHaveNewSession = true
-    if (!ending.isByPeer) {
+    if (!ending.isByRemote) {
       if (ending.step === "session") this.retryAt = this.scheduler.now + sessionRetryMillis
       this.enter("connecting", ending.reason)
       return this.wake()
@@ -458,11 +458,11 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
   }
 
   /**
-   * A peer that does not know a version says so, or closes the connection without an answer. But a peer may also close
-   * it while it starts, or behind a proxy. So a missing answer counts as a refusal only if the peer has never accepted
-   * the version.
+   * A remote broker that does not know a version says so, or closes the connection without an answer. But a remote
+   * broker may also close it while it starts, or behind a proxy. So a missing answer counts as a refusal only if the
+   * remote broker has never accepted the version.
    */
-  private tryNextProtocol({ reasonCode }: PeerEnding): boolean {
+  private tryNextProtocol({ reasonCode }: RemoteEnding): boolean {
     const isSilent = reasonCode === undefined
     if (isSilent ? this.accepted.has(this.addressInUse) : reasonCode !== ReasonCode.UnsupportedProtocolVersion) {
       return false
@@ -499,14 +499,14 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
     this.wake()
   }
 
-  // --- messages that the peer does not take ------------------------------------------------------------------------
+  // --- messages that the remote broker does not take ---------------------------------------------------------------
 
   /**
-   * A peer with MQTT 3 cannot refuse a message, so some services close the connection whenever they get a message that
-   * they do not accept. A bad link looks similar. So the bridge blames a message only if it was alone in flight, and
-   * the peer had just answered a PINGREQ. This has to happen several times.
+   * A remote broker with MQTT 3 cannot refuse a message, so some services close the connection whenever they get a
+   * message that they do not accept. A bad link looks similar. So the bridge blames a message only if it was alone in
+   * flight, and the remote broker had just answered a PINGREQ. This has to happen several times.
    */
-  private detectPoisonMessage(connection: PeerConnection, { mayBlameMessage, step }: PeerEnding): void {
+  private detectPoisonMessage(connection: RemoteConnection, { mayBlameMessage, step }: RemoteEnding): void {
     if (connection.acknowledged > 0) {
       this.barren = 0
       this.strikes = 0
@@ -523,7 +523,7 @@ export class BridgeConnection extends Actor implements PeerOwner, Timed {
     if (++this.strikes < strikesAllowed && !this.refusedTopics.has(topic)) return
     this.strikes = 0
     if (this.refusedTopics.size < maxRefusedTopics) this.refusedTopics.add(topic)
-    this.parts.tally.drop("refused", topic, "the peer closes the connection each time that it gets this message")
+    this.parts.tally.drop("refused", topic, "the remote broker closes the connection whenever it gets this message")
     const answer = sent.qos === 2 ? PacketType.Pubrec : PacketType.Puback
     session?.acknowledge(sent.packetIdentifier | ReasonCode.UnspecifiedError << 16 | answer << 24)
   }

@@ -27,7 +27,7 @@ export type BridgeDrop = (typeof bridgeDrops)[number]
 
 /** One connection of a bridge. Most bridges have one. Times are those of the broker's clock, in ms. */
 export interface ConnectionStatus {
-  /** The client id at the peer. */
+  /** The client id at the remote broker. */
   readonly clientId: string
   readonly state: BridgeState
   /** Why the bridge is in this state, in words. */
@@ -42,12 +42,12 @@ export interface ConnectionStatus {
   /** This is set only in the state "waiting". */
   readonly retryAt: number | undefined
   readonly version: 4 | 5 | undefined
-  /** Messages that wait for the peer or are not acknowledged by it. */
+  /** Messages that wait for the remote broker or are not acknowledged by it. */
   readonly queuedMessages: number
   readonly queuedBytes: number
   /** The age of the oldest of them in ms. Undefined: there is none, or it is not known. */
   readonly oldestMillis: number | undefined
-  /** The time from a PINGREQ or a message to the answer of the peer, in ms. Undefined: not measured. */
+  /** The time from a PINGREQ or a message to the answer of the remote broker, in ms. Undefined: not measured. */
   readonly roundTripMillis: number | undefined
 }
 
@@ -55,7 +55,7 @@ export interface BridgeStatus {
   readonly name: string
   /** The node that runs the bridge. Undefined: none does. */
   readonly node: string | undefined
-  /** The client id at the peer. */
+  /** The client id at the remote broker. */
   readonly clientId: string
   readonly connections: ReadonlyArray<ConnectionStatus>
   readonly messagesOut: number
@@ -68,6 +68,6 @@ export interface BridgeStatus {
   readonly dropped: Readonly<Partial<Record<BridgeDrop, number>>>
   /** The queue limits that are at least 80 % used. */
   readonly nearlyFull: ReadonlyArray<QueueLimit>
-  /** Samples of the time from a PUBLISH to its first acknowledgement by the peer. */
+  /** Samples of the time from a PUBLISH to its first acknowledgement by the remote broker. */
   readonly answers: Histogram
 }

@@ -15,7 +15,7 @@ export class BridgeTally {
   reconnects = 0
   /** The sessions of the bridge also count their drops here. */
   readonly dropped: { [Reason in BridgeDrop]?: number }
-  /** Samples of the time from a PUBLISH with QoS 1 or 2 to the first answer of the peer. */
+  /** Samples of the time from a PUBLISH with QoS 1 or 2 to the first answer of the remote broker. */
   readonly answers = new Histogram()
   private measuredAt = 0
   private readonly name: string
@@ -45,14 +45,14 @@ export class BridgeTally {
     this.log.history.droppedFrom(publisher, topic, `it goes round in a loop over the bridge ${this.name}`)
   }
 
-  /** `why` says what is wrong and names the setting or the limit of the peer. */
+  /** `why` says what is wrong and names the setting or the limit of the remote broker. */
   drop(drop: BridgeDrop, topic: string, why: string): void {
     this.count(drop)
     if (!this.isNew(`${drop} ${topic}`)) return
     this.log.warning("bridge: message dropped", { bridge: this.name, topic, reason: why })
   }
 
-  /** For a property of the peer that each connection finds again. */
+  /** For a property of the remote broker that each connection finds again. */
   warnOnce(message: string, fields: Record<string, string | number>): void {
     if (this.isNew(message + JSON.stringify(fields))) this.log.warning(message, { bridge: this.name, ...fields })
   }

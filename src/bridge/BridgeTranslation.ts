@@ -1,16 +1,17 @@
-// Changes the topics of messages between the broker and the peer of one connection, and drops messages that the other
-// side cannot take. The peer is not disconnected for a message, because it would send it again on the next connection.
+// Changes the topics of messages between the broker and the remote broker of one connection, and drops messages that
+// the other side cannot take. The remote broker is not disconnected for a message, because it would send it again on
+// the next connection.
 // Invariant: each dropped message is counted with its reason.
 import { Buffer } from "node:buffer"
+import { type RemoteLimits, sizeFault } from "../config/remoteLimits.ts"
 import type { ReceivedConnack } from "../mqtt/decodeConnack.ts"
-import type { ProtocolVersion, QoS } from "../mqtt/Packet.ts"
 import type { Message } from "../mqtt/Message.ts"
+import type { ProtocolVersion, QoS } from "../mqtt/Packet.ts"
 import type { TopicName, TopicTable } from "../mqtt/TopicTable.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import { renamedMessage } from "../publish/renamedMessage.ts"
 import type { Translation } from "../session/Translation.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
-import { type PeerLimits, sizeFault } from "../config/peerLimits.ts"
 import { isStub } from "./OversizedPackets.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
@@ -20,10 +21,10 @@ export interface TranslationParts {
   readonly tally: BridgeTally
   readonly topics: TopicTable
   readonly scheduler: Pick<Scheduler, "now">
-  readonly limits: PeerLimits
-  /** False: messages go to the peer without RETAIN. */
+  readonly limits: RemoteLimits
+  /** False: messages go to the remote broker without RETAIN. */
   readonly sendsRetain: boolean
-  /** False: messages of the peer enter without RETAIN. */
+  /** False: messages of the remote broker enter without RETAIN. */
   readonly takesRetain: boolean
   /** How many bridges a message may cross. */
   readonly maxHops: number
@@ -48,7 +49,7 @@ export class BridgeTranslation implements Translation {
     this.sendsRetain = parts.sendsRetain
   }
 
-  /** The peer has named its limits. */
+  /** The remote broker has named its limits. */
   limitTo({ maximumQoS, retainAvailable }: Pick<ReceivedConnack, "maximumQoS" | "retainAvailable">): void {
     this.limitQoS(maximumQoS, "its CONNACK has this limit")
     if (!retainAvailable) this.sendsRetain = false
@@ -64,14 +65,14 @@ export class BridgeTranslation implements Translation {
     this.maximumQoS = qos
     const { mappings, tally } = this.parts
     if (mappings.localSubscriptions.some((wanted) => wanted.qos > qos)) {
-      tally.warnOnce("bridge: the peer takes messages with a lower QoS", { qos, reason })
+      tally.warnOnce("bridge: the remote broker takes messages with a lower QoS", { qos, reason })
     }
   }
 
   toClient(message: Message): Message | undefined {
     const { limits, loops, mappings, scheduler, tally, topics, version } = this.parts
     const { receivedAt, topic } = message
-    const mapped = mappings.toPeer(topic)
+    const mapped = mappings.toRemote(topic)
     if (mapped === undefined) {
       tally.drop("no_mapping", topic, "no topic of the bridge's settings matches it any more")
       return undefined
@@ -107,11 +108,11 @@ export class BridgeTranslation implements Translation {
     const { topic } = message
     const mapped = mappings.toBroker(topic)
     if (mapped === undefined) {
-      tally.drop("no_mapping", topic, "the peer sent it, but no topic of the bridge's settings matches it")
+      tally.drop("no_mapping", topic, "the remote broker sent it, but no topic of the bridge's settings matches it")
       return undefined
     }
     if (mapped.fault !== undefined) {
-      tally.drop("refused", topic, `the peer sent it, but its topic here ${mapped.fault}`)
+      tally.drop("refused", topic, `the remote broker sent it, but its topic here ${mapped.fault}`)
       return undefined
     }
     if (this.isTooFar(message)) return undefined

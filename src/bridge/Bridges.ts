@@ -9,11 +9,11 @@ import {
   isOfAnyBridge,
   isOfBridge,
   mostBridgeConnections,
-  peerClientId
+  remoteClientId
 } from "../config/bridgeNames.ts"
 import { withMadeBridges } from "../config/madeBridges.ts"
-import { peerLimits } from "../config/peerLimits.ts"
 import { formatDuration } from "../config/Quantity.ts"
+import { remoteLimits } from "../config/remoteLimits.ts"
 import type { BridgeSettings, Settings } from "../config/Settings.ts"
 import { type ConnectionServices, publishLimitsOf, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import { openSession } from "../consumer/SessionOpener.ts"
@@ -51,17 +51,21 @@ const noFilters = new Map<string, never>()
 const keptMillis = 7 * 24 * 3_600_000
 const storePatienceMillis = 1_000
 
-/** Counts the messages of the peer that `publish` drops. Incoming counts those that the access rules deny. */
+/** Counts the messages of the remote broker that `publish` drops. Incoming counts those that the access rules deny. */
 const countingDrops = (services: ConnectionServices, tally: BridgeTally): ConnectionServices => {
   const publish = (message: Message, source: Source, hookResult?: HookResult): PublishResult => {
     const result = services.publish(message, source, hookResult)
     const { denied, isRepeated, reasonCode } = result
     if (isRepeated) tally.count("duplicate")
     if (reasonCode < 0x80 || result === later || denied !== undefined) return result
-    // While the store takes nothing, the peer keeps its messages.
+    // While the store takes nothing, the remote broker keeps its messages.
     const { failing, isOverQuota } = services.journal
     if (reasonCode === ReasonCode.QuotaExceeded && (failing !== null || isOverQuota)) return result
-    tally.drop("refused", message.topic, `the peer sent it, but this broker refuses it: ${reasonName(reasonCode)}`)
+    tally.drop(
+      "refused",
+      message.topic,
+      `the remote broker sent it, but this broker refuses it: ${reasonName(reasonCode)}`
+    )
     return result
   }
   return { ...services, publish: Object.assign(publish, { hooks: services.publish.hooks }) }
@@ -161,7 +165,7 @@ export class Bridges implements Extension {
   private markForOtherNodes({ bridges }: Settings): void {
     const all = bridges.map(({ topics }) => new TopicMappings(topics))
     const { marks } = this.parts.services.router
-    marks.concernsOthers = all.length < 2 ? null : (topic) => all.some((one) => one.toPeer(topic) !== undefined)
+    marks.concernsOthers = all.length < 2 ? null : (topic) => all.some((one) => one.toRemote(topic) !== undefined)
   }
 
   /** Starts the bridges that belong to this node, and ends the others. */
@@ -260,7 +264,7 @@ export class Bridges implements Extension {
   }
 
   private clientIdOf({ clientId, name }: BridgeSettings): string {
-    return clientId === "" ? peerClientId(this.identity = this.parts.identity(), name) : clientId
+    return clientId === "" ? remoteClientId(this.identity = this.parts.identity(), name) : clientId
   }
 
   private watchLoops(bridge: string): LoopWatch {
@@ -301,8 +305,8 @@ export class Bridges implements Extension {
 
   private partsOf({ loops, settings: one, tally }: Bridge, index: number): ConnectionParts {
     const { identity, onState, run, services, sessions, supervisor } = this.parts
-    const mappings = new TopicMappings(one.topics, peerLimits(one.peer), publishLimitsOf(this.settings))
-    const clientIdAtPeer = () => index === 0 ? this.clientIdOf(one) : `${this.clientIdOf(one)}-${index + 1}`
+    const mappings = new TopicMappings(one.topics, remoteLimits(one.peer), publishLimitsOf(this.settings))
+    const clientIdAtRemote = () => index === 0 ? this.clientIdOf(one) : `${this.clientIdOf(one)}-${index + 1}`
     return {
       services: countingDrops(zonedConnectionServices(services, this.settings, bridgeZone(one.name)), tally),
       sessions,
@@ -310,8 +314,8 @@ export class Bridges implements Extension {
       userName: one.user,
       subscriptions: mappings.localSubscriptions,
       settings: one,
-      get peerClientId() {
-        return clientIdAtPeer()
+      get remoteClientId() {
+        return clientIdAtRemote()
       },
       identity,
       mappings,

@@ -1,7 +1,7 @@
-// Takes the messages above `connection.max_packet_size` out of the bytes of a peer, without keeping them. A client
-// would be disconnected for such a message, but a peer would send it again on each new connection. So a short PUBLISH
-// with the same packet identifier stands in its place, which the bridge acknowledges in its turn and does not deliver.
-// Plain state of one PeerConnection. Invariant: it keeps at most one chunk and the head of one packet.
+// Takes the messages above `connection.max_packet_size` out of the bytes of a remote broker, without keeping them. A
+// client would be disconnected for such a message, but a remote broker would send it again on each new connection. So a
+// short PUBLISH with the same packet identifier stands in its place, which the bridge acknowledges in its turn and does
+// not deliver. Plain state of one RemoteConnection. Invariant: it keeps at most one chunk and the head of one packet.
 import { Buffer } from "node:buffer"
 import { headerLength, measure } from "../mqtt/FrameReader.ts"
 import type { Message } from "../mqtt/Message.ts"
@@ -12,9 +12,9 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 export interface OversizedParts {
   readonly maximumPacketSize: number
   readonly version: ProtocolVersion
-  /** Returns the next bytes of the peer, or undefined if none have arrived. */
+  /** Returns the next bytes of the remote broker, or undefined if none have arrived. */
   readonly take: () => Buffer | undefined
-  /** `topic` is the topic at the peer. It is "" if the packet has only a topic alias. */
+  /** `topic` is the topic at the remote broker. It is "" if the packet has only a topic alias. */
   readonly onSkipped: (topic: string, bytes: number) => void
 }
 

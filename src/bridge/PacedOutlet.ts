@@ -1,11 +1,11 @@
-// The output to a peer that accepts a limited number of PUBLISH packets and bytes a second. Above that, the session
-// keeps its messages as if the socket were full.
-// Invariant: the peer never gets more than its rate, measured over a tenth of a second. After a large packet, the
-// pause is as long as its bytes need.
-import { type Arena, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
+// The output to a remote broker that accepts a limited number of PUBLISH packets and bytes a second. Above that, the
+// session keeps its messages as if the socket were full.
+// Invariant: the remote broker never gets more than its rate, measured over a tenth of a second. After a large packet,
+// the pause is as long as its bytes need.
+import type { RemoteLimits } from "../config/remoteLimits.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
-import type { PeerLimits } from "../config/peerLimits.ts"
 import { PacketType } from "../mqtt/Packet.ts"
+import { type Arena, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
 
 const sliceMillis = 100
 
@@ -26,7 +26,7 @@ export class PacedOutlet extends Outlet {
     socket: OutletSocket,
     { counters, memory, scheduler, settings }: ConnectionServices,
     arena: Arena,
-    { maxByteRate, maxPublishRate }: PeerLimits,
+    { maxByteRate, maxPublishRate }: RemoteLimits,
     pausing: (until: number) => void
   ) {
     super(socket, scheduler, arena, counters, settings.connection.writeHighWatermarkBytes, memory)

@@ -4,13 +4,13 @@ import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect } from "effect"
 import type { BridgeSettings } from "../config/Settings.ts"
 import { tlsFault } from "../platform/dialTls.ts"
-import { peerAccess } from "./peerAccess.ts"
+import { remoteAccess } from "./remoteAccess.ts"
 
 /** One line for each fault. */
 export const checkBridges = (bridges: ReadonlyArray<BridgeSettings>): Effect.Effect<ReadonlyArray<string>> =>
   Effect.map(
     Effect.forEach(bridges, (bridge) =>
-      Effect.match(peerAccess({ ...bridge, passwordCommand: [] }), {
+      Effect.match(remoteAccess({ ...bridge, passwordCommand: [] }), {
         onFailure: ({ message }) => [message],
         onSuccess: ({ tls }) => {
           const fault = tls.ca === undefined && tls.certificate === undefined ? undefined : tlsFault(tls)

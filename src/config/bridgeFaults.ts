@@ -7,12 +7,12 @@ import { type DialAddress, dialAddress } from "../platform/dialAddress.ts"
 import { loopsBetween } from "./bridgeLoops.ts"
 import { azureDevice, azureTopics } from "./bridgePresets.ts"
 import type { FaultAcross } from "./listenerFaults.ts"
-import { type PeerLimits, peerLimits, topicFault } from "./peerLimits.ts"
 import { formatDuration } from "./Quantity.ts"
-import type { BridgeSettings, BridgeTopic, Settings } from "./Settings.ts"
+import { type RemoteLimits, remoteLimits, topicFault } from "./remoteLimits.ts"
 import { describeValue } from "./settingCodecs.ts"
-import { shownAddress } from "./shownAddress.ts"
+import type { BridgeSettings, BridgeTopic, Settings } from "./Settings.ts"
 import type { Path } from "./SettingsSource.ts"
+import { shownAddress } from "./shownAddress.ts"
 
 /** Each entry is compared with the others, so their number has a limit. */
 const mostTopics = 1000
@@ -42,7 +42,7 @@ export const bridgeFaults = ({ bridges }: Settings): ReadonlyArray<FaultAcross> 
         message: `differs from bridges.${other} only in capital letters; the environment only sets names without them`
       })
     }
-    const limits = peerLimits(bridge.peer)
+    const limits = remoteLimits(bridge.peer)
     checkConnection(bridge, limits, report)
     checkTopics(bridge, limits, table, found)
     if (topics.length > mostTopics) continue
@@ -62,10 +62,10 @@ const destinationOf = (address: string): string | undefined => {
   return typeof read === "string" ? undefined : `${read.host.toLowerCase()} ${read.port}`
 }
 
-const checkConnection = (bridge: BridgeSettings, limits: PeerLimits, report: Report): void => {
+const checkConnection = (bridge: BridgeSettings, limits: RemoteLimits, report: Report): void => {
   const { addresses, keepAliveMillis, password, passwordCommand, protocol, retryMaxMillis, retryMinMillis } = bridge
   if (addresses.length === 0) {
-    report("addresses", `missing: the address of the peer, as in ["mqtts://broker.example"]`)
+    report("addresses", `missing: the address of the remote broker, as in ["mqtts://broker.example"]`)
   }
   const read: Array<DialAddress> = []
   for (const address of addresses) {
@@ -125,7 +125,7 @@ const checkAzure = ({ certificate, clientId, username }: BridgeSettings, hasPass
 
 const checkTopics = (
   bridge: BridgeSettings,
-  limits: PeerLimits,
+  limits: RemoteLimits,
   table: Path,
   found: Array<FaultAcross>
 ): void => {
@@ -152,15 +152,15 @@ const checkTopics = (
   if (filters > limits.maxFilters) {
     found.push({ paths: [list, table], message: `${limits.service} accepts at most ${limits.maxFilters} filters` })
   }
-  // With MQTT 5, the peer does not return messages to the connection that sent them. A property marks the messages of
-  // other connections.
+  // With MQTT 5, the remote broker does not return messages to the connection that sent them. A property marks the
+  // messages of other connections.
   const isMarked = protocol !== "3.1.1" || (limits.knowsBridgeBit && connections === 1)
   if (isMarked || bridge.peer === "azure-iot-hub") return
   for (const index of loopsBetween(topics, topics)) {
     reportAt(index)(
       "direction",
       `${
-        limits.service || "the peer"
+        limits.service || "the remote broker"
       } would send the bridge its own messages again, in a loop. Write protocol = "auto"${
         limits.knowsBridgeBit ? " or connections = 1" : ""
       }, or use one entry for each direction: remote_prefix = "${name}/out/" and remote_prefix = "${name}/in/"`
@@ -189,7 +189,7 @@ const filterFault = (
       : [key, `${whole} is not a valid topic filter; a prefix usually ends with "/"`]
   }
   if (direction === "in" && maxAgeMillis !== Infinity) {
-    return ["max_age", "only counts for messages to the peer; session_expiry limits how long the peer keeps the others"]
+    return ["max_age", "only counts for messages to the remote broker; session_expiry limits the others"]
   }
   return direction !== "out" && isSystemTopic(localPrefix + filter)
     ? ["local_prefix", `only the broker publishes under $SYS: choose another prefix, such as "peer/"`]
@@ -199,14 +199,14 @@ const filterFault = (
 const checkTopicOfService = (
   { clientId, peer }: BridgeSettings,
   { direction, filter, qos, remotePrefix }: BridgeTopic,
-  limits: PeerLimits,
+  limits: RemoteLimits,
   report: Report
 ): void => {
   const { maximumQoS, service } = limits
   const remote = remotePrefix + filter
   if (qos > maximumQoS) report("qos", `${service} accepts at most QoS ${maximumQoS}`)
-  // An outgoing "a/#" also matches "a", so its "#" does not count as a level. For incoming messages the peer gets the
-  // whole filter, so its "#" counts.
+  // An outgoing "a/#" also matches "a", so its "#" does not count as a level. For incoming messages the remote broker
+  // gets the whole filter, so its "#" counts.
   const fault = topicFault(limits, direction === "out" ? remote.replace(/\/#$/, "") : remote)
   if (fault !== undefined) report("filter", `${describeValue(remote)} has ${fault}, which ${service} refuses`)
   if (peer !== "azure-iot-hub" || clientId === "") return
@@ -220,8 +220,8 @@ const checkTopicOfService = (
 }
 
 /**
- * The peer sees two bridges as two clients, so it sends each bridge the messages of the other. With MQTT 5, a property
- * marks messages that have been here.
+ * The remote broker sees two bridges as two clients, so it sends each bridge the messages of the other. With MQTT 5, a
+ * property marks messages that have been here.
  */
 const checkNeighbours = (a: BridgeSettings, b: BridgeSettings, found: Array<FaultAcross>): void => {
   if (a.protocol !== "3.1.1" && b.protocol !== "3.1.1") return
@@ -231,6 +231,6 @@ const checkNeighbours = (a: BridgeSettings, b: BridgeSettings, found: Array<Faul
   found.push({
     paths: [[...list, String(index), "filter"], [...list, String(index)], list, ["bridges", b.name, "topics"]],
     message:
-      `bridges.${b.name} would send these messages back to the same peer, in a loop. Write protocol = "auto" for both, or put their topics into one bridge`
+      `bridges.${b.name} would send these messages back to the same remote broker, in a loop. Write protocol = "auto" for both, or put their topics into one bridge`
   })
 }

@@ -17,7 +17,7 @@ const carried = (topics: string | undefined, filter: string, from: string, to: s
 /** If a message still comes back after this number of rounds, it would loop for ever. */
 const rounds = 4
 
-/** Returns true if the peer's messages would loop for ever: in through one mapping and out through the other. */
+/** Returns true if the remote's messages would loop for ever: in through one mapping and out through the other. */
 const returns = (incoming: BridgeTopic, outgoing: BridgeTopic): boolean => {
   let remote: string | undefined = incoming.remotePrefix + incoming.filter
   for (let round = 0; round < rounds && remote !== undefined; round++) {
@@ -27,7 +27,7 @@ const returns = (incoming: BridgeTopic, outgoing: BridgeTopic): boolean => {
   return remote !== undefined && intersection(remote, incoming.remotePrefix + incoming.filter) !== undefined
 }
 
-/** Returns the numbers of the incoming mappings of `a` whose messages `b` sends back to the same peer. */
+/** Returns the numbers of the incoming mappings of `a` whose messages `b` sends back to the same remote broker. */
 export const loopsBetween = (
   a: ReadonlyArray<BridgeTopic>,
   b: ReadonlyArray<BridgeTopic>

@@ -13,8 +13,8 @@ export const mostBridgeConnections = 64
 export const bridgeClientId = (bridge: string, connection: number): string =>
   connection === 0 ? `bridge:${bridge}` : `bridge:${bridge}:${connection + 1}`
 
-/** The client id at the peer if the settings have none. `identity` is the name of the broker or cluster. */
-export const peerClientId = (identity: string, bridge: string): string => `emqttd-${identity}-${bridge}`
+/** The client id at the remote broker if the settings have none. `identity` is the name of the broker or cluster. */
+export const remoteClientId = (identity: string, bridge: string): string => `emqttd-${identity}-${bridge}`
 
 /** Takes the id of a session or the publisher of a message, and never a client id from outside. */
 export const isOfAnyBridge = (clientId: string): boolean => kindOf(clientId) === "bridge"

@@ -2,11 +2,11 @@
 // their host names, and adds what these services need. Pure.
 // Invariant: it adds only keys that the user did not write.
 import { dialAddress } from "../platform/dialAddress.ts"
-import { peerLimits } from "./peerLimits.ts"
-import { type BridgePeer, bridgePeers } from "./sections/bridges.ts"
+import { remoteLimits } from "./remoteLimits.ts"
+import { type BridgePreset, presetNames } from "./sections/bridges.ts"
 import { isTree, mergeTrees, type Tree } from "./SettingsSource.ts"
 
-const hostNames: ReadonlyArray<readonly [sign: RegExp, peer: BridgePeer]> = [
+const hostNames: ReadonlyArray<readonly [sign: RegExp, preset: BridgePreset]> = [
   [/\.iot(?:-fips)?\.[^.]+\.amazonaws\.com(?:\.cn)?$/i, "aws"],
   [/\.azure-devices\.(?:net|cn|us)$/i, "azure-iot-hub"],
   [/\.eventgrid\.azure\.(?:net|cn|us)$/i, "event-grid"],
@@ -14,7 +14,7 @@ const hostNames: ReadonlyArray<readonly [sign: RegExp, peer: BridgePeer]> = [
 ]
 
 /** The service to which a host name belongs. "" = any broker. */
-export const peerOfHost = (host: string): BridgePeer => hostNames.find(([sign]) => sign.test(host))?.[1] ?? ""
+export const presetOfHost = (host: string): BridgePreset => hostNames.find(([sign]) => sign.test(host))?.[1] ?? ""
 
 /** The device, or device/module, in a user name such as "hub.example/plant-1/?api-version=2021-04-12". */
 export const azureDevice = (userName: string): string | undefined =>
@@ -55,17 +55,17 @@ const completed = (given: Tree): Tree => {
   const add = (key: string, value: unknown) => {
     if (!(key in given)) bridge[key] = value
   }
-  add("peer", peerOfHost(first.host))
-  const peer = bridgePeers.find((one) => one === bridge["peer"]) ?? ""
-  if (peer === "") return bridge
-  const { alpnOfPort443: alpn, speaksMqtt5 } = peerLimits(peer)
+  add("peer", presetOfHost(first.host))
+  const preset = presetNames.find((one) => one === bridge["peer"]) ?? ""
+  if (preset === "") return bridge
+  const { alpnOfPort443: alpn, speaksMqtt5 } = remoteLimits(preset)
   const hasCertificate = typeof given["certificate"] === "string" && given["certificate"] !== ""
   const protocol = hasCertificate ? alpn.withCertificate : alpn.withoutCertificate
   if (protocol !== "" && addresses.every(({ path, port }) => path === undefined && port === 443)) {
     add("alpn", [protocol])
   }
   if (!speaksMqtt5) add("protocol", "3.1.1")
-  if (peer === "azure-iot-hub") {
+  if (preset === "azure-iot-hub") {
     const { client_id: clientId, username } = given
     if (typeof clientId === "string" && clientId !== "") add("username", azureUserName(first.host, clientId))
     else if (typeof username === "string") add("client_id", azureDevice(username) ?? "")

@@ -28,7 +28,7 @@ const warningsOf = (settings: Settings, bridge: BridgeSettings): ReadonlyArray<s
   const { addresses, clientId, name, peer, protocol, remoteStatusTopic } = bridge
   const found: Array<string> = []
   if (protocol !== "3.1.1" && addresses.some((address) => isOwnListener(settings, address))) {
-    found.push(`bridges.${name}.addresses: the peer is this broker itself, and ${ownBridgeAdvice}`)
+    found.push(`bridges.${name}.addresses: the remote broker is this broker itself, and ${ownBridgeAdvice}`)
   }
   const { events } = azureTopics(clientId)
   if (peer === "azure-iot-hub" && remoteStatusTopic !== "" && !remoteStatusTopic.startsWith(events)) {

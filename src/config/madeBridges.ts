@@ -11,10 +11,10 @@ export interface MadeBridge {
   readonly address: string
   readonly topic: string
   readonly qos: 0 | 1 | 2
-  /** The prefix goes before the topic at the peer, and the suffix after it. */
+  /** The prefix goes before the topic at the remote broker, and the suffix after it. */
   readonly prefix: string
   readonly suffix: string
-  /** How many messages may wait for the peer. */
+  /** How many messages may wait for the remote broker. */
   readonly queue: number
 }
 

@@ -6,8 +6,8 @@ import { messageRuleDefaults } from "./sections/messageRules.ts"
 import type { Settings } from "./Settings.ts"
 
 /**
- * The number of messages in flight to a peer. It is high because a peer is often far away, and only this many messages
- * can go in one round trip. The peer's own Receive Maximum applies too.
+ * The number of messages in flight to a remote broker. It is high because a remote broker is often far away, and only
+ * this many messages can go in one round trip. The remote broker's own Receive Maximum applies too.
  */
 const bridgeInflight = 1_000
 

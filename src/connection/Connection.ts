@@ -165,7 +165,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return this.socketGone || this.phase === Phase.Closed
   }
 
-  get peer(): string {
+  get remoteAddress(): string {
     return `${this.socket.remoteAddress}:${this.socket.remotePort}`
   }
 

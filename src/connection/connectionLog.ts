@@ -17,7 +17,7 @@ interface Logged {
   readonly clientId: string
   readonly sessionId: string
   readonly version: ProtocolVersion
-  readonly peer: string
+  readonly remoteAddress: string
   readonly subject: Subject
   /** The client has got its CONNACK. */
   readonly accepting: boolean
@@ -41,7 +41,7 @@ const refused = (
   log.warning("connection refused", () => ({
     client_id: clientId,
     user_name: shownName(userName),
-    peer: connection.peer,
+    peer: connection.remoteAddress,
     reason_code: reasonCode,
     reason
   }))
@@ -58,7 +58,7 @@ const authenticated = (connection: Logged, claimed: string | undefined): void =>
     connection.services.log.info("user name ignored: nothing has checked it", () => ({
       client_id: connection.clientId,
       claimed_user_name: shownName(claimed),
-      peer: connection.peer,
+      peer: connection.remoteAddress,
       by
     }))
   }
@@ -66,7 +66,7 @@ const authenticated = (connection: Logged, claimed: string | undefined): void =>
   connection.services.log.debug("client authenticated", () => ({
     client_id: connection.clientId,
     user_name: userName,
-    peer: connection.peer,
+    peer: connection.remoteAddress,
     by,
     superuser: superuser ? true : undefined
   }))
@@ -92,13 +92,13 @@ const connected = (
   counters.clients_connected_total++
   log.history.record(connection.sessionId, {
     event: "connected",
-    peer: connection.peer,
+    peer: connection.remoteAddress,
     listener: connection.subject.listener,
     protocol: connection.version,
     sessionPresent
   })
   log.debug("client connected", () => {
-    const { clientId, peer, version } = connection
+    const { clientId, remoteAddress: peer, version } = connection
     return { client_id: clientId, peer, version, session_present: sessionPresent }
   })
   const terms = { cleanStart: connect.cleanStart, keepAliveSeconds, expiryMillis }
@@ -118,10 +118,10 @@ const followedClient = (connection: Followed): FollowedClientInfo => {
   }
 }
 
-const presentClient = ({ clientId, peer, subject, version }: Logged): PresentClient => ({
+const presentClient = ({ clientId, remoteAddress, subject, version }: Logged): PresentClient => ({
   clientId,
   userName: shownName(subject.userName),
-  peer,
+  remoteAddress,
   version
 })
 
@@ -136,7 +136,7 @@ const protocolError = (connection: Logged, { clause, message, reasonCode }: Prot
   const reason = setting === undefined || message.includes(setting) ? message : `${message}: ${setting}`
   if (!connection.accepting) {
     log.warning("protocol error", () => {
-      const { clientId, peer } = connection
+      const { clientId, remoteAddress: peer } = connection
       return { client_id: clientId, peer, reason_code: reasonCode, clause, reason }
     })
   }
@@ -160,7 +160,12 @@ const timedOut = (connection: Logged, phase: Phase, idleMillis: number): string 
   const what = phase === Phase.AwaitingConnect ? "no CONNECT in time" : "CONNECT not answered in time"
   log.info(
     what,
-    () => ({ client_id: connection.clientId, peer: connection.peer, seconds, limit: "connection.connect_timeout" })
+    () => ({
+      client_id: connection.clientId,
+      peer: connection.remoteAddress,
+      seconds,
+      limit: "connection.connect_timeout"
+    })
   )
   return what
 }
@@ -169,17 +174,17 @@ const longestRecordedName = 256
 
 /** Records the end of a connection without CONNACK. The names are those of its CONNECT; "" = no client id. */
 const notAccepted = (
-  { peer, services: { log: { history } } }: Logged,
+  { remoteAddress: peer, services: { log: { history } } }: Logged,
   ending: Ending,
   claimedId: string,
   claimedName: string | undefined
 ): void => {
   const address = peer.slice(0, peer.lastIndexOf(":"))
   if (ending === withoutDisconnect) {
-    history.recordPeer(claimedId, address, { event: "disconnected", peer, reason: goneEarly })
+    history.recordByAddress(claimedId, address, { event: "disconnected", peer, reason: goneEarly })
   } else {
     const userName = (claimedName?.length ?? 0) > longestRecordedName ? undefined : shownName(claimedName)
-    history.recordPeer(claimedId, address, { event: "refused", peer, userName, reason: ending.reason })
+    history.recordByAddress(claimedId, address, { event: "refused", peer, userName, reason: ending.reason })
   }
 }
 
@@ -187,7 +192,7 @@ const goneEarly = "the client or the network closed the connection before the br
 
 /** Tells all followers at one moment, so that they all see the same order of connections. */
 const disconnected = (connection: Followed, { because, reason, reasonCode }: Ending): void => {
-  const { clientId, peer, services: { counters, log, pendingEnds, presence }, sessionId } = connection
+  const { clientId, remoteAddress: peer, services: { counters, log, pendingEnds, presence }, sessionId } = connection
   counters.clients_disconnected_total++
   log.history.record(sessionId, { event: "disconnected", peer, reason, reasonCode })
   if (reason !== undefined && because !== stopping) {

@@ -1,4 +1,5 @@
-// Handles the packets that have arrived, in one turn of a client's connection or of a bridge's connection to its peer.
+// Handles the packets that have arrived, in one turn of a client's connection or of a bridge's connection to its remote
+// broker.
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { OtherAnswer } from "./RuleAsking.ts"
 

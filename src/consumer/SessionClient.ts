@@ -85,7 +85,7 @@ export abstract class SessionClient extends Actor implements ClientConnection {
   }
 
   /** Where the messages go, for the log. */
-  abstract get peer(): string
+  abstract get remoteAddress(): string
 
   /** The session is attached and has the wanted subscriptions, except the refused ones. */
   protected abstract ready(refused: ReadonlyArray<RefusedFilter>): void

@@ -11,7 +11,7 @@ export interface Opened {
 }
 
 class SessionOpener extends SessionClient {
-  readonly peer = "the broker itself"
+  readonly remoteAddress = "the broker itself"
   private readonly done: (opened: Opened) => void
 
   constructor(parts: ConsumerParts, done: (opened: Opened) => void) {

@@ -13,7 +13,7 @@ import type { RequestFault } from "./RequestFault.ts"
 import { Slots, tooManyConnections } from "./Slots.ts"
 
 /** The client of a request. */
-export interface HttpPeer {
+export interface HttpRemote {
   /**
    * If the request comes through a proxy on this machine, this is the address that the proxy names, or
    * `unknownAddress`. So a loopback address always stands for a program on this machine.
@@ -30,7 +30,7 @@ export interface HttpPeer {
  * `transfer-encoding: chunked` is streamed. The server reads any other response completely before it sends it. The
  * signal of the request is aborted, and the stream is cancelled, when the client has gone.
  */
-export type HttpHandler = (request: Request, peer: HttpPeer) => Promise<Response>
+export type HttpHandler = (request: Request, remote: HttpRemote) => Promise<Response>
 
 /** The settings that a reload can change while the server runs. */
 export interface HttpServerRules {
@@ -51,9 +51,9 @@ export interface HttpServerOptions {
   /** Replaces the timers of the runtime. The returned function cancels the call of `onTimer`. */
   readonly after?: (millis: number, timed: { onTimer(): void }) => () => void
   /** Called when a request got an error before it reached the handler. */
-  readonly onRefused?: (fault: RequestFault, peer: string) => void
+  readonly onRefused?: (fault: RequestFault, remoteAddress: string) => void
   /** Called when a waiting connection was closed because there were too many. */
-  readonly onCrowded?: (peer: string) => void
+  readonly onCrowded?: (remoteAddress: string) => void
   /** Called when the handler failed. The client gets status 500. */
   readonly onDefect?: (defect: unknown, path: string) => void
 }
@@ -162,7 +162,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
   }
 
   begin(head: HttpRequest, connection: HttpConnection): RequestFault | undefined {
-    const { address } = this.peerOf(head, connection.socket)
+    const { address } = this.remoteOf(head, connection.socket)
     const principal = this.options.recognize(head, address)
     const stopTimer = this.extras.get(connection)
     stopTimer?.()
@@ -204,12 +204,12 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
       }
       const request = requestOf(head, path, body, signal)
       if (request === undefined) return refusal(501, "this method or path is not supported")
-      const peer = this.peerOf(head, socket)
-      const response = await this.options.handler(request, peer)
+      const remote = this.remoteOf(head, socket)
+      const response = await this.options.handler(request, remote)
       if (hasCredentials && !signal.aborted && !this.slots.isKnown(connection)) {
         // The handler may have found the password right. Then strangers cannot end this answer, which may be a stream.
-        const principal = this.options.recognize(head, peer.address)
-        if (principal !== undefined) this.slots.begin(connection, principal, peer.address)
+        const principal = this.options.recognize(head, remote.address)
+        if (principal !== undefined) this.slots.begin(connection, principal, remote.address)
       }
       return response
     } catch (defect) {
@@ -221,7 +221,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     }
   }
 
-  private peerOf(head: HttpRequest, { remoteAddress, remotePort }: TcpSocket): HttpPeer {
+  private remoteOf(head: HttpRequest, { remoteAddress, remotePort }: TcpSocket): HttpRemote {
     const { isEncrypted } = this.options
     const { prefix } = this.rules
     const own = { address: remoteAddress, port: remotePort, isEncrypted, prefix }

@@ -422,53 +422,53 @@ export interface BrokerSettings {
     readonly in_process?: boolean | undefined
     readonly [key: string]: unknown
   }> | undefined
-  /** Bridges connect this broker to others and carry messages between them (docs/bridges.md). Each table [bridges.NAME] is one bridge. NAME has 1 to 64 letters, digits, - and _. Messages for the other broker, the peer, are on disk before their publisher gets its acknowledgement. They wait there while the peer cannot be reached. A reload starts, stops and changes the bridges that differ, and keeps their messages. For a bridge, remove the "#" before these two headers too. */
+  /** Bridges connect this broker to others and carry messages between them (docs/bridges.md). Each table [bridges.NAME] is one bridge. NAME has 1 to 64 letters, digits, - and _. Messages for the remote broker are on disk before their publisher gets its acknowledgement. They wait there while the remote broker cannot be reached. A reload starts, stops and changes the bridges that differ, and keeps their messages. For a bridge, remove the "#" before these two headers too. */
   readonly bridges?: Named<{
-    /** "automatic": always connected. "lazy": connected only while messages wait for the peer, so it receives nothing in between. "manual": connected after `emqttd ctl bridges start`. */
+    /** "automatic": always connected. "lazy": connected only while messages wait for the remote broker, so it receives nothing in between. "manual": connected after `emqttd ctl bridges start`. */
     readonly start?: "automatic" | "lazy" | "manual" | undefined
-    /** Where the peer is, as in ["mqtts://broker.example"]: mqtt:// (port 1883), mqtts:// (with TLS, port 8883), ws:// or wss:// (WebSocket, ports 80 and 443, path /mqtt), a host, and a port if it is another one. Required. If there are several, the bridge prefers the first one and uses the next when it does not answer. */
+    /** Where the remote broker is, as in ["mqtts://broker.example"]: mqtt:// (port 1883), mqtts:// (with TLS, port 8883), ws:// or wss:// (WebSocket, ports 80 and 443, path /mqtt), a host, and a port if it is another one. Required. If there are several, the bridge prefers the first one and uses the next when it does not answer. */
     readonly addresses?: ReadonlyArray<string> | undefined
     /** false: while the bridge uses another address, it returns to the first one as soon as that answers. true: it stays where it is until the connection ends. */
     readonly round_robin?: boolean | undefined
     /** A cloud service: "aws" (AWS IoT Core), "azure-iot-hub", "event-grid" (Azure Event Grid) or "hivemq-cloud". The bridge then respects its limits, and the broker refuses settings that cannot work there. "" = any broker. Default: the service whose host name is in addresses. */
     readonly peer?: "" | "aws" | "azure-iot-hub" | "event-grid" | "hivemq-cloud" | undefined
-    /** "5" and "3.1.1" are versions of MQTT. "auto" = 5, or 3.1.1 if the peer refuses 5. */
+    /** "5" and "3.1.1" are versions of MQTT. "auto" = 5, or 3.1.1 if the remote broker refuses 5. */
     readonly protocol?: "auto" | "5" | "3.1.1" | undefined
-    /** With MQTT 3.1.1, the bridge tells the peer that it is a bridge. false: it connects as an ordinary client. The peer then also sends the bridge its own messages, and RETAIN only with stored ones. */
+    /** With MQTT 3.1.1, the bridge tells the remote broker that it is a bridge. false: it connects as an ordinary client. That broker then also sends the bridge its own messages, and RETAIN only with stored ones. */
     readonly bridge_bit?: boolean | undefined
-    /** The client id at the peer. No other client there may have it. "" = a name that stays the same for this bridge of this cluster. */
+    /** The client id at the remote broker. No other client there may have it. "" = a name that stays the same for this bridge of this cluster. */
     readonly client_id?: string | undefined
-    /** The user name at the peer. */
+    /** The user name at the remote broker. */
     readonly username?: string | undefined
-    /** The password at the peer, or "file://PATH" for a file with it. Logs and dumps do not show it. */
+    /** The password at the remote broker, or "file://PATH" for a file with it. Logs and dumps do not show it. */
     readonly password?: string | undefined
     /** A program and its arguments, as in ["/usr/local/bin/sas-token", "plant-1"]. The bridge runs it before each connection and uses its output as the password, for tokens that expire. */
     readonly password_command?: ReadonlyArray<string> | undefined
-    /** For mqtts and wss: a PEM file with the CAs that may sign the peer's certificate. "" = those of the system. */
+    /** For mqtts and wss: a PEM file with the CAs that may sign the remote broker's certificate. "" = those of the system. */
     readonly ca?: string | undefined
     /** A PEM file with the certificate of this bridge, followed by its chain. "" = none. */
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the certificate. */
     readonly key?: string | undefined
-    /** The name that the peer's certificate must have, and that the bridge asks for in the TLS handshake. "" = the host in the address. */
+    /** The name that the remote broker's certificate must have, and that the bridge asks for in the TLS handshake. "" = the host in the address. */
     readonly server_name?: string | undefined
     /** Protocol names for ALPN. Some services need one on port 443. */
     readonly alpn?: ReadonlyArray<string> | undefined
     /** false: accepts a certificate for another name. Its CA is still checked. */
     readonly verify_name?: boolean | undefined
-    /** The bridge sends something at least this often, "5s" to "18h". If the peer does not answer, the bridge connects again. */
+    /** The bridge sends something at least this often, "5s" to "18h". If the remote broker does not answer, the bridge connects again. */
     readonly keep_alive?: string | number | undefined
     /** Time limit for each step of connecting: name, TCP, TLS, answer to CONNECT. "100ms" to "10m". */
     readonly connect_timeout?: string | number | undefined
-    /** The peer has this time to acknowledge a message, "1s" to "1h". After it, the bridge connects again and repeats the message. */
+    /** The remote broker has this time to acknowledge a message, "1s" to "1h". After it, the bridge connects again and repeats the message. */
     readonly answer_timeout?: string | number | undefined
     /** The pause before the second attempt to connect, "100ms" to "1h". Later pauses are longer, up to retry_max, and vary at random, so that not all bridges come back at once. */
     readonly retry_min?: string | number | undefined
     /** The longest pause between two attempts, "100ms" to "1d". */
     readonly retry_max?: string | number | undefined
-    /** true: the peer keeps no messages for the bridge while it is not connected. Messages for the peer wait here in any case. */
+    /** true: the remote broker keeps no messages for the bridge while it is not connected. Outgoing messages wait here in any case. */
     readonly clean_start?: boolean | undefined
-    /** How long an MQTT 5 peer keeps messages for the disconnected bridge, "0s" to "3650d" or "never" (for ever). Some services keep them for a shorter time. */
+    /** How long a remote MQTT 5 broker keeps messages for the disconnected bridge, "0s" to "3650d" or "never" (for ever). Some services keep them for a shorter time. */
     readonly session_expiry?: string | number | undefined
     /** With start = "lazy": connects when this many messages wait, 1 to 10,000,000. */
     readonly lazy_messages?: number | undefined
@@ -476,15 +476,15 @@ export interface BrokerSettings {
     readonly lazy_idle?: string | number | undefined
     /** The local user whose access rules apply to the messages that the bridge publishes and receives here. "" = it may use all topics of its table. */
     readonly user?: string | undefined
-    /** Connections to the peer, 1 to 64, each with its own client id. The messages of one publisher stay on one connection and in order. Raise it if one connection is too slow. */
+    /** Connections to the remote broker, 1 to 64, each with its own client id. The messages of one publisher stay on one connection and in order. Raise it if one connection is too slow. */
     readonly connections?: number | undefined
     /** Bridges that a message may cross, 1 to 100. It ends loops of three and more brokers. MQTT 5 only. */
     readonly max_hops?: number | undefined
-    /** false: messages and the status go to the peer without RETAIN, for brokers that refuse it. */
+    /** false: messages and the status go to the remote broker without RETAIN, for brokers that refuse it. */
     readonly outgoing_retain?: boolean | undefined
     /** A topic here that shows whether this bridge is connected: "1" or "0", retained. "" = none. */
     readonly local_status_topic?: string | undefined
-    /** A status topic at the peer, where "0" is the will of the bridge. "" = none. */
+    /** A status topic at the remote broker, where "0" is the will of the bridge. "" = none. */
     readonly remote_status_topic?: string | undefined
     /** Messages that may wait for each connection, 1 to 100,000,000. At this limit, when_full decides which message is dropped. Every drop is counted, and the log warns before. */
     readonly queue_messages?: number | undefined
@@ -492,19 +492,19 @@ export interface BrokerSettings {
     readonly queue_bytes?: string | number | undefined
     /** "drop_oldest", "drop_newest" or "drop_oldest_qos0_first", as in [queue]. */
     readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
-    /** The topics of the bridge, one table for each entry, at most 1,000. The part that the filter matches follows local_prefix here, and remote_prefix at the peer. */
+    /** The topics of the bridge, one table for each entry, at most 1,000. The part that the filter matches follows local_prefix here, and remote_prefix at the remote broker. */
     readonly topics?: ReadonlyArray<{
       /** The topics, as in "sensors/#". Required. With "" both prefixes are whole topics, and the bridge maps one to the other. */
       readonly filter?: string | undefined
-      /** "out": from here to the peer. "in": from the peer to here. "both": each way. */
+      /** "out": from here to the remote broker. "in": from there to here. "both": each way. */
       readonly direction?: "out" | "in" | "both" | undefined
       /** The highest QoS of these messages: 0, 1 or 2. With 0, messages are lost when the connection ends. */
       readonly qos?: 0 | 1 | 2 | undefined
       /** The beginning of the topic here, as in "cloud/". It usually ends with "/". */
       readonly local_prefix?: string | undefined
-      /** The beginning of the topic at the peer, as in "plant-1/". */
+      /** The beginning of the topic at the remote broker, as in "plant-1/". */
       readonly remote_prefix?: string | undefined
-      /** A message that has waited longer for the peer is dropped, "1s" to "3650d". "never" = it is kept. Set it for commands that are dangerous when they are late. Not for "in": see session_expiry. */
+      /** A message that has waited longer for the remote broker is dropped, "1s" to "3650d". "never" = it is kept. Set it for commands that are dangerous when they are late. Not for "in": see session_expiry. */
       readonly max_age?: string | number | undefined
     }> | undefined
   }> | undefined

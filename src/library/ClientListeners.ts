@@ -11,10 +11,10 @@ import type { BrokerEvents, ConnectedClient } from "./LibraryApi.ts"
 type EventName = keyof BrokerEvents
 type Listener<Name extends EventName> = (event: BrokerEvents[Name]) => unknown
 
-const clientOf = ({ clientId, peer, userName }: FollowedClientInfo): ConnectedClient => ({
+const clientOf = ({ clientId, remoteAddress, userName }: FollowedClientInfo): ConnectedClient => ({
   clientId,
   userName,
-  address: peer.slice(0, peer.lastIndexOf(":"))
+  address: remoteAddress.slice(0, remoteAddress.lastIndexOf(":"))
 })
 
 export class ClientListeners implements EventFollower {

@@ -47,7 +47,7 @@ export class HandedStreams implements Tcp {
     }
     if (this.take === undefined || stream.destroyed) return void stream.destroy()
     stream.setNoDelay?.()
-    // A stream may stay open after its peer has left. A socket of the broker does not.
+    // A stream may stay open after its remote end has left. A socket of the broker does not.
     stream.once("end", () => stream.end())
     this.take(stream, typeof from === "object" ? addressOf(from) : from ?? stream.remoteAddress ?? unknownAddress)
     stream.resume()

@@ -126,9 +126,9 @@ export class Overload {
    * Returns the network for `checkLimits`. Reading the address of a socket takes time, so the result is "" if no limit
    * needs the network.
    */
-  networkOf(peer: { readonly remoteAddress: string }): string {
+  networkOf(socket: { readonly remoteAddress: string }): string {
     const wanted = this.settings.overload.maxHandshakesPerAddress > 0 || !this.addressRates.isOff
-    return wanted ? networkKey(peer.remoteAddress) : ""
+    return wanted ? networkKey(socket.remoteAddress) : ""
   }
 
   /** Refuses a client because a limit of the node or of a listener is reached. */

@@ -19,7 +19,7 @@ const localhostIpv6 = "::1"
 /** Gets the events of the sockets. */
 export interface Accepting<S> extends TcpHandlers<S> {
   /** Called when a connection was closed because it has no valid PROXY header. */
-  readonly onPrefaceFailed: (reason: string, peer: string) => void
+  readonly onPrefaceFailed: (reason: string, remoteAddress: string) => void
 }
 
 /** `reusePort` is true if other processes of this node listen on the same port. */
@@ -37,7 +37,7 @@ export const bind = Effect.fnUntraced(function* <S>(
       read: readProxyHeader,
       timeoutMillis: settings.proxyProtocolTimeoutMillis,
       maxWaiting: settings.maxHandshakes,
-      onFailed: (reason, peer) => listener.onPrefaceFailed(reason, peer)
+      onFailed: (reason, address) => listener.onPrefaceFailed(reason, address)
     }
     : undefined
   const options: TcpListenOptions = {

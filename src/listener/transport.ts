@@ -115,9 +115,9 @@ export const encryptedTransport = Effect.fnUntraced(function* (
         log.history.turnedAway(peer, "too many TLS handshakes at the same time", `listeners.${name}.max_handshakes`)
       },
       handshakeLimit: {
-        begins: (connection, peer) => {
-          const isBanned = services.bans.keepsOut({ remoteAddress: peer })
-          const begins = !isBanned && overload.beginBelow(services.scheduler.refresh(), connection, peer)
+        begins: (connection, remoteAddress) => {
+          const isBanned = services.bans.keepsOut({ remoteAddress })
+          const begins = !isBanned && overload.beginBelow(services.scheduler.refresh(), connection, remoteAddress)
           if (!begins) counters.tls_handshakes_refused_total++
           return begins
         },

@@ -14,7 +14,7 @@ const optionsOf = (
   access: () => AccessSettings
 ): WebSocketOptions => {
   let isLogged = false
-  const peerOf = (socket: TcpSocket): string => `${socket.remoteAddress}:${socket.remotePort}`
+  const addressOf = (socket: TcpSocket): string => `${socket.remoteAddress}:${socket.remotePort}`
   return {
     rules: {
       paths: [settings.path].flat(),
@@ -31,7 +31,7 @@ const optionsOf = (
     onRefused: ({ reason, status }, socket) => {
       counters.websocket_refused_total++
       const limit = status === 431 ? `listeners.${settings.name}.ws_max_header_size` : undefined
-      log.warning("websocket refused", { listener: settings.name, peer: peerOf(socket), status, reason, limit })
+      log.warning("websocket refused", { listener: settings.name, peer: addressOf(socket), status, reason, limit })
       log.history.turnedAway(socket.remoteAddress, `WebSocket refused with ${status}: ${reason}`, limit)
     },
     onUntrustedProxy: () => {
@@ -45,7 +45,7 @@ const optionsOf = (
     onFault: (code, reason, socket) => {
       counters.websocket_errors_total++
       const limit = code === CloseCode.MessageTooBig ? `listeners.${settings.name}.ws_max_frame_size` : undefined
-      log.warning("websocket error", { listener: settings.name, peer: peerOf(socket), code, reason, limit })
+      log.warning("websocket error", { listener: settings.name, peer: addressOf(socket), code, reason, limit })
     },
     pingMillis: settings.wsPingIntervalMillis,
     after: (millis, timed) => {

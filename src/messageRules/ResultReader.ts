@@ -36,7 +36,7 @@ export interface ReaderParts extends ConsumerParts {
 const bytesPerTurn = 128 * 1024
 
 export class ResultReader extends SessionClient {
-  readonly peer = "a sink"
+  readonly remoteAddress = "a sink"
   private readonly reader: ReaderParts
   /** The results that the session has sent since the reader's last turn, and their size. */
   private arrived: Array<{ readonly message: Message; readonly packetIdentifier: number }> = []

@@ -18,7 +18,7 @@ export interface RuleEventsParts {
   readonly tell: (event: EventName, columns: Columns) => void
 }
 
-const hostOf = (peer: string): string => peer.slice(0, peer.lastIndexOf(":"))
+const hostOf = (remoteAddress: string): string => remoteAddress.slice(0, remoteAddress.lastIndexOf(":"))
 
 export class RuleEvents implements EventFollower {
   private readonly parts: RuleEventsParts
@@ -108,13 +108,15 @@ export class RuleEvents implements EventFollower {
   }
 }
 
-const infoOf = ({ at, connectedAt, listenerAddress, peer, userName, version }: FollowedClientInfo): ValueMap => ({
+const infoOf = (
+  { at, connectedAt, listenerAddress, remoteAddress, userName, version }: FollowedClientInfo
+): ValueMap => ({
   timestamp: at,
   connected_at: connectedAt,
   username: userName ?? null,
-  peername: peer,
+  peername: remoteAddress,
   sockname: listenerAddress,
-  peerhost: hostOf(peer),
+  peerhost: hostOf(remoteAddress),
   proto_name: version === 3 ? "MQIsdp" : "MQTT",
   proto_ver: version
 })

@@ -216,7 +216,7 @@ export class ClientEvents {
   }
 
   /** Records an event of a socket that may have sent no client id. Then `clientId` is "". */
-  recordPeer(clientId: string, address: string, info: EventInfo): void {
+  recordByAddress(clientId: string, address: string, info: EventInfo): void {
     if (clientId !== "") return void this.record(sessionIdOf(clientId), info)
     this.follower?.onEvent("", address, info)
     this.addresses.add(address, info, this.clock(), 1)
@@ -224,7 +224,7 @@ export class ClientEvents {
 
   /** Records that the broker closed a socket before the client could send a CONNECT. */
   turnedAway(address: string, reason: string, by?: string): void {
-    this.recordPeer("", address, { event: "refused", reason, by })
+    this.recordByAddress("", address, { event: "refused", reason, by })
   }
 
   /**

@@ -8,7 +8,7 @@ export interface FollowedClientInfo {
   readonly clientId: string
   readonly userName: string | undefined
   /** "address:port" */
-  readonly peer: string
+  readonly remoteAddress: string
   /** The address of the client's listener, as the settings have it. */
   readonly listenerAddress: string
   readonly version: number

@@ -40,15 +40,15 @@ export interface TcpSocket {
   /** Bytes that `write` accepted and the kernel has not accepted yet. */
   readonly bufferedBytes: number
   /**
-   * Half-closes the connection after all waiting bytes are sent, so the peer can read everything. `close` follows when
-   * the peer has closed too. Call `destroy` if you do not want to wait for that.
+   * Half-closes the connection after all waiting bytes are sent, so the remote end can read everything. `close` follows
+   * when the remote end has closed too. Call `destroy` if you do not want to wait for that.
    */
   end(): void
-  /** Like `end`, if the peer has said that it sends nothing more. Then there is no need to wait until it closes. */
+  /** Like `end`, if the remote end has said that it sends nothing more. It does not wait until that end closes. */
   hangUp?(): void
   /** Closes at once. Waiting bytes are lost. */
   destroy(): void
-  /** Stops reading. The kernel's buffer fills up, and then the peer has to wait. */
+  /** Stops reading. The kernel's buffer fills up, and then the remote end has to wait. */
   pause(): void
   resume(): void
   /** Undefined if the client sent no certificate or the connection does not use TLS. */
@@ -90,7 +90,7 @@ export interface TcpHandlers<S> {
   /** The handler may keep the chunk, because nobody writes to it again. */
   data(state: S, chunk: Buffer): void
   drain(state: S): void
-  /** `error` is undefined if the connection was closed normally. After a reset by the peer it is the error message. */
+  /** `error` is undefined after a normal close. After a reset by the remote end it is the error message. */
   close(state: S, error: string | undefined): void
 }
 

@@ -147,14 +147,14 @@ class BunSocket<S> implements TcpSocket {
   }
 }
 
-/** With TLS, the peer still sends the end of its encrypted stream. That would reset a closed socket. */
+/** With TLS, the remote end still sends the end of its encrypted stream. That would reset a closed socket. */
 class AdoptedBunSocket<S> extends BunSocket<S> {
   override hangUp(): void {
     this.end()
   }
 }
 
-/** A Unix socket has no peer address. The client is on this machine. */
+/** A Unix socket has no remote address. The client is on this machine. */
 class UnixBunSocket<S> extends BunSocket<S> {
   constructor(socket: Socket<BunSocket<S> | undefined>, handlers: TcpHandlers<S>) {
     super(socket, handlers, "127.0.0.1", 0)
@@ -201,7 +201,7 @@ export const acceptOnBun = <S>(
   below.reload({
     socket: {
       ...bunHandlers<S>(reasonOf),
-      // Sockets of node:net stay open for writing when the peer has closed.
+      // Sockets of node:net stay open for writing when the remote end has closed.
       end(ended) {
         closeInTurn(() => ended.data?.end())
       }

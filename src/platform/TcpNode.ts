@@ -1,7 +1,7 @@
 /**
  * TCP with node:net, for Deno; the contract tests also run it on Bun. The stream keeps bytes that the kernel does not
  * accept yet.
- * Invariant: whatever the peer does, the connection ends with `close` and never with an exception.
+ * Invariant: whatever the remote end does, the connection ends with `close` and never with an exception.
  */
 import { Effect } from "effect"
 import { createServer, type Server, type Socket } from "node:net"
@@ -61,7 +61,7 @@ export class NodeSocket<S extends Stream = Socket> implements TcpSocket {
   }
 }
 
-/** A Unix socket has no peer address. The client is on this machine. */
+/** A Unix socket has no remote address. The client is on this machine. */
 export class UnixNodeSocket extends NodeSocket {
   constructor(socket: Socket) {
     super(socket, "127.0.0.1", 0)

@@ -1,5 +1,5 @@
-// Closes sockets whose peers have gone, a limited number in each turn of the event loop. The kernel needs 10 to 20 µs
-// for each. If thousands of clients leave at once, the other clients would otherwise have to wait until all these
+// Closes sockets whose remote ends have gone, a limited number in each turn of the event loop. The kernel needs 10 to
+// 20 µs for each. If thousands of clients leave at once, the other clients would otherwise have to wait until all these
 // sockets are closed.
 import { setImmediate } from "node:timers"
 

@@ -117,6 +117,6 @@ const secured = (host: string, port: number, tls: ClientTls): ConnectionOptions 
   minVersion: "TLSv1.2",
   rejectUnauthorized: true,
   // Nodes have changing addresses, so the host name is not checked. A certificate of this CA proves that the
-  // peer is a node; the peer then proves which node it is.
+  // remote end is a node; it then proves which node it is.
   checkServerIdentity: () => undefined
 })

@@ -6,8 +6,8 @@ const usualPorts: ReadonlyMap<string, number> = new Map([["http:", 80], ["https:
 
 /** Returns undefined for any other text. config/database/ reads the URLs of databases. */
 export const destinationOf = (address: string): Destination | undefined => {
-  const peer = dialAddress(address)
-  if (typeof peer !== "string") return { host: peer.host, port: peer.port }
+  const remote = dialAddress(address)
+  if (typeof remote !== "string") return { host: remote.host, port: remote.port }
   const url = URL.parse(address)
   const usualPort = usualPorts.get(url?.protocol ?? "")
   if (url === null || usualPort === undefined) return undefined

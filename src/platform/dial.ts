@@ -1,6 +1,6 @@
 /**
- * Opens the connection from this broker to the peer of a bridge. The handlers get MQTT bytes, like the handlers of a
- * listener. `emqttd bridge test` uses it too, and watches the steps.
+ * Opens the connection from this broker to the remote broker of a bridge. The handlers get MQTT bytes, like the
+ * handlers of a listener. `emqttd bridge test` uses it too, and watches the steps.
  * Invariant: either `failed` is called once, or `open` once and `close` once. After cancellation no such call begins.
  */
 import { connect as connectPlain, type Socket } from "node:net"
@@ -32,7 +32,7 @@ export interface DialTarget extends Dialling {
 /** Called for each step that worked, before the handlers get the connection. */
 export interface DialWatch {
   readonly onTcp?: (address: string, port: number) => void
-  /** Also called before a certificate is rejected. `alpn` is the protocol that the peer chose. */
+  /** Also called before a certificate is rejected. `alpn` is the protocol that the remote broker chose. */
   readonly onCertificate?: (certificate: SeenCertificate, version: string, alpn: string | undefined) => void
 }
 

@@ -1,4 +1,4 @@
-// Reads the address of a peer, such as mqtts://broker.example.com:8883. Pure.
+// Reads the address of a remote broker, such as mqtts://broker.example.com:8883. Pure.
 import { hostPort } from "./hostPort.ts"
 
 export interface DialAddress {

@@ -1,5 +1,5 @@
-// Says in words why the connection to a peer failed or ended. Errors are recognised by their codes, which Bun and Deno
-// write differently for some alerts of TLS. Pure.
+// Says in words why the connection to a remote broker failed or ended. Errors are recognised by their codes, which Bun
+// and Deno write differently for some alerts of TLS. Pure.
 import { errorCode } from "./errors.ts"
 
 export interface DialFailure {
@@ -12,11 +12,11 @@ export interface DialFailure {
 
 const systemReasons: ReadonlyMap<string, string> = new Map([
   ["ECONNREFUSED", "nothing listens there, or a firewall refuses the connection"],
-  ["ECONNRESET", "the peer closed the connection without a reason"],
-  ["EPIPE", "the peer closed the connection without a reason"],
-  ["ETIMEDOUT", "the peer does not answer"],
-  ["EHOSTUNREACH", "there is no route to the peer"],
-  ["ENETUNREACH", "there is no route to the network of the peer"],
+  ["ECONNRESET", "the remote broker closed the connection without a reason"],
+  ["EPIPE", "the remote broker closed the connection without a reason"],
+  ["ETIMEDOUT", "the remote broker does not answer"],
+  ["EHOSTUNREACH", "there is no route to the remote broker"],
+  ["ENETUNREACH", "there is no route to the network of the remote broker"],
   ["EADDRNOTAVAIL", "there is no free local port, or the address cannot be reached from here"],
   ["EMFILE", "too many open files"],
   ["ENFILE", "too many open files"]
@@ -28,14 +28,14 @@ const nameReasons: ReadonlyMap<string, string> = new Map([
 ])
 
 /** With TLS 1.3 a client learns this only after the connection is open. */
-export const certificateRequired = "the peer requires a client certificate"
+export const certificateRequired = "the remote broker requires a client certificate"
 
-const rejectsCertificate = "the peer rejects the client certificate"
+const rejectsCertificate = "the remote broker rejects the client certificate"
 
 /** The key is OpenSSL's name of the alert or error, without the version prefix. */
 const tlsReasons: ReadonlyMap<string, string> = new Map([
   ["CERTIFICATE_REQUIRED", certificateRequired],
-  ["HANDSHAKE_FAILURE", "the peer refuses the TLS handshake. Perhaps it requires a client certificate"],
+  ["HANDSHAKE_FAILURE", "the remote broker refuses the TLS handshake. Perhaps it requires a client certificate"],
   ["BAD_CERTIFICATE", rejectsCertificate],
   ["UNSUPPORTED_CERTIFICATE", rejectsCertificate],
   ["CERTIFICATE_UNKNOWN", rejectsCertificate],
@@ -44,11 +44,11 @@ const tlsReasons: ReadonlyMap<string, string> = new Map([
   ["UNKNOWN_CA", `${rejectsCertificate}: it does not know its CA`],
   ["ACCESS_DENIED", `${rejectsCertificate}: access denied`],
   ["DECRYPT_ERROR", `${rejectsCertificate}: its signature is wrong`],
-  ["NO_APPLICATION_PROTOCOL", "the peer accepts none of the ALPN protocols"],
-  ["UNRECOGNIZED_NAME", "the peer does not know the server name"],
-  ["PROTOCOL_VERSION", "the peer supports neither TLS 1.2 nor TLS 1.3"],
-  ["UNSUPPORTED_PROTOCOL", "the peer supports neither TLS 1.2 nor TLS 1.3"],
-  ["WRONG_VERSION_NUMBER", "the peer does not speak TLS on this port"]
+  ["NO_APPLICATION_PROTOCOL", "the remote broker accepts none of the ALPN protocols"],
+  ["UNRECOGNIZED_NAME", "the remote broker does not know the server name"],
+  ["PROTOCOL_VERSION", "the remote broker supports neither TLS 1.2 nor TLS 1.3"],
+  ["UNSUPPORTED_PROTOCOL", "the remote broker supports neither TLS 1.2 nor TLS 1.3"],
+  ["WRONG_VERSION_NUMBER", "the remote broker does not speak TLS on this port"]
 ])
 
 /**
@@ -74,6 +74,6 @@ export const dialFailure = (error: Error, isConnected: boolean): DialFailure => 
   const isName = "syscall" in error && error.syscall === "getaddrinfo"
   if (isName) return { step: "name", code, reason: nameReasons.get(code) ?? error.message }
   if (!isConnected) return { step: "tcp", code, reason: connectionReason(error) }
-  const reason = code === "ECONNRESET" ? "the peer closed the connection during the TLS handshake" : undefined
+  const reason = code === "ECONNRESET" ? "the remote broker closed the connection during the TLS handshake" : undefined
   return { step: "tls", code, reason: reason ?? connectionReason(error) }
 }

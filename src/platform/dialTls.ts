@@ -1,6 +1,6 @@
 /**
- * The TLS client of a bridge. It sends its certificate, checks that of the peer, and explains a rejection.
- * Invariant: no byte of MQTT is sent before `untrusted` has accepted the peer.
+ * The TLS client of a bridge. It sends its certificate, checks that of the remote broker, and explains a rejection.
+ * Invariant: no byte of MQTT is sent before `untrusted` has accepted the remote broker.
  */
 import { Effect, Result } from "effect"
 import type { X509Certificate } from "node:crypto"
@@ -24,7 +24,7 @@ export interface DialTls {
   readonly verifyName: boolean
 }
 
-/** The certificate of a peer in readable form. */
+/** The certificate of a remote broker in readable form. */
 export interface SeenCertificate {
   /** The DNS names and IP addresses that it is for. */
   readonly names: ReadonlyArray<string>
@@ -158,11 +158,11 @@ const faultCode = (error: unknown, { validFrom, validTo }: SeenCertificate): str
   return typeof error === "string" ? error : errorCode(error)
 }
 
-/** Returns the reason to reject the peer after the handshake, or undefined to accept it. */
+/** Returns the reason to reject the remote broker after the handshake, or undefined to accept it. */
 export const untrusted = (socket: tls.TLSSocket, name: string): DialFailure | undefined => {
   if (socket.authorized) return undefined
   const seen = seenCertificate(socket)
-  if (seen === undefined) return { step: "tls", code: "", reason: "the peer has no certificate" }
+  if (seen === undefined) return { step: "tls", code: "", reason: "the remote broker has no certificate" }
   // The types declare an Error, but the value is the error code.
   const code = faultCode(socket.authorizationError, seen)
   return { step: "tls", code, reason: certificateReason(code, seen, name) }

@@ -46,7 +46,7 @@ export interface ClientConnection {
   readonly asking: { readonly permissions: Permissions }
   readonly version: ProtocolVersion
   /** The address of the client, for the log. */
-  readonly peer: string
+  readonly remoteAddress: string
   /** The start of every topic of this client within the broker. The client does not see it. "" is none. */
   readonly mountpoint: string
   /** Undefined: messages to and from the client are not changed. */

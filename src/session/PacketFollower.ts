@@ -7,7 +7,7 @@ import type { ProtocolVersion } from "../mqtt/Packet.ts"
 export interface FollowedClient {
   /** "" until CONNECT was read. */
   readonly clientId: string
-  readonly peer: string
+  readonly remoteAddress: string
   readonly version: ProtocolVersion
   readonly mountpoint: string
   /** False until CONNACK has been written. Until then the client id may change. */

@@ -8,7 +8,7 @@ export interface PresentClient {
   /** "(a token)" if the client sends a token as its user name. */
   readonly userName: string | undefined
   /** "address:port" */
-  readonly peer: string
+  readonly remoteAddress: string
   readonly version: ProtocolVersion
 }
 

@@ -61,14 +61,14 @@ const crashesAllowed = 3
 const noReplays: ReadonlyArray<Subscription> = []
 
 /** The attached connection gets this event when its client opens a new connection. */
-const sentAway = ({ peer }: ClientConnection): ConnectionEvent => ({
+const sentAway = ({ remoteAddress }: ClientConnection): ConnectionEvent => ({
   _tag: "Close",
   reasonCode: ReasonCode.SessionTakenOver,
   reason: "taken over by a new connection",
-  detail: sameClientId(peer)
+  detail: sameClientId(remoteAddress)
 })
 
-export const sameClientId = (peer: string): string => `the same client id connected from ${peer}`
+export const sameClientId = (remoteAddress: string): string => `the same client id connected from ${remoteAddress}`
 
 /** A session has 36 fields, including those of Actor. With a 39th, Bun needs 112 bytes more for each client. */
 export class Session extends Actor implements CheckedSession, MovingSession, SessionHandle, SubscribingSession, Timed {

@@ -205,7 +205,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
         _tag: "End",
         reasonCode: ReasonCode.SessionTakenOver,
         reason: "taken over by a new connection",
-        detail: sameClientId(connection.peer)
+        detail: sameClientId(connection.remoteAddress)
       })
       this.remove(clientId)
       session = undefined

@@ -1,5 +1,5 @@
 // Changes messages on their way between the broker and one client. A client below a mount point sees shorter topics,
-// and the peer of a bridge sees the topics of its mappings. Most clients have no translation.
+// and the remote broker of a bridge sees the topics of its mappings. Most clients have no translation.
 import type { Message } from "../mqtt/Message.ts"
 import type { QoS } from "../mqtt/Packet.ts"
 

@@ -59,7 +59,7 @@ export class Sys extends Actor implements Timed {
   private readonly names = new Map<string, TopicName>()
   /** New versions and descriptions of other nodes, by node name. They are published in the next turn. */
   private readonly nodes = new Map<string, NodeInfo | undefined>()
-  /** New states of bridges by their client ids at the peers: "1" = connected, "" = not run by this node any more. */
+  /** New states of bridges by their client ids at the remotes: "1" = connected, "" = not run by this node any more. */
   private readonly bridges = new Map<string, "0" | "1" | "">()
   private readonly startedAt: number
   private timer: Timer<Timed> | undefined

@@ -81,10 +81,10 @@ export const presenceTopic = (prefix: string, clientId: string, event: string): 
   return validateTopicName(topic) ? topic : undefined
 }
 
-const whoItIs = ({ clientId, peer, userName }: PresentClient) => ({
+const whoItIs = ({ clientId, remoteAddress, userName }: PresentClient) => ({
   clientid: clientId,
   username: userName ?? null,
-  ipaddress: peer.slice(0, peer.lastIndexOf(":"))
+  ipaddress: remoteAddress.slice(0, remoteAddress.lastIndexOf(":"))
 })
 
 export const connectedJson = (client: PresentClient, terms: PresentTerms, now: number): string =>

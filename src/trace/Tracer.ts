@@ -174,14 +174,14 @@ export class Tracer implements PacketFollower, EventFollower {
         if (type !== PacketType.Publish || !filter.followsPublish(client, buffer, bodyOf(buffer, start), alias)) {
           continue
         }
-      } else if (!filter.followsClient(clientId, addressOf(client.peer))) continue
+      } else if (!filter.followsClient(clientId, addressOf(client.remoteAddress))) continue
       mayFollow = true
       if (filter.subject === "address" && knownIds.size < mostKnownIds) knownIds.add(clientId)
       if (queue.refuses) continue
       const { alias: number, fields: own, name } = describe(payload)
       const fields = number === undefined ? own : { topic: alias() ?? "(unknown)", ...own }
       const kind = isSent ? "sent" : "received"
-      queue.push({ at: now, kind, name, client_id: clientId, peer: client.peer, text: textOf(fields), fields })
+      queue.push({ at: now, kind, name, client_id: clientId, peer: client.remoteAddress, text: textOf(fields), fields })
     }
     if (!mayFollow) client.unfollowed = this.serial
   }
@@ -200,7 +200,7 @@ export class Tracer implements PacketFollower, EventFollower {
   }
 }
 
-const addressOf = (peer: string): string => peer.slice(0, peer.lastIndexOf(":"))
+const addressOf = (remoteAddress: string): string => remoteAddress.slice(0, remoteAddress.lastIndexOf(":"))
 
 /** Returns the offset after the remaining length, which has at most four bytes. */
 const bodyOf = (buffer: Buffer, start: number): number => {

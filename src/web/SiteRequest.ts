@@ -1,11 +1,11 @@
 // A request to the HTTP listener, as the parts of the site get it.
-import type { HttpPeer } from "../http/HttpServer.ts"
+import type { HttpRemote } from "../http/HttpServer.ts"
 import type { Principal } from "../manage/Principal.ts"
 
 export interface SiteRequest {
   readonly request: Request
   readonly url: URL
-  readonly peer: HttpPeer
+  readonly remote: HttpRemote
   /** Checks the credentials of the request. Returns the answer 401 or 429 if they are missing or wrong. */
   readonly principal: () => Promise<Principal | Response>
   /** Checks the credentials again while a stream is open. */

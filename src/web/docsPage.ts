@@ -25,8 +25,8 @@ export const unknownHost = (): Response =>
   errorAnswer(403, "Forbidden", "The broker does not know this host name. Add it to the setting http.hosts.")
 
 /** The address under which the reader sees the broker. Behind a proxy, the scheme may differ. */
-const addressOf = ({ peer, request }: SiteRequest): string =>
-  `${peer.isEncrypted ? "https" : "http"}://${request.headers.get("host") ?? "127.0.0.1:18083"}${peer.prefix}`
+const addressOf = ({ remote, request }: SiteRequest): string =>
+  `${remote.isEncrypted ? "https" : "http"}://${request.headers.get("host") ?? "127.0.0.1:18083"}${remote.prefix}`
 
 const docsPage = (document: ApiDocument, address: string): Response => {
   const operations = Object.entries(document.paths).flatMap(([path, methods]) =>

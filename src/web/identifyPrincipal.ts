@@ -11,7 +11,7 @@ import type { ApiKey } from "../access/keys/ApiKey.ts"
 import type { ApiKeys } from "../access/keys/ApiKeys.ts"
 import { nobodyKnown, type RuleFile } from "../access/rules/Rule.ts"
 import type { Settings } from "../config/Settings.ts"
-import type { HttpPeer } from "../http/HttpServer.ts"
+import type { HttpRemote } from "../http/HttpServer.ts"
 import type { Principal } from "../manage/Principal.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { mountpointFor } from "../session/mountpoint.ts"
@@ -35,7 +35,7 @@ export interface IdentifyParts {
 
 export type IdentifyPrincipal = (
   request: Request,
-  peer: HttpPeer,
+  remote: HttpRemote,
   options?: Pick<Credentials, "isRecheck">
 ) => Promise<Principal | Response>
 
@@ -51,20 +51,20 @@ export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
     checks.set(same, answer)
     return answer
   }
-  return async (request, peer, options) => {
+  return async (request, remote, options) => {
     const { authentication: { failurePauseMillis }, http: { usersOf } } = settings()
     const haveUsers = usersMayCall(settings())
     const header = request.headers.get("authorization")
     if (header === null) {
-      return principalWithCookie(parts, request, peer) ??
+      return principalWithCookie(parts, request, remote) ??
         unauthorized("This request needs credentials.", haveUsers)
     }
     const token = bearerToken(header)
-    if (token !== undefined) return principalWithToken(parts, token, peer)
+    if (token !== undefined) return principalWithToken(parts, token, remote)
     const basic = basicCredentials(header)
     if (basic === undefined) return unauthorized("The Authorization header has no Basic credentials.", haveUsers)
     const { name, secret } = basic
-    const { address } = peer
+    const { address } = remote
     if (bans.refusal({ clientId: httpClientId(name), userName: name, address }) !== undefined) {
       return banned()
     }
@@ -72,7 +72,7 @@ export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
     const key = keys.check(name, secret, now)
     // Wrong guesses by others at this address do not lock out a known principal.
     const isKnown = known.withSecret(basic, address) !== undefined
-    if (key !== undefined && isKnown) return principalWithKey(key, peer)
+    if (key !== undefined && isKnown) return principalWithKey(key, remote)
     const credentials: Credentials = {
       // A client may have one connection, but a program may send several requests at the same time.
       clientId: randomUUID(),
@@ -93,7 +93,7 @@ export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
       const message = `There were too many wrong passwords from this address. Try again in ${seconds} seconds.`
       return errorAnswer(429, "TooManyFailures", message, { "retry-after": String(seconds) })
     }
-    if (key !== undefined) return principalWithKey(key, peer)
+    if (key !== undefined) return principalWithKey(key, remote)
     const user = keys.find(name) === undefined ? await check(chain, credentials) : undefined
     if (user === "busy") {
       return errorAnswer(503, "Busy", "The source of users does not answer at the moment.", { "retry-after": "1" })
@@ -131,40 +131,40 @@ const httpClientId = (name: string): string => `http:${name}`
 const principalWithToken = (
   { bans, settings, tokens }: IdentifyParts,
   token: string,
-  peer: HttpPeer
+  remote: HttpRemote
 ): Principal | Response => {
   const key = tokens.find(token, Date.now())
   if (key === undefined) {
     return unauthorized("The token is not valid, or it has expired.", usersMayCall(settings()))
   }
-  return unlessBanned(bans, key, peer)
+  return unlessBanned(bans, key, remote)
 }
 
 /** Returns undefined if the request has no valid cookie. A session with a key ends with its key. */
 const principalWithCookie = (
   { bans, keys, loginLinks }: IdentifyParts,
   request: Request,
-  peer: HttpPeer
+  remote: HttpRemote
 ): Principal | Response | undefined => {
   const secret = cookieOf(loginLinks, request)
   if (secret === undefined) return undefined
   if (loginLinks.hasSession(secret)) {
-    const subject = { ...nobodyKnown("http:login-link"), address: peer.address, superuser: true }
+    const subject = { ...nobodyKnown("http:login-link"), address: remote.address, superuser: true }
     return refuseCookie(secret, request) ?? { name: "login link", role: "administrator", subject, mountpoint: "" }
   }
   const key = loginLinks.validKeyOf(secret, keys)
-  return key && (refuseCookie(secret, request) ?? unlessBanned(bans, key, peer))
+  return key && (refuseCookie(secret, request) ?? unlessBanned(bans, key, remote))
 }
 
-const unlessBanned = (bans: IdentifyParts["bans"], key: ApiKey, peer: HttpPeer): Principal | Response => {
-  const refusal = bans.refusal({ clientId: httpClientId(key.name), userName: key.name, address: peer.address })
-  return refusal === undefined ? principalWithKey(key, peer) : banned()
+const unlessBanned = (bans: IdentifyParts["bans"], key: ApiKey, remote: HttpRemote): Principal | Response => {
+  const refusal = bans.refusal({ clientId: httpClientId(key.name), userName: key.name, address: remote.address })
+  return refusal === undefined ? principalWithKey(key, remote) : banned()
 }
 
 const banned = (): Response =>
   errorAnswer(403, "Forbidden", "This user or address is banned. `emqttd ctl bans` lists the bans.")
 
-const principalWithKey = ({ name, role, topics }: ApiKey, { address }: HttpPeer): Principal => ({
+const principalWithKey = ({ name, role, topics }: ApiKey, { address }: HttpRemote): Principal => ({
   name: `key ${name}`,
   role,
   keyName: name,

@@ -40,11 +40,11 @@ export const refuseCookie = (secret: string, request: Request): Response | undef
  * Returns the header Set-Cookie. An undefined secret removes the cookie. It names no path, so the browser uses the
  * parent path of /login. That works with any proxy prefix.
  */
-export const cookieHeader = (links: LoginLinks, secret: string | undefined, { peer, request }: SiteRequest): string =>
+export const cookieHeader = (links: LoginLinks, secret: string | undefined, { remote, request }: SiteRequest): string =>
   [
     `${links.cookieName}=${secret ?? ""}`,
     `Max-Age=${secret === undefined ? 0 : sessionHours * 3_600}`,
     "HttpOnly",
     "SameSite=Strict",
-    ...(peer.isEncrypted || request.headers.get("x-forwarded-proto") === "https" ? ["Secure"] : [])
+    ...(remote.isEncrypted || request.headers.get("x-forwarded-proto") === "https" ? ["Secure"] : [])
   ].join("; ")

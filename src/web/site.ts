@@ -44,7 +44,7 @@ export const site = (parts: SiteParts): HttpHandler => {
   /** A stream ends when one of these changes. */
   const rightsOf = ({ mountpoint, name, role, subject }: Principal): string =>
     `${role} ${subject.superuser} ${showsPayloads(parts.node, role)} ${name} ${mountpoint}`
-  return async (request, peer) => {
+  return async (request, remote) => {
     if (parts.node.losses.isLocked) {
       return errorAnswer(503, "Locked", `Requests are refused, because ${lockReason}. ${lockAdvice}.`)
     }
@@ -58,17 +58,17 @@ export const site = (parts: SiteParts): HttpHandler => {
     const url = new URL(request.url)
     let rights: string | undefined
     const principal = async () => {
-      const found = await identify(request, peer)
+      const found = await identify(request, remote)
       if (!(found instanceof Response)) rights = rightsOf(found)
       // The dashboard has its own form. With this header the browser would ask for a password too.
       else if (request.headers.has(tokenHeader)) found.headers.delete("www-authenticate")
       return found
     }
     const isStillAllowed = async () => {
-      const found = await identify(request, peer, { isRecheck: true })
+      const found = await identify(request, remote, { isRecheck: true })
       return !(found instanceof Response) && rightsOf(found) === rights
     }
-    const asked: SiteRequest = { request, url, peer, principal, isStillAllowed }
+    const asked: SiteRequest = { request, url, remote, principal, isStillAllowed }
     for (const part of answering) {
       const answer = part(asked)
       if (answer === undefined) continue

@@ -1,5 +1,6 @@
-// A cluster of real processes with a bridge to one more broker, the peer. Publishers at each node, a subscriber at the peer, and what must be
-// true of the messages that went over the bridge. It speaks MQTT 3.1.1, so the peer cannot recognise copies by their marks.
+// A cluster of real processes with a bridge to a remote broker. Publishers at each node, a subscriber at the remote
+// broker, and what must be true of the messages that went over the bridge. It speaks MQTT 3.1.1, so the remote broker
+// cannot recognise copies by their marks.
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { type ClusterNode, NodeFarm } from "../cluster/ClusterNode.ts"
@@ -19,7 +20,7 @@ export interface BridgedOptions {
 }
 
 /** The broker at the far end. It keeps its port and its data when it is killed. */
-class Peer {
+class Remote {
   readonly port: number
   private readonly directory: string
   private process: EmqttdProcess
@@ -30,10 +31,10 @@ class Peer {
     this.process = this.spawn()
   }
 
-  static async start(directory: string): Promise<Peer> {
-    const peer = new Peer(await freePort(), directory)
-    await peer.process.told(/is ready/)
-    return peer
+  static async start(directory: string): Promise<Remote> {
+    const remote = new Remote(await freePort(), directory)
+    await remote.process.told(/is ready/)
+    return remote
   }
 
   private spawn(): EmqttdProcess {
@@ -63,18 +64,22 @@ export class BridgedCluster {
   readonly nodes: Array<ClusterNode> = []
   /** How often a session of the bridge was merged into another one, whose messages had gone before. */
   merged = 0
-  private readonly peer: Peer
+  private readonly remote: Remote
   /** The settings file of each node. */
   readonly settings: string
 
-  private constructor(farm: NodeFarm, peer: Peer, { connections = 1, more = "", start = "automatic" }: BridgedOptions) {
+  private constructor(
+    farm: NodeFarm,
+    remote: Remote,
+    { connections = 1, more = "", start = "automatic" }: BridgedOptions
+  ) {
     this.farm = farm
-    this.peer = peer
+    this.remote = remote
     this.settings = join(farm.directory, "bridge.toml")
     writeFileSync(
       this.settings,
       `[bridges.far]
-addresses = ["mqtt://127.0.0.1:${peer.port}"]
+addresses = ["mqtt://127.0.0.1:${remote.port}"]
 start = "${start}"
 connections = ${connections}
 protocol = "3.1.1"
@@ -93,8 +98,8 @@ ${more}
   static async start(count: number, options: BridgedOptions = {}): Promise<BridgedCluster> {
     const farm = new NodeFarm()
     farm.args = options.args ?? []
-    const cluster = new BridgedCluster(farm, await Peer.start(farm.directory), options)
-    await cluster.subscriber.connect(cluster.peer.port)
+    const cluster = new BridgedCluster(farm, await Remote.start(farm.directory), options)
+    await cluster.subscriber.connect(cluster.remote.port)
     await cluster.subscriber.subscribe("load/#", 2)
     for (let index = 0; index < count; index++) cluster.nodes.push(await cluster.startNode(`n${index}@test`))
     await cluster.linked()
@@ -119,13 +124,13 @@ ${more}
     return back
   }
 
-  killPeer(): Promise<void> {
-    return this.peer.kill()
+  killRemote(): Promise<void> {
+    return this.remote.kill()
   }
 
-  async restartPeer(): Promise<void> {
-    await this.peer.again()
-    await this.subscriber.connect(this.peer.port)
+  async restartRemote(): Promise<void> {
+    await this.remote.again()
+    await this.subscriber.connect(this.remote.port)
   }
 
   /** The node whose bridge is connected, as soon as there is one. */
@@ -162,7 +167,7 @@ ${more}
     return this.publishers.filter(({ client }) => client?.closed === false)
   }
 
-  /** All that was acknowledged has come to the peer, or nothing more comes. */
+  /** All that was acknowledged has come to the remote broker, or nothing more comes. */
   async findings(): Promise<Findings> {
     const owed = this.publishers.flatMap(({ acknowledged }) => [...acknowledged])
     await this.subscriber.seen(owed, patienceMillis)
@@ -172,7 +177,7 @@ ${more}
 
   close(): void {
     for (const { client } of [...this.publishers, this.subscriber]) client?.drop()
-    this.peer.close()
+    this.remote.close()
     this.farm.close()
   }
 }

@@ -42,7 +42,7 @@ describe("LoopWatch", () => {
     assert.strictEqual(rounds(), 50)
   })
 
-  it("ends a loop of a message that has begun at the peer", () => {
+  it("ends a loop of a message that has begun at the remote broker", () => {
     const { comes, rounds } = setUp()
     comes()
     assert.strictEqual(rounds(), 50)
@@ -57,7 +57,7 @@ describe("LoopWatch", () => {
     for (let count = 0; count < 200; count++) assert.isTrue(goes("client") && goes("bridge 2"))
   })
 
-  it("keeps a message of the peer from the client that has sent the same, and from no other", () => {
+  it("keeps a message of the remote broker from the client that has sent the same, and from no other", () => {
     const { clock, comes, found, goes, watch } = setUp()
     const withholds = (subscriber: string, payload = "on") =>
       watch.withholds(message("peer", payload), subscriber, clock.now)

@@ -24,12 +24,12 @@ const start = async (bridges: ReadonlyArray<ReadonlyArray<number>>) => {
   const links = await Promise.all(bridges.map(() => Link.open()))
   const brokers: Array<RestartedBroker> = []
   const paths: Array<Link> = []
-  for (const [index, peers] of bridges.entries()) {
+  for (const [index, remotes] of bridges.entries()) {
     const options: Array<BridgeOptions> = []
-    for (const [number, peer] of peers.entries()) {
-      const path = await Link.open(links[peer]?.port)
+    for (const [number, remote] of remotes.entries()) {
+      const path = await Link.open(links[remote]?.port)
       paths.push(path)
-      options.push({ name: `to${peer}x${number}`, port: path.port, mappings })
+      options.push({ name: `to${remote}x${number}`, port: path.port, mappings })
     }
     brokers.push(await RestartedBroker.start("emqttd", bridgeSettings("emqttd", ...options), links[index]))
   }

@@ -1,9 +1,9 @@
-// Bridges to a peer with the limits of a cloud service: the bridge respects them, and a message that the peer never takes
-// does not stop the others.
+// Bridges to a remote broker with the limits of a cloud service: the bridge respects them, and a message that the
+// remote broker never takes does not stop the others.
 import { afterEach, describe, expect, it } from "vitest"
 import { MqttClient, type Version } from "../e2e/support/MqttClient.ts"
 import { bridgeSettings, type Mapping } from "./support/bridgeSettings.ts"
-import { CloudPeer, type CloudRules } from "./support/CloudPeer.ts"
+import { CloudBroker, type CloudRules } from "./support/CloudBroker.ts"
 import { Link } from "./support/Link.ts"
 import { RestartedBroker } from "./support/RestartedBroker.ts"
 
@@ -22,9 +22,9 @@ const start = async (
   rules: Partial<CloudRules>,
   options: { readonly mappings?: ReadonlyArray<Mapping>; readonly more?: ReadonlyArray<string> } = {}
 ) => {
-  const peer = await CloudPeer.start(rules)
-  stops.push(() => peer.stop())
-  const link = await Link.open(peer.port)
+  const remote = await CloudBroker.start(rules)
+  stops.push(() => remote.stop())
+  const link = await Link.open(remote.port)
   stops.push(() => link.close())
   const { mappings = everything, more = [] } = options
   const broker = await RestartedBroker.start(
@@ -35,10 +35,10 @@ const start = async (
   const publisher = await MqttClient.connect(broker.port, client)
   const publish = (topic: string, payload: string, qos: 0 | 1 | 2 = 1) =>
     publisher.client.publishAsync(topic, payload, { qos })
-  return { peer, link, broker, publish }
+  return { remote, link, broker, publish }
 }
 
-const payloadsOf = ({ taken }: CloudPeer): ReadonlyArray<string> => taken.map(({ payload }) => payload)
+const payloadsOf = ({ taken }: CloudBroker): ReadonlyArray<string> => taken.map(({ payload }) => payload)
 
 /** Messages that the bridge has dropped, by reason. */
 const dropped = (broker: RestartedBroker): unknown => {
@@ -50,30 +50,30 @@ const dropped = (broker: RestartedBroker): unknown => {
 
 const count = (text: string, pattern: RegExp): number => text.match(new RegExp(pattern, "g"))?.length ?? 0
 
-describe("a peer that refuses messages", () => {
+describe("a remote broker that refuses messages", () => {
   it("answers with a reason code: the message is dropped, and the log names its topic once", async () => {
-    const { broker, peer, publish } = await start({})
+    const { broker, remote, publish } = await start({})
     for (const payload of ["1", "2", "3"]) {
       await publish(tooDeep, "never")
       await publish("out/a", payload)
     }
-    await peer.until(({ taken }) => taken.length >= 3)
-    expect(payloadsOf(peer)).toEqual(["1", "2", "3"])
-    expect(peer.connects.length).toBe(1)
+    await remote.until(({ taken }) => taken.length >= 3)
+    expect(payloadsOf(remote)).toEqual(["1", "2", "3"])
+    expect(remote.connects.length).toBe(1)
     expect(count(broker.log, /message dropped/)).toBe(1)
     expect(broker.log).toContain(tooDeep)
     expect(dropped(broker)).toMatchObject({ refused: 3 })
   })
 
   it("is asked for its limits: larger packets are never sent, and QoS 2 becomes QoS 1", async () => {
-    const { broker, peer, publish } = await start({ maxPayloadBytes: 10_000 })
-    await peer.until(({ connects }) => connects.length > 0)
+    const { broker, remote, publish } = await start({ maxPayloadBytes: 10_000 })
+    await remote.until(({ connects }) => connects.length > 0)
     await publish("out/large", "x".repeat(20_000))
     await publish("out/large", "x".repeat(20_000))
     await publish("out/a", "small", 2)
-    await peer.until(({ taken }) => taken.length >= 1)
-    expect(peer.taken).toEqual([{ topic: "out/a", payload: "small", qos: 1, retain: false }])
-    expect(peer.offences).toEqual([])
+    await remote.until(({ taken }) => taken.length >= 1)
+    expect(remote.taken).toEqual([{ topic: "out/a", payload: "small", qos: 1, retain: false }])
+    expect(remote.offences).toEqual([])
     expect(count(broker.log, /dropped.*out\/large/), broker.log).toBe(1)
     expect(dropped(broker)).toMatchObject({ too_large: 2 })
   })
@@ -82,7 +82,7 @@ describe("a peer that refuses messages", () => {
     "MQTT %s, closes the connection each time: the others still arrive",
     async (protocol) => {
       const version = protocol === "5" ? 5 : 4
-      const { broker, peer, publish } = await start({ version, refuses: "by closing" }, {
+      const { broker, remote, publish } = await start({ version, refuses: "by closing" }, {
         more: [`protocol = "${protocol}"`]
       })
       await publish("out/a", "before")
@@ -90,65 +90,65 @@ describe("a peer that refuses messages", () => {
       for (const payload of ["1", "2", "3", "4"]) await publish("out/a", payload)
       await publish(tooDeep, "never")
       await publish("out/a", "5")
-      await peer.until(({ taken }) => taken.some(({ payload }) => payload === "5"))
-      expect([...new Set(payloadsOf(peer))]).toEqual(["before", "1", "2", "3", "4", "5"])
+      await remote.until(({ taken }) => taken.some(({ payload }) => payload === "5"))
+      expect([...new Set(payloadsOf(remote))]).toEqual(["before", "1", "2", "3", "4", "5"])
       expect(count(broker.log, /message dropped/)).toBe(1)
       expect(broker.log).toContain(tooDeep)
     }
   )
 })
 
-describe("the limits of a peer", () => {
+describe("the limits of a remote broker", () => {
   it("[MQTT-7.0.0-1] the bridge uses its Receive Maximum and does not exceed it", async () => {
-    const { peer, publish } = await start({ receiveMaximum: 50, acknowledgeMillis: 50 })
+    const { remote, publish } = await start({ receiveMaximum: 50, acknowledgeMillis: 50 })
     const payloads = Array.from({ length: 1_000 }, (_, index) => `${index}`)
     for (let first = 0; first < payloads.length; first += 100) {
       await Promise.all(payloads.slice(first, first + 100).map((payload) => publish("out/a", payload)))
     }
-    await peer.until(({ taken }) => taken.length >= payloads.length)
-    expect(payloadsOf(peer)).toEqual(payloads)
-    expect(peer.offences).toEqual([])
-    expect(peer.mostUnacknowledged).toBe(50)
+    await remote.until(({ taken }) => taken.length >= payloads.length)
+    expect(payloadsOf(remote)).toEqual(payloads)
+    expect(remote.offences).toEqual([])
+    expect(remote.mostUnacknowledged).toBe(50)
   })
 
   it("[MQTT-7.0.0-1] the bridge follows its keep alive", async () => {
-    const { peer } = await start({ serverKeepAliveSeconds: 1 })
-    await peer.until(({ pings }) => pings >= 4)
-    expect(peer.offences).toEqual([])
-    expect(peer.connects.length).toBe(1)
+    const { remote } = await start({ serverKeepAliveSeconds: 1 })
+    await remote.until(({ pings }) => pings >= 4)
+    expect(remote.offences).toEqual([])
+    expect(remote.connects.length).toBe(1)
   })
 })
 
 describe("the version of MQTT", () => {
-  const versionsOf = ({ connects }: CloudPeer) => connects.map(({ protocolVersion }) => protocolVersion)
+  const versionsOf = ({ connects }: CloudBroker) => connects.map(({ protocolVersion }) => protocolVersion)
 
-  it("a peer that refuses MQTT 5 is asked in 3.1.1", async () => {
-    const { peer, publish } = await start({ version: 4 })
+  it("a remote broker that refuses MQTT 5 is asked in 3.1.1", async () => {
+    const { remote, publish } = await start({ version: 4 })
     await publish("out/a", "x")
-    await peer.until(({ taken }) => taken.length > 0)
+    await remote.until(({ taken }) => taken.length > 0)
     // First as a bridge, then as any client.
-    expect(versionsOf(peer)).toEqual([5, 4, 4])
+    expect(versionsOf(remote)).toEqual([5, 4, 4])
   })
 
-  it("a peer that only closes the connection at MQTT 5 is asked twice", async () => {
-    const { peer, publish } = await start({ version: 4, knowsBridgeBit: true, isSilentAtOtherVersions: true })
+  it("a remote broker that only closes the connection at MQTT 5 is asked twice", async () => {
+    const { remote, publish } = await start({ version: 4, knowsBridgeBit: true, isSilentAtOtherVersions: true })
     await publish("out/a", "x")
-    await peer.until(({ taken }) => taken.length > 0)
-    expect(versionsOf(peer)).toEqual([5, 4, 5, 4])
+    await remote.until(({ taken }) => taken.length > 0)
+    expect(versionsOf(remote)).toEqual([5, 4, 5, 4])
   })
 
-  it("a peer that was away is asked in MQTT 5 again", async () => {
-    const { link, peer, publish } = await start({})
-    await peer.until(({ connects }) => connects.length > 0)
+  it("a remote broker that was away is asked in MQTT 5 again", async () => {
+    const { link, remote, publish } = await start({})
+    await remote.until(({ connects }) => connects.length > 0)
     let closed = 0
     // Each connection ends at its CONNECT, as behind a proxy without a broker.
     link.breaksAt = () => closed < 4 && closed++ < 4
     link.cut()
     link.restore()
     await publish("out/a", "x")
-    await peer.until(({ taken }) => taken.length > 0)
+    await remote.until(({ taken }) => taken.length > 0)
     expect(closed).toBe(4)
-    expect(versionsOf(peer)).toEqual([5, 5])
+    expect(versionsOf(remote)).toEqual([5, 5])
   })
 })
 
@@ -156,23 +156,23 @@ describe("a message is not dropped", () => {
   const payloads = Array.from({ length: 30 }, (_, index) => `${index}`)
 
   it("while the link breaks behind each CONNACK", async () => {
-    const { broker, link, peer, publish } = await start({})
-    await peer.until(({ connects }) => connects.length > 0)
+    const { broker, link, remote, publish } = await start({})
+    await remote.until(({ connects }) => connects.length > 0)
     let breaks = 0
     link.breaksAt = (chunk) => (chunk[0] ?? 0) >> 4 !== 1 && breaks++ < 12
     for (const payload of payloads) await publish("out/a", payload)
-    await peer.until(({ taken }) => taken.length >= payloads.length)
+    await remote.until(({ taken }) => taken.length >= payloads.length)
     expect(breaks).toBeGreaterThan(12)
-    expect(payloadsOf(peer), broker.log).toEqual(payloads)
+    expect(payloadsOf(remote), broker.log).toEqual(payloads)
   })
 
-  it("while the peer is silent", async () => {
-    const { broker, peer, publish } = await start({}, { more: [`answer_timeout = "1s"`] })
-    peer.isStuck = true
+  it("while the remote broker is silent", async () => {
+    const { broker, remote, publish } = await start({}, { more: [`answer_timeout = "1s"`] })
+    remote.isStuck = true
     for (const payload of payloads) await publish("out/a", payload)
-    await peer.until(({ connects }) => connects.length >= 7)
-    peer.isStuck = false
-    await peer.until(({ taken }) => taken.length >= payloads.length)
-    expect(payloadsOf(peer), broker.log).toEqual(payloads)
+    await remote.until(({ connects }) => connects.length >= 7)
+    remote.isStuck = false
+    await remote.until(({ taken }) => taken.length >= payloads.length)
+    expect(payloadsOf(remote), broker.log).toEqual(payloads)
   })
 })

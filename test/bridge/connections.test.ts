@@ -78,7 +78,7 @@ class Bridged {
     )
   }
 
-  /** All that was acknowledged has come to the peer once, in the order of each publisher. */
+  /** All that was acknowledged has come to the remote broker once, in the order of each publisher. */
   async whole(): Promise<void> {
     const owed = this.publishers.flatMap(({ acknowledged }) => [...acknowledged])
     assert.isTrue(await this.subscriber.seen(owed, 20_000))
@@ -113,7 +113,7 @@ describe("a bridge with several connections", () => {
     await bridged.whole()
   })
 
-  it("sends nothing back that came from the peer", async () => {
+  it("sends nothing back that came from the remote broker", async () => {
     bridged.connections = 3
     bridged.topics = [topic({ direction: "both" })]
     await bridged.start()

@@ -27,7 +27,7 @@ describe.each([1, 2, 3])("bridges, seed %i", (seed) => {
         const topic = Array.from({ length: 2 + random(2) }, () => pick("a", "b")).join("/")
         const out = entries.find((one) => one.direction !== "in" && matches(one.localPrefix + one.filter, topic))
         const into = entries.find((one) => one.direction !== "out" && matches(one.remotePrefix + one.filter, topic))
-        expect(mappings.toPeer(topic)?.topic).toBe(out && topic.replace(out.localPrefix, out.remotePrefix))
+        expect(mappings.toRemote(topic)?.topic).toBe(out && topic.replace(out.localPrefix, out.remotePrefix))
         expect(mappings.toBroker(topic)?.topic).toBe(into && topic.replace(into.remotePrefix, into.localPrefix))
       }
     }

@@ -7,17 +7,17 @@ import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 
 let cluster: BrokerCluster | undefined
-let peer: InnerBroker | undefined
+let remote: InnerBroker | undefined
 afterEach(async () => {
   await cluster?.stop()
-  await peer?.stop()
-  cluster = peer = undefined
+  await remote?.stop()
+  cluster = remote = undefined
 })
 
 describe("two bridges of a cluster", () => {
   it("bring each message once, whichever node it was published at", async () => {
-    peer = await startInnerBroker((settings) => ({ ...settings, log: { ...settings.log, level: "warning" } }))
-    const address = `mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`
+    remote = await startInnerBroker((settings) => ({ ...settings, log: { ...settings.log, level: "warning" } }))
+    const address = `mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}`
     cluster = new BrokerCluster()
     const nodes = await cluster.start("a", "b", "c")
     const [one, two] = ["one", "two"].map((name) => bridgeSettings(name, address, [{ qos: 1, direction: "both" }]))
@@ -33,7 +33,7 @@ describe("two bridges of a cluster", () => {
       if (index === 0) await eventually("the first bridge is connected", () => runs(0, "one"))
       if (index === 1) await eventually("the second bridge is connected", () => runs(1, "two"))
     }
-    const all = [...nodes, peer]
+    const all = [...nodes, remote]
     const subscribers = await Promise.all(all.map((broker) => broker.connect(5)))
     for (const subscriber of subscribers) await subscriber.subscribe("#", 0)
     await cluster.settled()

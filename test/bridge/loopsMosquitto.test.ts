@@ -87,7 +87,7 @@ describe.skipIf(mosquittoMissing !== undefined)("bridges in a circle with Mosqui
       for (const part of ["link0", `"filter":"#"`, `"topic":"a/b"`, `"client_id":"back"`, "remote_prefix"]) {
         assert.include(line, part)
       }
-      // Later messages still reach the peer, and come back from there without going round.
+      // Later messages still reach the remote broker, and come back from there without going round.
       const there = await (await TestClient.open(Number(new URL(to).port), 4)).connect({ clientId: "there" })
       await there.subscribe("later", 0)
       await publisher.publish("later", "later", { qos: 1 })

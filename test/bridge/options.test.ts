@@ -68,7 +68,7 @@ topics = [{ filter = "valve", max_age = "1s" }, { filter = "meter/#" }]`)
     expect(shown(near.broker)).toMatch(/"too_old": ?1\b/)
   })
 
-  it("publishes the messages of the peer with the rights of its user", async () => {
+  it("publishes the messages of the remote broker with the rights of its user", async () => {
     const far = await started("")
     const near = await started(`
 [authorization]

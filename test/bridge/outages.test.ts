@@ -69,7 +69,7 @@ describe(`outages under load, seed ${seed}`, () => {
         calm(far.link)
         const findings = await traffic.settle()
         const what = `round ${round}, trouble ${trouble}, ${
-          killed === near ? "the broker with the bridge" : "the peer"
+          killed === near ? "the broker with the bridge" : "the remote broker"
         } killed`
         expect(shown(findings), `${what}, seed ${seed}\n${traffic.logs}`).toEqual(nothing)
       }

@@ -33,10 +33,10 @@ it("a reload raises queue_messages of a bridge and of a rule", async () => {
 
 for (const moment of ["start", "reload"]) {
   it(`at a ${moment}, the first message of a bridge passes a plugin that loads slowly, and a rule`, async () => {
-    const peer = await startInnerBroker()
+    const remote = await startInnerBroker()
     try {
-      await (await peer.connect(5)).publish("old", "x", { qos: 1, retain: true })
-      const address = `mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`
+      await (await remote.connect(5)).publish("old", "x", { qos: 1, retain: true })
+      const address = `mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}`
       const withAll = (settings: Settings): Settings => ({
         ...settings,
         bridges: [bridgeSettings("b", address, [{ filter: "old", direction: "in" }])],
@@ -56,7 +56,7 @@ for (const moment of ["start", "reload"]) {
         await eventually("the rule has it", () => broker.messageRules.current?.list()[0]?.matched === 1)
       })
     } finally {
-      await peer.stop()
+      await remote.stop()
     }
   })
 }

@@ -1,5 +1,5 @@
-// What operators see of a bridge: what waits for the peer and since when, what was dropped and why, and how fast messages
-// go. The bridges with `start = "manual"` keep messages and connect to nobody.
+// What operators see of a bridge: what waits for the remote broker and since when, what was dropped and why, and how
+// fast messages go. The bridges with `start = "manual"` keep messages and connect to nobody.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import type { BridgeStatus } from "../../src/bridge/BridgeStatus.ts"
@@ -104,11 +104,11 @@ describe("the status of a bridge", () => {
     }
   })
 
-  it("has the rates of both directions and the time until the peer answers", async () => {
-    const peer = await startInnerBroker()
+  it("has the rates of both directions and the time until the remote broker answers", async () => {
+    const remote = await startInnerBroker()
     const broker = await startInnerBroker(withBridge({
       start: "automatic",
-      addresses: [`mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`],
+      addresses: [`mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}`],
       topics: [
         { ...bridgeTopicDefaults, filter: "out" },
         { ...bridgeTopicDefaults, filter: "in", direction: "in" }
@@ -116,8 +116,8 @@ describe("the status of a bridge", () => {
     }))
     try {
       const { clientId } = await connectionOf(broker)
-      await eventually("the bridge has subscribed", () => Boolean(peer.broker.sessions.get(clientId)?.subscriptions))
-      const [here, there] = [await broker.connect(5), await peer.connect(5)]
+      await eventually("the bridge has subscribed", () => Boolean(remote.broker.sessions.get(clientId)?.subscriptions))
+      const [here, there] = [await broker.connect(5), await remote.connect(5)]
       for (let n = 0; n < 20; n++) {
         await here.publish("out", "x", { qos: 1 })
         await there.publish("in", "x", { qos: 1 })
@@ -136,14 +136,14 @@ describe("the status of a bridge", () => {
       assert.isNumber(connection?.roundTripMillis)
     } finally {
       await broker.stop()
-      await peer.stop()
+      await remote.stop()
     }
   })
 
   it("is a retained message for the tools of Mosquitto, at once when it changes", async () => {
-    const peer = await startInnerBroker()
+    const remote = await startInnerBroker()
     const broker = await startInnerBroker((settings) => ({
-      ...withBridge({ clientId: "plant+1", addresses: [`mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`] })(
+      ...withBridge({ clientId: "plant+1", addresses: [`mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}`] })(
         settings
       ),
       sys: { ...settings.sys, mosquitto: true }
@@ -158,7 +158,7 @@ describe("the status of a bridge", () => {
       const later = await broker.connect(5)
       await later.subscribe("$SYS/broker/connection/#")
       await later.receive("publish", { ...state, payload: "1", retain: true })
-      await peer.stop()
+      await remote.stop()
       await present.receive("publish", { ...state, payload: "0" })
     } finally {
       await broker.stop()

@@ -1,4 +1,4 @@
-// A bridge that gets its own messages back: from its own broker, or from a peer without the bridge bit.
+// A bridge that gets its own messages back: from its own broker, or from a remote broker without the bridge bit.
 import { expect, it, onTestFinished } from "vitest"
 import { bridgeWarnings } from "../../src/config/bridgeWarnings.ts"
 import { type BridgeSettings, defaultListener, defaultSettings } from "../../src/config/Settings.ts"
@@ -46,7 +46,9 @@ it("is warned of by the check of the settings", () => {
       listeners: [{ ...defaultListener, address: bound, port: 1883 }],
       bridges: [bridgeSettings("rename", address, renaming, more)]
     })
-  expect(warnings("0.0.0.0", "mqtt://localhost")).toEqual([expect.stringContaining("the peer is this broker itself")])
+  expect(warnings("0.0.0.0", "mqtt://localhost")).toEqual([
+    expect.stringContaining("the remote broker is this broker itself")
+  ])
   expect(warnings("127.0.0.1", "mqtt://127.0.0.1:1883")).toHaveLength(1)
   expect(warnings("127.0.0.1", "mqtt://127.0.0.2")).toEqual([])
   expect(warnings("0.0.0.0", "mqtt://localhost:1884")).toEqual([])

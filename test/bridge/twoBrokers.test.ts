@@ -1,4 +1,5 @@
-// A bridge between two brokers of this process: what goes there, what comes back, and what waits while the peer is away.
+// A bridge between two brokers of this process: what goes there, what comes back, and what waits while the remote
+// broker is away.
 import { assert, describe, it } from "@effect/vitest"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
 import type { BridgeSettings, BridgeTopic } from "../../src/config/Settings.ts"
@@ -21,17 +22,17 @@ const bridgeTo = (port: number, topics: ReadonlyArray<BridgeTopic>, given: Parti
 
 const withBrokers = async (
   bridge: (port: number) => BridgeSettings,
-  run: (here: TestBroker, peer: TestBroker) => Promise<void>
+  run: (here: TestBroker, remote: TestBroker) => Promise<void>
 ) => {
-  const peer = new TestBroker()
+  const remote = new TestBroker()
   const here = new TestBroker()
   try {
-    await peer.start({})
-    await here.start({ bridges: [bridge(peer.port)] })
-    await run(here, peer)
+    await remote.start({})
+    await here.start({ bridges: [bridge(remote.port)] })
+    await run(here, remote)
   } finally {
     await here.stop()
-    await peer.stop()
+    await remote.stop()
   }
 }
 
@@ -44,8 +45,8 @@ describe("a bridge between two brokers", () => {
             topic({ filter: "sensors/#", remotePrefix: "plant/", qos: 2 }),
             topic({ filter: "commands/#", direction: "in", localPrefix: "cloud/", qos: 2 })
           ], { protocol }),
-        async (here, peer) => {
-          const there = await peer.connect(5)
+        async (here, remote) => {
+          const there = await remote.connect(5)
           await there.subscribe("plant/#", 2)
           const client = await here.connect(5)
           await client.subscribe("cloud/#", 2)
@@ -104,11 +105,11 @@ const untilPayload = async (client: TestClient, topic: string, payload: string) 
 }
 
 describe("the status topics", () => {
-  it("say here and at the peer whether the bridge is connected", () =>
+  it("say here and at the remote broker whether the bridge is connected", () =>
     withBrokers(
       (port) => bridgeTo(port, [topic({})], { localStatusTopic: "up/here", remoteStatusTopic: "up/there" }),
-      async (here, peer) => {
-        const there = await peer.connect(5)
+      async (here, remote) => {
+        const there = await remote.connect(5)
         const client = await here.connect(5)
         await there.subscribe("up/there", 1)
         await client.subscribe("up/here", 1)

@@ -12,13 +12,13 @@ import { WorkerNode } from "./WorkerNode.ts"
 
 let directory = ""
 let broker: EmqttdProcess | undefined
-let peer: InnerBroker | undefined
+let remote: InnerBroker | undefined
 beforeAll(async () => {
-  peer = await startInnerBroker()
+  remote = await startInnerBroker()
   directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-ctl-bridges-"))
   const settings = `
 [bridges.cloud]
-addresses = ["mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}"]
+addresses = ["mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}"]
 [[bridges.cloud.topics]]
 filter = "sensors/#"
 `
@@ -28,7 +28,7 @@ filter = "sensors/#"
 })
 afterAll(async () => {
   broker?.kill()
-  await peer?.stop()
+  await remote?.stop()
   fs.rmSync(directory, { recursive: true, force: true })
 })
 
@@ -53,7 +53,7 @@ describe("emqttd ctl bridges", () => {
   })
 
   it("stop keeps messages, and start sends them", async () => {
-    const reader = await peer?.connect(5)
+    const reader = await remote?.connect(5)
     await reader?.subscribe("sensors/#", 1)
     const stopped = await ctl("bridges", "stop", "cloud")
     assert.deepStrictEqual([stopped.code, stopped.stdout], [0, "stopped: cloud\n"], stopped.stderr)
@@ -79,8 +79,8 @@ describe("emqttd ctl bridges", () => {
   })
 
   it("start NODE TOPIC makes a bridge as the original did, and stop NODE TOPIC removes it", async () => {
-    const node = `other@127.0.0.1:${peer?.broker.addresses[0]?.port}`
-    const reader = await peer?.connect(5)
+    const node = `other@127.0.0.1:${remote?.broker.addresses[0]?.port}`
+    const reader = await remote?.connect(5)
     await reader?.subscribe("abc/#", 2)
     const made = await ask("bridges", "start", node, "hall/#", "qos=2,prefix=abc/,suffix=/yxz,queue=1000")
     assert.deepStrictEqual([made.code, made.stdout], [0, "bridge is started.\n"], made.stderr)
@@ -131,7 +131,7 @@ describe("a bridge of a node with workers", () => {
       assert.strictEqual(far.broker.connections, 1)
       assert.strictEqual((await node.ctlInProcess("bridges", "stop", "cloud")).code, 0)
       await eventually("the bridge is stopped", isAll("stopped"))
-      await eventually("the peer has no client", () => far.broker.connections === 0)
+      await eventually("the remote broker has no client", () => far.broker.connections === 0)
       assert.strictEqual((await node.ctlInProcess("bridges", "start", "cloud")).code, 0)
       await eventually("it is connected again", isAll("connected"))
     } finally {

@@ -7,8 +7,8 @@ import { bridgeWarnings } from "../../src/config/bridgeWarnings.ts"
 import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
 import { type Environment, environmentSource } from "../../src/config/environment.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
-import { peerLimits } from "../../src/config/peerLimits.ts"
 import { formatDuration, formatSize } from "../../src/config/Quantity.ts"
+import { remoteLimits } from "../../src/config/remoteLimits.ts"
 import { renderJson, renderToml } from "../../src/config/renderSettings.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
@@ -171,7 +171,9 @@ local_prefix = "x"
 describe("refused before anything connects", () => {
   const nothing = `missing: a filter such as "sensors/#"`
   it.each<readonly [fault: string, lines: ReadonlyArray<string>, topic?: string]>([
-    [`bridges.b.addresses: missing: the address of the peer, as in ["mqtts://broker.example"]`, ["addresses = []"]],
+    [`bridges.b.addresses: missing: the address of the remote broker, as in ["mqtts://broker.example"]`, [
+      "addresses = []"
+    ]],
     [
       `bridges.b.addresses: "broker.invalid:1883": expected mqtt://, mqtts://, ws:// or wss://, a host and, if needed, a port`,
       [`addresses = ["broker.invalid:1883"]`]
@@ -219,7 +221,7 @@ describe("refused before anything connects", () => {
       `filter = "$share/g/a"`
     ],
     [
-      "bridges.b.topics.0.max_age: only counts for messages to the peer; session_expiry limits how long the peer keeps the others",
+      "bridges.b.topics.0.max_age: only counts for messages to the remote broker; session_expiry limits the others",
       [],
       `filter = "a"; direction = "in"; max_age = "1h"`
     ],
@@ -252,7 +254,7 @@ describe("messages that would go round", () => {
   const both = `filter = "#"; direction = "both"`
   const loop = /^bridges\.b\.topics\.0\.direction: .* again, in a loop\. Write protocol = "auto"/
 
-  it("one bridge is safe with MQTT 5, and with 3.1.1 where the peer may know bridges", () => {
+  it("one bridge is safe with MQTT 5, and with 3.1.1 where the remote broker may know bridges", () => {
     assert.deepStrictEqual(faultsOf(...bridge([], both)), [])
     assert.deepStrictEqual(faultsOf(...bridge([`protocol = "3.1.1"`], both)), [])
     assert.deepStrictEqual(faultsOf(...bridge([`peer = "hivemq-cloud"`], both)), [])
@@ -277,8 +279,9 @@ describe("messages that would go round", () => {
       ...bridge([`addresses = ["mqtts://broker.invalid:8883"]`, `protocol = "3.1.1"`, ...lines], outgoing, "two")
     )
 
-  it("two bridges to one peer are refused with 3.1.1 if one sends back what the other brings", () => {
-    const fault = /^bridges\.one\.topics\.0\.filter: bridges\.two would send these messages back to the same peer, in a/
+  it("two bridges to one remote broker are refused with 3.1.1 if one sends back what the other brings", () => {
+    const fault =
+      /^bridges\.one\.topics\.0\.filter: bridges\.two would send these messages back to the same remote broker, in a/
     assert.match(pair(`filter = "a/#"`, `filter = "#"`).join(), fault)
     assert.match(pair(`filter = "#"; local_prefix = "x/"`, `filter = "#"`).join(), fault)
     assert.match(pair(`filter = "a/#"; local_prefix = "x/"`, `filter = "a/#"; local_prefix = "x/"`).join(), fault)
@@ -293,7 +296,7 @@ describe("messages that would go round", () => {
     assert.deepStrictEqual(pair(`filter = "#"; local_prefix = "b/"; remote_prefix = "a/"`, once), [])
   })
 
-  it("and accepted with MQTT 5, or if they have other peers", () => {
+  it("and accepted with MQTT 5, or if they have other remote brokers", () => {
     const both = (address: string, protocol: string) =>
       ["one", "two"].flatMap((name) =>
         bridge(
@@ -322,13 +325,13 @@ describe("cloud services", () => {
   const hub = [`peer = "azure-iot-hub"`, `password = "token"`]
 
   it("are recognised by their host names", () => {
-    const peerOf = (host: string, ...lines: ReadonlyArray<string>) =>
+    const presetOf = (host: string, ...lines: ReadonlyArray<string>) =>
       bridgesOf(bridge([`addresses = ["mqtts://${host}"]`, ...lines]).join("\n"))[0]?.peer
-    assert.strictEqual(peerOf("ENDPOINT-ats.iot.REGION.amazonaws.com"), "aws")
-    assert.strictEqual(peerOf("NAMESPACE.REGION.ts.eventgrid.azure.net"), "event-grid")
-    assert.strictEqual(peerOf("CLUSTER.REGION.hivemq.cloud"), "hivemq-cloud")
-    assert.strictEqual(peerOf("CLUSTER.REGION.hivemq.cloud", `peer = ""`), "")
-    assert.strictEqual(peerOf("broker.invalid"), "")
+    assert.strictEqual(presetOf("ENDPOINT-ats.iot.REGION.amazonaws.com"), "aws")
+    assert.strictEqual(presetOf("NAMESPACE.REGION.ts.eventgrid.azure.net"), "event-grid")
+    assert.strictEqual(presetOf("CLUSTER.REGION.hivemq.cloud"), "hivemq-cloud")
+    assert.strictEqual(presetOf("CLUSTER.REGION.hivemq.cloud", `peer = ""`), "")
+    assert.strictEqual(presetOf("broker.invalid"), "")
   })
 
   it("get the ALPN protocol that they need on port 443", () => {
@@ -414,31 +417,31 @@ describe("docs/bridges.md", () => {
   })
 
   it("has the limits of the services", () => {
-    const peers = (["aws", "azure-iot-hub", "event-grid", "hivemq-cloud"] as const).map(peerLimits)
+    const presets = (["aws", "azure-iot-hub", "event-grid", "hivemq-cloud"] as const).map(remoteLimits)
     const rowOf = (name: string) =>
       page.split("\n").find((line) => line.startsWith(`| ${name} |`))?.split("|").slice(2, -1).map((cell) =>
         cell.trim()
       )
     const or = (none: string, value: number, text = String(value)) => value === Infinity ? none : text
-    assert.deepStrictEqual(rowOf("limit"), peers.map(({ service }) => service))
-    assert.deepStrictEqual(rowOf("highest QoS"), peers.map(({ maximumQoS }) => String(maximumQoS)))
+    assert.deepStrictEqual(rowOf("limit"), presets.map(({ service }) => service))
+    assert.deepStrictEqual(rowOf("highest QoS"), presets.map(({ maximumQoS }) => String(maximumQoS)))
     assert.deepStrictEqual(
       rowOf("payload"),
-      peers.map(({ maxPayloadBytes: bytes }) => or("by plan", bytes, formatSize(bytes).replace(/[KM]/, " $&")))
+      presets.map(({ maxPayloadBytes: bytes }) => or("by plan", bytes, formatSize(bytes).replace(/[KM]/, " $&")))
     )
-    assert.deepStrictEqual(rowOf("levels of a topic"), peers.map(({ maxTopicLevels }) => or("none", maxTopicLevels)))
-    assert.deepStrictEqual(rowOf("incoming filters"), peers.map(({ maxFilters }) => or("none", maxFilters)))
+    assert.deepStrictEqual(rowOf("levels of a topic"), presets.map(({ maxTopicLevels }) => or("none", maxTopicLevels)))
+    assert.deepStrictEqual(rowOf("incoming filters"), presets.map(({ maxFilters }) => or("none", maxFilters)))
     assert.deepStrictEqual(
       rowOf("messages a second"),
-      peers.map(({ maxPublishRate, speaksMqtt5 }) => or(speaksMqtt5 ? "by plan" : "by hub", maxPublishRate))
+      presets.map(({ maxPublishRate, speaksMqtt5 }) => or(speaksMqtt5 ? "by plan" : "by hub", maxPublishRate))
     )
     assert.deepStrictEqual(
       rowOf("longest `keep_alive`"),
-      peers.map(({ maxKeepAliveSeconds }) => formatDuration(maxKeepAliveSeconds * 1000))
+      presets.map(({ maxKeepAliveSeconds }) => formatDuration(maxKeepAliveSeconds * 1000))
     )
     assert.deepStrictEqual(
       rowOf("retained messages"),
-      peers.map(({ retainAvailable }) => retainAvailable ? "yes" : "no")
+      presets.map(({ retainAvailable }) => retainAvailable ? "yes" : "no")
     )
   })
 })

@@ -14,7 +14,7 @@ import { memoryProbe, MemoryWatch } from "./MemoryWatch.ts"
 useOptimizingCompiler()
 
 describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
-  it(`stores ${stored} messages in constant memory while its peer is away`, async () => {
+  it(`stores ${stored} messages in constant memory while its remote broker is away`, async () => {
     const far = await RestartedBroker.start("emqttd", "[connection]\nreceive_maximum = 1000")
     far.link.cut()
     const mappings = [{ filter: "load/#", direction: "out" }] as const
@@ -52,7 +52,7 @@ describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
       try {
         const runner = await cluster.runner()
         const other = cluster.nodes.find((node) => node !== runner) ?? runner
-        await cluster.killPeer()
+        await cluster.killRemote()
         const { publishers } = cluster
         publishers.push(...Array.from({ length: 40 }, (_, index) => new Publisher(`p${index}`, index < 36 ? 1 : 2)))
         for (const publisher of publishers) await publisher.connect(other.door)
@@ -75,7 +75,7 @@ describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
           await runner.process.ended
           cluster.merged = 1
         }
-        await cluster.restartPeer()
+        await cluster.restartRemote()
         gatherAnswers(cluster.subscriber)
         await cluster.runner([other])
         await cluster.publish(5)

@@ -75,7 +75,7 @@ const listen = async (port: number, clientId: string, topic?: string) => {
   }
 }
 
-/** Starts a broker on the store, with a peer for its bridge and a sink for its rule. Everyone gets what was stored. */
+/** Starts a broker on the store, with a remote for its bridge and a sink for its rule. Everyone gets what was stored. */
 const expectEveryoneServed = async (storeSettings: string): Promise<void> => {
   let posted = ""
   const sink = http.createServer((request, response) => {
@@ -85,9 +85,9 @@ const expectEveryoneServed = async (storeSettings: string): Promise<void> => {
   await new Promise<void>((resolve) => sink.listen(sinkPort, "127.0.0.1", resolve))
   onTestFinished(() => void sink.close())
   write("peer.toml", `[node]\nname = "peer@127.0.0.1"\ndata_dir = "peer"\n`)
-  const peerPort = await startBroker("--config", "peer.toml")
-  const atPeer = await listen(peerPort, "reader", "bridged/#")
-  write("emqttd.toml", storeSettings + format2Settings(peerPort, sinkPort))
+  const remotePort = await startBroker("--config", "peer.toml")
+  const atRemote = await listen(remotePort, "reader", "bridged/#")
+  write("emqttd.toml", storeSettings + format2Settings(remotePort, sinkPort))
   const port = await startBroker()
 
   const expected = {
@@ -113,7 +113,7 @@ const expectEveryoneServed = async (storeSettings: string): Promise<void> => {
   for (const packet of ["state/a 1: on", "state/b 0: off", "state/größe 2: large"]) {
     await (await listen(port, packet, packet.split(" ")[0]))(packet)
   }
-  await atPeer("bridged/a 1: bridged 1", "bridged/a 1: bridged 2", "bridged/a 1: bridged 3")
+  await atRemote("bridged/a 1: bridged 1", "bridged/a 1: bridged 2", "bridged/a 1: bridged 3")
   await eventually("the results of the rule", () => posted.includes("ruled 3"))
   expect(posted.match(/ruled \d/g)).toEqual(["ruled 1", "ruled 2", "ruled 3"])
   await expect(listen(port, "intruder")).rejects.toThrow(/"reasonCode":138/)

@@ -17,7 +17,7 @@ const missing = chromiumMissing ?? mosquittoMissing ?? missingPostgres ?? openss
 const user = { username: "bea", password: "sécret 1" }
 const receiveMaximum = 17
 
-let browser, mosquitto: Mosquitto, database: PostgresDatabase, relay: DatabaseRelay, atPeer: MqttClient
+let browser, mosquitto: Mosquitto, database: PostgresDatabase, relay: DatabaseRelay, atRemote: MqttClient
 const bridged = new Set<string>()
 
 beforeAll(async () => {
@@ -25,13 +25,13 @@ beforeAll(async () => {
   database = PostgresDatabase.create()
   relay = await DatabaseRelay.start(database)
   ;[browser, mosquitto] = await Promise.all([startBrowser(), Mosquitto.start()])
-  atPeer = await mqtt.connectAsync(mosquitto.addresses[0])
-  await atPeer.on("message", (_, payload) => bridged.add(JSON.parse(String(payload)).batch)).subscribeAsync("#", {
+  atRemote = await mqtt.connectAsync(mosquitto.addresses[0])
+  await atRemote.on("message", (_, payload) => bridged.add(JSON.parse(String(payload)).batch)).subscribeAsync("#", {
     qos: 1
   })
 })
 afterAll(async () => {
-  atPeer?.end(true)
+  atRemote?.end(true)
   relay?.close()
   await Promise.all([browser?.close(), mosquitto?.stop()])
 })

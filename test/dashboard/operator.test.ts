@@ -9,13 +9,13 @@ import { nginxMissing, startNginx } from "./nginx.ts"
 import { openPage, patient } from "./openPage.ts"
 import { chromiumMissing, startBrowser } from "./startBrowser.ts"
 
-let browser, peer
+let browser, remote
 beforeAll(async () => {
   if (chromiumMissing !== undefined) return
   browser = await startBrowser()
-  peer = await startBroker()
+  remote = await startBroker()
 })
-afterAll(() => Promise.all([browser?.close(), peer?.stop()]))
+afterAll(() => Promise.all([browser?.close(), remote?.stop()]))
 
 describe.each(["directly", "behind nginx"])("the dashboard, %s", patient, (way) => {
   const missing = chromiumMissing ?? (way === "directly" ? undefined : nginxMissing)
@@ -26,7 +26,7 @@ describe.each(["directly", "behind nginx"])("the dashboard, %s", patient, (way) 
     broker = await startBroker(`
 authorization.sources = ["default"]
 [bridges.cloud]
-addresses = ["mqtt://127.0.0.1:${peer.port}"]
+addresses = ["mqtt://127.0.0.1:${remote.port}"]
 topics = [{ filter = "up/#" }]`)
     proxy = way === "directly" ? undefined : await startNginx(broker)
     const { url } = proxy ?? broker

@@ -79,14 +79,14 @@ export const connectObserver = async (
 export class Site {
   readonly at: HttpBroker
   /** The other end of the bridges. It has no guards. */
-  readonly peer: InnerBroker
+  readonly remote: InnerBroker
   private readonly directory: string
   private readonly observer: TestClient
   private bridges = 0
 
-  private constructor(at: HttpBroker, peer: InnerBroker, directory: string, observer: TestClient) {
+  private constructor(at: HttpBroker, remote: InnerBroker, directory: string, observer: TestClient) {
     this.at = at
-    this.peer = peer
+    this.remote = remote
     this.directory = directory
     this.observer = observer
   }
@@ -106,7 +106,7 @@ export class Site {
         streams: [{ ...streamDefaults, name: "all", filters: ["#"] }]
       }, directory)
     )
-    const peer = await startInnerBrokerWithoutStore((settings) => ({
+    const remote = await startInnerBrokerWithoutStore((settings) => ({
       ...settings,
       connection: { ...settings.connection, maxTopicLevels: 1_000 },
       listeners: settings.listeners.map((one) => ({ ...one, type: "tcp" }))
@@ -114,7 +114,7 @@ export class Site {
     await adminCall(at, "POST", "/api/v1/users/", { name: "root", password: "secret", superuser: true })
     const observer = await connectObserver(at, "observer")
     await observer.subscribe("#")
-    return new Site(at, peer, directory, observer)
+    return new Site(at, remote, directory, observer)
   }
 
   /** Returns the messages that got in since the last call. */
@@ -127,7 +127,7 @@ export class Site {
   /** Runs with a new bridge of the user ann, which has no queue or session from an earlier one. */
   async withBridge<A>(make: (name: string, address: string) => BridgeSettings, run: () => Promise<A>): Promise<A> {
     const { broker } = this.at
-    const bridge = make(`b${++this.bridges}`, `mqtt://127.0.0.1:${this.peer.broker.addresses[0]?.port}`)
+    const bridge = make(`b${++this.bridges}`, `mqtt://127.0.0.1:${this.remote.broker.addresses[0]?.port}`)
     await Effect.runPromise(broker.bridges.apply({ ...broker.currentSettings, bridges: [{ ...bridge, user: "ann" }] }))
     try {
       return await run()
@@ -139,7 +139,7 @@ export class Site {
   async stop(): Promise<void> {
     this.observer.drop()
     await this.at.stop()
-    await this.peer.stop()
+    await this.remote.stop()
     rmSync(this.directory, { recursive: true, force: true })
   }
 }

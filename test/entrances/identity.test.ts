@@ -29,7 +29,7 @@ const publishers: Readonly<Record<string, readonly [clientId: RegExp, user: stri
   "HTTP publish with a key": [/^http:publisher-key$/, null, local],
   "compatible endpoints, user": [/^http:ann$/, "ann", local],
   "compatible endpoints, key": [/^http:publisher-key$/, null, local],
-  "bridge, from its peer": [/^bridge:b\d+$/, "ann", null],
+  "bridge, from its remote broker": [/^bridge:b\d+$/, "ann", null],
   "message rule that publishes": [/^rule:maker$/, null, null]
 }
 

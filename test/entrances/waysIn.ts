@@ -83,22 +83,22 @@ const ctl: Way = observed(async ({ at }, { ready, text, times, topic }) => {
   await repeat(times, () => adminCall(at, "POST", "/api/v1/publish/", one(topic, text)))
 })
 
-const fromPeer: Way = observed((site, { ready, text, times, topic }) => {
-  const { at, peer } = site
+const fromRemote: Way = observed((site, { ready, text, times, topic }) => {
+  const { at, remote } = site
   let name = ""
   const bridgeOf = (given: string, address: string) =>
     bridgeSettings(name = given, address, [{ filter: "#", direction: "in", qos: 1 }], { clientId: given })
   return site.withBridge(bridgeOf, async () => {
-    await eventually("the bridge has subscribed", () => peer.broker.sessions.get(name)?.subscriptions?.size === 1)
+    await eventually("the bridge has subscribed", () => remote.broker.sessions.get(name)?.subscriptions?.size === 1)
     await ready(`bridge:${name}`)
-    const { counters } = peer.broker.services
+    const { counters } = remote.broker.services
     const left = () => counters.messages_sent_qos1_total + counters.deliveries_dropped_too_large_total
     const slowed = () => at.broker.services.counters.publishers_rate_exceeded_total
     const before = { left: left(), slowed: slowed() }
-    await repeat(times, () => inject(peer, topic, text))
+    await repeat(times, () => inject(remote, topic, text))
     await eventually(
-      "the peer has nothing left, or the bridge reads slowly",
-      () => (left() >= before.left + times && peer.session(name).owed === 0) || slowed() > before.slowed
+      "the remote broker has nothing left, or the bridge reads slowly",
+      () => (left() >= before.left + times && remote.session(name).owed === 0) || slowed() > before.slowed
     )
   })
 })
@@ -160,7 +160,7 @@ export const waysIn: ReadonlyArray<Entrance> = [
   { name: "rewritten message of a user", ways: behind("alias/") },
   { name: "delayed message of a user", ways: behind("$delayed/0/") },
   { name: "the same when it is due", ways: [due] },
-  { name: "bridge, from its peer", ways: [fromPeer] },
+  { name: "bridge, from its remote broker", ways: [fromRemote] },
   { name: "message rule that publishes", ways: [ofRule] },
   { name: "plugin that publishes", ways: [ofPlugin("plugin")] },
   { name: "plugin that changes a message", ways: [ofPlugin("change")] }

@@ -178,8 +178,8 @@ const trace: Way = async (site, attempt) => {
   return found(payloads.join(" "), attempt).filter((topic) => topic === attempt.topic)
 }
 
-const toPeer: Way = async (site, attempt) => {
-  const subscriber = await site.peer.connect(5)
+const toRemote: Way = async (site, attempt) => {
+  const subscriber = await site.remote.connect(5)
   await subscriber.subscribe("#")
   let name = ""
   const topics = ["last", attempt.topic, ballast(attempt)].map((
@@ -214,5 +214,5 @@ export const waysOut: ReadonlyArray<Entrance> = [
   { name: "subscription that an administrator adds", ways: [byAdministrator] },
   { name: "retained messages, topic tree, trace", ways: [retained, topicTree, trace] },
   { name: "history over HTTP", ways: [range("messages"), range("export")] },
-  { name: "bridge, to its peer", ways: [toPeer] }
+  { name: "bridge, to its remote broker", ways: [toRemote] }
 ]

@@ -169,7 +169,7 @@ describe("the path prefix", () => {
 })
 
 describe("the address of a client", () => {
-  const address = (_: Request, peer: { readonly address: string }) => Promise.resolve(new Response(peer.address))
+  const address = (_: Request, remote: { readonly address: string }) => Promise.resolve(new Response(remote.address))
   const asked = (...headers: ReadonlyArray<string>) => head("GET /", ...headers, "Connection: close")
 
   it("is unknown behind a proxy on this machine, so it does not count as local", () =>

@@ -8,7 +8,7 @@ import type { Broker, UpgradeRequest } from "../../src/library/index.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { connect, refusalOf, Seen, start } from "./withBroker.ts"
 
-/** A stream without a socket, which stays open after its peer has ended. */
+/** A stream without a socket, which stays open after its remote end has ended. */
 const streamTo = async (broker: Broker, from?: UpgradeRequest | string) => {
   let stream!: Duplex
   const client = await TestClient.over((events) => {

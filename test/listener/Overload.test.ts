@@ -55,12 +55,12 @@ describe("Overload", () => {
     const { overload } = setup({ maxConnections: 0, maxHandshakesPerAddress: 0 })
     overload.slots = 10_000_000
     assert.isUndefined(overload.checkLimits(0, ""))
-    const peer = {
+    const socket = {
       get remoteAddress(): string {
         throw new Error("asked")
       }
     }
-    assert.strictEqual(overload.networkOf(peer), "")
+    assert.strictEqual(overload.networkOf(socket), "")
   })
 
   it("a limit is logged once, and ends ten seconds after it was last reached", () => {

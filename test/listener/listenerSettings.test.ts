@@ -83,7 +83,7 @@ describe("the PROXY header", () => {
     raw.socket.write(Buffer.concat([header.subarray(9), connectBytes(4, { clientId: "behind" })]))
     await raw.until(() => raw.receivedBytes === 4)
     assert.strictEqual(raw.bytes.toString("hex"), "20020000")
-    assert.strictEqual(broker.connection("behind").peer, "192.0.2.7:4711")
+    assert.strictEqual(broker.connection("behind").remoteAddress, "192.0.2.7:4711")
     raw.socket.destroy()
   })
 

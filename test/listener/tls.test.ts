@@ -424,7 +424,7 @@ describe.skipIf(opensslMissing !== undefined)("behind a proxy", () => {
     below.write("PROXY TCP4 127.0.0.9 127.0.0.1 4711 8883\r\n")
     const client = await mqtt(broker, { socket: below }, "behind")
     await client.ping()
-    assert.strictEqual(broker.connection("behind").peer, "127.0.0.9:4711")
+    assert.strictEqual(broker.connection("behind").remoteAddress, "127.0.0.9:4711")
     const raw = await RawClient.connect(portOf(broker))
     raw.socket.write(Buffer.from("16030100", "hex"))
     await raw.until(() => raw.closed || raw.ended)

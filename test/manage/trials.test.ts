@@ -1,4 +1,5 @@
-// The dry runs of drafts over the API. Their peers are brokers and servers that the test has started on loopback.
+// The dry runs of drafts over the API. Their remote brokers are brokers and servers that the test has started on
+// loopback.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { existsSync } from "node:fs"
 import { join } from "node:path"
@@ -11,20 +12,20 @@ import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 
 let broker: HttpBroker
-let peer: InnerBroker
+let remote: InnerBroker
 let address: string
 
 beforeAll(async () => {
-  peer = await startInnerBroker(fromToml(`authentication.links = ["users"]`, { "http.enabled": "false" }))
-  await adminCall(peer, "POST", "/api/v1/users/", { name: "plant", password: "secret" })
-  address = `mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`
+  remote = await startInnerBroker(fromToml(`authentication.links = ["users"]`, { "http.enabled": "false" }))
+  await adminCall(remote, "POST", "/api/v1/users/", { name: "plant", password: "secret" })
+  address = `mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}`
   broker = await startHttpBroker(fromToml(`
     authentication.links = ["users", "anonymous"]
     outbound.allow = ["127.0.0.1"]
     streams.kept.filters = ["kept/#"]`))
 })
 afterAll(async () => {
-  for (const inner of [broker, peer]) await inner.stop()
+  for (const inner of [broker, remote]) await inner.stop()
 })
 
 const dryRun = (kind: string, draft: object) => adminCall(broker, "POST", `/api/v1/trials/${kind}`, draft)
@@ -56,7 +57,7 @@ describe("a bridge", () => {
   }
 
   it("connects step by step, and is not stored", async () => {
-    const watcher = await peer.connect(5, { username: "plant", password: Buffer.from("secret") })
+    const watcher = await remote.connect(5, { username: "plant", password: Buffer.from("secret") })
     await watcher.subscribe("hello")
     const steps = await stepsOf({ set: { "bridges.up": table() }, publish: "hello" })
     assert.strictEqual(outline(steps), "name, tcp, connack, suback, publish")

@@ -92,7 +92,7 @@ const subjects: ReadonlyArray<Subject> = [
   ...(opensslMissing === undefined ? [tlsSubject()] : [])
 ]
 
-class Peer {
+class Accepted {
   readonly socket: TcpSocket
   chunks: Array<Buffer> = []
   bytes = 0
@@ -108,43 +108,43 @@ class Peer {
   }
 }
 
-class Server extends Happenings implements TcpHandlers<Peer> {
-  peers: Array<Peer> = []
+class Server extends Happenings implements TcpHandlers<Accepted> {
+  sockets: Array<Accepted> = []
   onOpen: (socket: TcpSocket) => void = () => {}
-  onData: (peer: Peer, chunk: Buffer) => void = () => {}
+  onData: (accepted: Accepted, chunk: Buffer) => void = () => {}
 
-  open(socket: TcpSocket): Peer {
-    const peer = new Peer(socket)
-    this.peers.push(peer)
+  open(socket: TcpSocket): Accepted {
+    const accepted = new Accepted(socket)
+    this.sockets.push(accepted)
     this.onOpen(socket)
     this.happened()
-    return peer
+    return accepted
   }
 
-  data(peer: Peer, chunk: Buffer): void {
-    assert.isEmpty(peer.closes)
-    peer.chunks.push(chunk)
-    peer.bytes += chunk.length
+  data(accepted: Accepted, chunk: Buffer): void {
+    assert.isEmpty(accepted.closes)
+    accepted.chunks.push(chunk)
+    accepted.bytes += chunk.length
     this.happened()
-    this.onData(peer, chunk)
+    this.onData(accepted, chunk)
   }
 
-  drain(peer: Peer): void {
-    assert.isEmpty(peer.closes)
-    peer.drains++
-    this.happened()
-  }
-
-  close(peer: Peer, error: string | undefined): void {
-    peer.closes.push(error)
+  drain(accepted: Accepted): void {
+    assert.isEmpty(accepted.closes)
+    accepted.drains++
     this.happened()
   }
 
-  async peer(index = 0): Promise<Peer> {
-    await this.until(() => this.peers.length > index)
-    const peer = this.peers[index]
-    if (peer === undefined) throw new Error("no such peer")
-    return peer
+  close(accepted: Accepted, error: string | undefined): void {
+    accepted.closes.push(error)
+    this.happened()
+  }
+
+  async accepted(index = 0): Promise<Accepted> {
+    await this.until(() => this.sockets.length > index)
+    const accepted = this.sockets[index]
+    if (accepted === undefined) throw new Error("no such socket")
+    return accepted
   }
 }
 
@@ -162,7 +162,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
   const isTls = name === "Tls"
   /** A server with one client, which is closed at the end. */
   const connected = (
-    body: (server: Server, client: RawClient, peer: Peer, listener: TcpListener) => Promise<void>,
+    body: (server: Server, client: RawClient, accepted: Accepted, listener: TcpListener) => Promise<void>,
     prepare: (server: Server) => void = () => {}
   ) =>
     Effect.gen(function* () {
@@ -172,146 +172,146 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
       yield* Effect.promise(async () => {
         const client = await open(listener)
         try {
-          await body(server, client, await server.peer(), listener)
+          await body(server, client, await server.accepted(), listener)
         } finally {
           client.socket.destroy()
-          await server.until(() => server.peers.every((peer) => peer.closes.length > 0))
+          await server.until(() => server.sockets.every((accepted) => accepted.closes.length > 0))
         }
       })
     })
 
   describe(name, () => {
     it.effect("knows the address of a client after a reset", () =>
-      connected(async (server, client, peer) => {
+      connected(async (server, client, accepted) => {
         const port = client.socket.localPort
         client.socket.resetAndDestroy()
-        await server.until(() => peer.closes.length > 0)
-        assert.strictEqual(peer.socket.remoteAddress, "127.0.0.1")
-        assert.strictEqual(peer.socket.remotePort, isUnix ? 0 : port)
+        await server.until(() => accepted.closes.length > 0)
+        assert.strictEqual(accepted.socket.remoteAddress, "127.0.0.1")
+        assert.strictEqual(accepted.socket.remotePort, isUnix ? 0 : port)
       }))
 
     it.effect("uses a free port, and knows the client's address", () =>
-      connected(async (_server, client, peer, listener) => {
-        assert.strictEqual(peer.socket.remoteAddress, "127.0.0.1")
+      connected(async (_server, client, accepted, listener) => {
+        assert.strictEqual(accepted.socket.remoteAddress, "127.0.0.1")
         if (isUnix) {
           assert.match(listener.address, /^unix:\//)
-          assert.deepStrictEqual([listener.port, peer.socket.remotePort], [0, 0])
+          assert.deepStrictEqual([listener.port, accepted.socket.remotePort], [0, 0])
           return
         }
         assert.isAbove(listener.port, 0)
         assert.strictEqual(listener.address, "127.0.0.1")
-        assert.strictEqual(peer.socket.remotePort, client.socket.localPort)
+        assert.strictEqual(accepted.socket.remotePort, client.socket.localPort)
       }))
 
     it.effect("carries bytes in both directions, and never changes a received chunk", () =>
-      connected(async (server, client, peer) => {
+      connected(async (server, client, accepted) => {
         client.socket.write("ping")
-        await server.until(() => peer.bytes === 4)
-        const first = peer.chunks[0]
+        await server.until(() => accepted.bytes === 4)
+        const first = accepted.chunks[0]
         assert.instanceOf(first, Buffer)
         // Who keeps the chunk does not keep a slab of 64 KB with it.
         assert.isAtMost(first?.buffer.byteLength ?? Infinity, 2 * 4)
         const answer = Buffer.from("[pong]")
-        assert.isTrue(peer.socket.write(answer, 1, 5))
+        assert.isTrue(accepted.socket.write(answer, 1, 5))
         answer.fill(0)
         await client.until(() => client.receivedBytes === 4)
         assert.strictEqual(client.bytes.toString(), "pong")
         client.socket.write("another")
-        await server.until(() => peer.bytes === 11)
+        await server.until(() => accepted.bytes === 11)
         assert.strictEqual(first?.toString(), "ping")
       }))
 
     it.effect("accepts more bytes than the kernel, keeps their order, and reports when they are sent", () =>
-      connected(async (server, client, peer) => {
+      connected(async (server, client, accepted) => {
         client.socket.pause()
         const sent = patterned(24 << 20)
         const piece = Buffer.alloc(256 << 10)
         let all = true
         for (let at = 0; at < sent.length; at += piece.length) {
           sent.copy(piece, 0, at, at + piece.length)
-          all = peer.socket.write(piece, 0, piece.length) && all
+          all = accepted.socket.write(piece, 0, piece.length) && all
           piece.fill(0xee) // the caller's buffer is its own again at once
         }
         assert.isFalse(all)
-        assert.isAbove(peer.socket.bufferedBytes, 1 << 20)
-        assert.strictEqual(peer.drains, 0)
+        assert.isAbove(accepted.socket.bufferedBytes, 1 << 20)
+        assert.strictEqual(accepted.drains, 0)
         client.socket.resume()
         await client.until(() => client.receivedBytes === sent.length)
         assert.strictEqual(digest(client.bytes), digest(sent))
-        await server.until(() => peer.drains === 1)
-        assert.strictEqual(peer.socket.bufferedBytes, 0)
+        await server.until(() => accepted.drains === 1)
+        assert.strictEqual(accepted.socket.bufferedBytes, 0)
       }))
 
     it.effect("end first sends the waiting bytes, and accepts no more", () =>
-      connected(async (server, client, peer) => {
+      connected(async (server, client, accepted) => {
         client.socket.pause()
         const sent = patterned(12 << 20)
-        peer.socket.write(sent, 0, sent.length)
-        assert.isAbove(peer.socket.bufferedBytes, 0)
-        peer.socket.end()
-        peer.socket.write(sent, 0, 100)
-        peer.socket.end()
+        accepted.socket.write(sent, 0, sent.length)
+        assert.isAbove(accepted.socket.bufferedBytes, 0)
+        accepted.socket.end()
+        accepted.socket.write(sent, 0, 100)
+        accepted.socket.end()
         client.socket.resume()
         await client.until(() => client.ended)
         assert.strictEqual(client.receivedBytes, sent.length)
         assert.strictEqual(digest(client.bytes), digest(sent))
-        assert.strictEqual(peer.socket.bufferedBytes, 0)
+        assert.strictEqual(accepted.socket.bufferedBytes, 0)
         client.socket.end()
-        await server.until(() => peer.closes.length > 0)
-        assert.deepStrictEqual(peer.closes, [undefined])
-        assert.strictEqual(peer.drains, 0)
+        await server.until(() => accepted.closes.length > 0)
+        assert.deepStrictEqual(accepted.closes, [undefined])
+        assert.strictEqual(accepted.drains, 0)
       }))
 
     it.effect("end only half-closes: the client can still send, and close follows when it has closed too", () =>
-      connected(async (server, client, peer) => {
-        peer.socket.write(Buffer.from("bye"), 0, 3)
-        peer.socket.end()
+      connected(async (server, client, accepted) => {
+        accepted.socket.write(Buffer.from("bye"), 0, 3)
+        accepted.socket.end()
         await client.until(() => client.ended)
         assert.strictEqual(client.bytes.toString(), "bye")
         client.socket.write("but")
-        await server.until(() => peer.bytes === 3)
-        assert.isEmpty(peer.closes)
+        await server.until(() => accepted.bytes === 3)
+        assert.isEmpty(accepted.closes)
         client.socket.end()
-        await server.until(() => peer.closes.length > 0)
-        assert.deepStrictEqual(peer.closes, [undefined])
+        await server.until(() => accepted.closes.length > 0)
+        assert.deepStrictEqual(accepted.closes, [undefined])
         assert.isUndefined(client.error)
       }))
 
     it.effect("destroy after end does not wait for the client", () =>
-      connected(async (server, client, peer) => {
-        peer.socket.write(Buffer.from("bye"), 0, 3)
-        peer.socket.end()
+      connected(async (server, client, accepted) => {
+        accepted.socket.write(Buffer.from("bye"), 0, 3)
+        accepted.socket.end()
         await client.until(() => client.ended)
-        peer.socket.destroy()
-        assert.isEmpty(peer.closes) // not inside the caller's stack
-        await server.until(() => peer.closes.length > 0)
+        accepted.socket.destroy()
+        assert.isEmpty(accepted.closes) // not inside the caller's stack
+        await server.until(() => accepted.closes.length > 0)
         assert.strictEqual(client.bytes.toString(), "bye")
       }))
 
     it.effect("destroy closes at once and drops waiting bytes", () =>
-      connected(async (server, client, peer) => {
+      connected(async (server, client, accepted) => {
         client.socket.pause()
         const sent = patterned(12 << 20)
-        peer.socket.write(sent, 0, sent.length)
-        peer.socket.destroy()
-        assert.isEmpty(peer.closes)
-        await server.until(() => peer.closes.length > 0)
-        peer.socket.destroy()
-        peer.socket.end()
-        peer.socket.pause()
-        peer.socket.resume()
-        peer.socket.write(sent, 0, 10)
+        accepted.socket.write(sent, 0, sent.length)
+        accepted.socket.destroy()
+        assert.isEmpty(accepted.closes)
+        await server.until(() => accepted.closes.length > 0)
+        accepted.socket.destroy()
+        accepted.socket.end()
+        accepted.socket.pause()
+        accepted.socket.resume()
+        accepted.socket.write(sent, 0, 10)
         client.socket.resume()
         await client.until(() => client.ended || client.closed)
         assert.isBelow(client.receivedBytes, sent.length)
-        assert.deepStrictEqual(peer.closes, [undefined])
+        assert.deepStrictEqual(accepted.closes, [undefined])
       }))
 
     it.effect("destroy works inside open", () =>
-      connected(async (server, client, peer) => {
-        await server.until(() => peer.closes.length > 0)
+      connected(async (server, client, accepted) => {
+        await server.until(() => accepted.closes.length > 0)
         await client.until(() => client.ended || client.closed)
-        assert.lengthOf(peer.closes, 1)
+        assert.lengthOf(accepted.closes, 1)
       }, (server) => server.onOpen = (socket) => socket.destroy()))
 
     it.effect("write works inside open", () =>
@@ -325,8 +325,8 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         }))
 
     it.effect("pause makes the client wait, and resume loses nothing", () =>
-      connected(async (server, client, peer, listener) => {
-        peer.socket.pause()
+      connected(async (server, client, accepted, listener) => {
+        accepted.socket.pause()
         const sent = patterned(24 << 20)
         let flushed = false
         client.socket.write(sent, () => {
@@ -335,69 +335,69 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         })
         // Another connection's round trip: time in which bytes of the first would have come.
         const other = await open(listener)
-        const otherPeer = await server.peer(1)
+        const otherAccepted = await server.accepted(1)
         for (let round = 0; round < 50; round++) {
           other.socket.write("x")
-          await server.until(() => otherPeer.bytes > round)
+          await server.until(() => otherAccepted.bytes > round)
         }
         other.socket.destroy()
-        assert.isBelow(peer.bytes, 1 << 20)
+        assert.isBelow(accepted.bytes, 1 << 20)
         // Deno's own client takes everything at once when it encrypts.
         assert.isTrue(!flushed || (isTls && !onBun))
-        peer.socket.resume()
-        await server.until(() => peer.bytes === sent.length)
-        assert.strictEqual(digest(peer.all), digest(sent))
+        accepted.socket.resume()
+        await server.until(() => accepted.bytes === sent.length)
+        assert.strictEqual(digest(accepted.all), digest(sent))
       }))
 
     it.effect("a normal close by the client is no error", () =>
-      connected(async (server, client, peer) => {
+      connected(async (server, client, accepted) => {
         client.socket.end("last")
-        await server.until(() => peer.closes.length > 0)
-        assert.strictEqual(peer.all.toString(), "last")
-        assert.deepStrictEqual(peer.closes, [undefined])
+        await server.until(() => accepted.closes.length > 0)
+        assert.strictEqual(accepted.all.toString(), "last")
+        assert.deepStrictEqual(accepted.closes, [undefined])
       }))
 
     it.effect("a reset by the client gives close with its error message, and the listener continues", () =>
-      connected(async (server, client, peer, listener) => {
+      connected(async (server, client, accepted, listener) => {
         client.socket.pause()
         const sent = patterned(12 << 20)
-        peer.socket.write(sent, 0, sent.length)
+        accepted.socket.write(sent, 0, sent.length)
         client.reset()
-        await server.until(() => peer.closes.length > 0)
-        assert.lengthOf(peer.closes, 1)
-        assert.match(peer.closes[0] ?? "", /ECONNRESET|EPIPE|reset/i)
+        await server.until(() => accepted.closes.length > 0)
+        assert.lengthOf(accepted.closes, 1)
+        assert.match(accepted.closes[0] ?? "", /ECONNRESET|EPIPE|reset/i)
         const next = await open(listener)
         assert.isTrue(next.connected)
-        await server.peer(1)
+        await server.accepted(1)
         next.socket.destroy()
       }))
 
     it.effect("an error in a handler closes only its own connection", () =>
-      connected(async (server, client, peer, listener) => {
+      connected(async (server, client, accepted, listener) => {
         const other = await open(listener)
-        const otherPeer = await server.peer(1)
+        const otherAccepted = await server.accepted(1)
         client.socket.write("bad")
-        await server.until(() => peer.closes.length > 0)
-        assert.deepStrictEqual(peer.closes, ["no such packet"])
+        await server.until(() => accepted.closes.length > 0)
+        assert.deepStrictEqual(accepted.closes, ["no such packet"])
         other.socket.write("good")
-        await server.until(() => otherPeer.bytes === 4)
-        assert.isEmpty(otherPeer.closes)
+        await server.until(() => otherAccepted.bytes === 4)
+        assert.isEmpty(otherAccepted.closes)
         other.socket.destroy()
       }, (server) =>
-        server.onData = (_peer, chunk) => {
+        server.onData = (_accepted, chunk) => {
           if (chunk.toString() === "bad") throw new Error("no such packet")
         }))
 
     it.effect("stop accepts no more connections and keeps the existing ones", () =>
-      connected(async (server, client, peer, listener) => {
+      connected(async (server, client, accepted, listener) => {
         await Effect.runPromise(listener.stop)
         await Effect.runPromise(listener.stop)
         const late = await open(listener)
         assert.isFalse(late.connected)
         assert.match(late.error ?? "", /refused|ENOENT/i)
         client.socket.write("still here")
-        await server.until(() => peer.bytes === 10)
-        peer.socket.write(peer.all, 0, 10)
+        await server.until(() => accepted.bytes === 10)
+        accepted.socket.write(accepted.all, 0, 10)
         await client.until(() => client.receivedBytes === 10)
       }))
 
@@ -419,10 +419,10 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         const listener = yield* implementation.listen({ ...loopback, address: "::1" }, server)
         yield* Effect.promise(async () => {
           const client = await open(listener, "::1")
-          const peer = await server.peer()
-          assert.strictEqual(peer.socket.remoteAddress, "::1")
+          const accepted = await server.accepted()
+          assert.strictEqual(accepted.socket.remoteAddress, "::1")
           client.socket.destroy()
-          await server.until(() => peer.closes.length > 0)
+          await server.until(() => accepted.closes.length > 0)
         })
       }))
 
@@ -479,7 +479,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
             const server = new Server()
             const listener = yield* implementation.listen({ ...options(), keepAliveMillis }, server)
             const client = yield* Effect.promise(() => open(listener))
-            yield* Effect.promise(() => server.until(() => server.peers.length === 1))
+            yield* Effect.promise(() => server.until(() => server.sockets.length === 1))
             const timer = /timer:\(keepalive,9min/
             if (keepAliveMillis === 0) assert.notMatch(socketsOf(listener.port, "-o"), timer)
             else {

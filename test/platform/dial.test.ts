@@ -1,4 +1,4 @@
-// `dial` opens connections to peers. Over each transport its handlers keep the contract of platform/Tcp.ts.
+// `dial` opens connections to remote brokers. Over each transport its handlers keep the contract of platform/Tcp.ts.
 import { assert, describe, it } from "@effect/vitest"
 import { createHash } from "node:crypto"
 import { afterAll } from "vitest"
@@ -7,10 +7,10 @@ import { runtimeName } from "../../src/platform/runtimeName.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { freePort } from "../support/freePort.ts"
 import { Dialed } from "./Dialed.ts"
-import { PeerServers } from "./PeerServers.ts"
+import { RemoteServers } from "./RemoteServers.ts"
 
 const onBun = runtimeName.startsWith("bun")
-const servers = new PeerServers()
+const servers = new RemoteServers()
 afterAll(() => servers.close())
 
 const digest = (bytes: Buffer) => createHash("sha1").update(bytes).digest("hex")
@@ -30,19 +30,19 @@ for (const scheme of ["mqtt", "mqtts", "ws", "wss"] as const) {
     const { accepted, address } = await servers.listen(scheme)
     const dialed = new Dialed(address, isSecure ? trusting() : {})
     const socket = await dialed.opened()
-    return { dialed, socket, peer: await accepted }
+    return { dialed, socket, remote: await accepted }
   }
 
   describe.skipIf(isSecure && opensslMissing !== undefined)(`dial ${scheme}://`, () => {
     it("carries bytes both ways, and the caller can reuse its buffer at once", async () => {
-      const { dialed, peer, socket } = await connected()
+      const { dialed, remote, socket } = await connected()
       assert.strictEqual(socket.remoteAddress, "127.0.0.1")
       const sent = Buffer.from("..hello..")
       socket.write(sent, 2, 7)
       sent.fill(0)
-      await peer.until(() => peer.receivedBytes === 5)
-      assert.strictEqual(peer.bytes.toString(), "hello")
-      peer.write("answer")
+      await remote.until(() => remote.receivedBytes === 5)
+      assert.strictEqual(remote.bytes.toString(), "hello")
+      remote.write("answer")
       await dialed.until(() => dialed.bytes === 6)
       assert.strictEqual(dialed.all.toString(), "answer")
       socket.end()
@@ -51,11 +51,11 @@ for (const scheme of ["mqtt", "mqtts", "ws", "wss"] as const) {
       assert.isUndefined(dialed.closeReason)
     })
 
-    it("loses nothing that the peer sends first, nor what it sends before it closes", async () => {
+    it("loses nothing that the remote broker sends first, nor what it sends before it closes", async () => {
       const { accepted, address } = await servers.listen(scheme)
-      void accepted.then((peer) => {
-        peer.write("first ")
-        peer.end("last")
+      void accepted.then((remote) => {
+        remote.write("first ")
+        remote.end("last")
       })
       const dialed = new Dialed(address, isSecure ? trusting() : {})
       await dialed.until(() => dialed.calls.includes("close"))
@@ -63,9 +63,9 @@ for (const scheme of ["mqtt", "mqtts", "ws", "wss"] as const) {
       assert.deepStrictEqual(dialed.calls, ["open", "close"])
     })
 
-    it("accepts more bytes than the peer reads, keeps their order, and says when they are sent", async () => {
-      const { dialed, peer, socket } = await connected()
-      peer.pause()
+    it("accepts more bytes than the remote broker reads, keeps their order, and says when they are sent", async () => {
+      const { dialed, remote, socket } = await connected()
+      remote.pause()
       const sent = patterned(24 << 20)
       const piece = Buffer.alloc(256 << 10)
       let all = true
@@ -77,9 +77,9 @@ for (const scheme of ["mqtt", "mqtts", "ws", "wss"] as const) {
       assert.isFalse(all)
       assert.isAbove(socket.bufferedBytes, 1 << 20)
       assert.notInclude(dialed.calls, "drain")
-      peer.resume()
-      await peer.until(() => peer.receivedBytes === sent.length)
-      assert.strictEqual(digest(peer.bytes), digest(sent))
+      remote.resume()
+      await remote.until(() => remote.receivedBytes === sent.length)
+      assert.strictEqual(digest(remote.bytes), digest(sent))
       await dialed.until(() => dialed.calls.includes("drain"))
       assert.strictEqual(socket.bufferedBytes, 0)
       socket.destroy()
@@ -87,27 +87,27 @@ for (const scheme of ["mqtt", "mqtts", "ws", "wss"] as const) {
     })
 
     it("end first sends the waiting bytes", async () => {
-      const { dialed, peer, socket } = await connected()
-      peer.pause()
+      const { dialed, remote, socket } = await connected()
+      remote.pause()
       const sent = patterned(12 << 20)
       socket.write(sent, 0, sent.length)
       socket.end()
       socket.write(sent, 0, 100)
-      peer.resume()
+      remote.resume()
       await dialed.until(() => dialed.calls.includes("close"))
-      await peer.until(() => peer.ended)
-      assert.strictEqual(digest(peer.bytes), digest(sent))
+      await remote.until(() => remote.ended)
+      assert.strictEqual(digest(remote.bytes), digest(sent))
     })
 
-    it("pause makes the peer wait, and resume loses nothing", async () => {
-      const { dialed, peer, socket } = await connected()
+    it("pause makes the remote broker wait, and resume loses nothing", async () => {
+      const { dialed, remote, socket } = await connected()
       socket.pause()
       const sent = patterned(24 << 20)
-      for (let at = 0; at < sent.length; at += 1 << 20) peer.write(sent.subarray(at, at + (1 << 20)))
+      for (let at = 0; at < sent.length; at += 1 << 20) remote.write(sent.subarray(at, at + (1 << 20)))
       // Another connection's round trips: time in which bytes of the first would have come.
       const other = await connected()
       for (let round = 1; round <= 50; round++) {
-        other.peer.write("x")
+        other.remote.write("x")
         await other.dialed.until(() => other.dialed.bytes >= round)
       }
       assert.isBelow(dialed.bytes, 1 << 20)
@@ -127,11 +127,11 @@ for (const scheme of ["mqtt", "mqtts", "ws", "wss"] as const) {
     })
 
     it("a reset is a close with a reason in words", async () => {
-      const { dialed, peer } = await connected()
-      peer.reset()
+      const { dialed, remote } = await connected()
+      remote.reset()
       await dialed.until(() => dialed.calls.includes("close"))
       // Deno takes the reset of a TLS connection for a normal end.
-      const reason = isSecure && !onBun ? undefined : "the peer closed the connection without a reason"
+      const reason = isSecure && !onBun ? undefined : "the remote broker closed the connection without a reason"
       assert.strictEqual(dialed.closeReason, reason)
     })
 

@@ -12,14 +12,14 @@ import { startInnerBroker } from "../support/innerBroker.ts"
 import { Mosquitto, mosquittoMissing } from "../support/Mosquitto.ts"
 import { Dialed } from "./Dialed.ts"
 
-interface Peer {
+interface Remote {
   readonly addresses: ReadonlyArray<string>
   readonly stop: () => Promise<void>
 }
 
 const schemes = ["mqtt", "ws", "mqtts", "wss"] as const
 
-const emqttd = async (): Promise<Peer> => {
+const emqttd = async (): Promise<Remote> => {
   const files = certificates()
   const listeners = (["tcp", "ws", "tls", "wss"] as const).map((type): ListenerSettings => ({
     ...defaultListener,
@@ -34,14 +34,14 @@ const emqttd = async (): Promise<Peer> => {
   return { addresses: broker.addresses.map(({ port }, index) => `${schemes[index]}://127.0.0.1:${port}`), stop }
 }
 
-const mosquitto = async (): Promise<Peer> => {
+const mosquitto = async (): Promise<Remote> => {
   const server = await Mosquitto.start()
   return { addresses: server.addresses, stop: () => server.stop() }
 }
 
 const digest = (bytes: Uint8Array) => createHash("sha1").update(bytes).digest("hex")
 
-/** Takes the packets out of what the peer has sent. */
+/** Takes the packets out of what the remote broker has sent. */
 class Packets {
   private readonly dialed: Dialed
   private readonly reader = new FrameReader(noMaximumPacketSize)
@@ -61,7 +61,7 @@ class Packets {
       const { chunks } = this.dialed
       await this.dialed.until(() => chunks.length > this.taken || this.dialed.calls.includes("close"))
       const chunk = chunks[this.taken++]
-      if (chunk === undefined) throw new Error(`the peer has closed: ${this.dialed.closeReason}`)
+      if (chunk === undefined) throw new Error(`the remote broker has closed: ${this.dialed.closeReason}`)
       this.reader.push(chunk)
     }
   }
@@ -71,14 +71,14 @@ const missing = { emqttd: opensslMissing, mosquitto: opensslMissing ?? mosquitto
 
 describe.each(["emqttd", "mosquitto"] as const)("dial to %s", (make) => {
   if (missing[make] !== undefined) return it.skip(`not tested: ${missing[make]}`)
-  let peer: Peer
+  let remote: Remote
   beforeAll(async () => {
-    peer = await (make === "emqttd" ? emqttd() : mosquitto())
+    remote = await (make === "emqttd" ? emqttd() : mosquitto())
   })
-  afterAll(() => peer.stop())
+  afterAll(() => remote.stop())
 
   it.each(schemes)("%s:// carries a large message there and back", async (scheme) => {
-    const address = peer.addresses[schemes.indexOf(scheme)] ?? ""
+    const address = remote.addresses[schemes.indexOf(scheme)] ?? ""
     const dialed = new Dialed(address, { ca: certificates().text("ca.crt"), serverName: "localhost" })
     const socket = await dialed.opened()
     const packets = new Packets(dialed)

@@ -1,4 +1,4 @@
-// What `dial` says about the TLS of a peer: each failure names the fault in words.
+// What `dial` says about the TLS of a remote broker: each failure names the fault in words.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { checkedPair } from "../../src/platform/TlsContext.ts"
@@ -6,15 +6,15 @@ import { afterAll } from "vitest"
 import { dial, type DialTarget, type SeenCertificate } from "../../src/platform/dial.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { Dialed, plainTls } from "./Dialed.ts"
-import { PeerServers } from "./PeerServers.ts"
+import { RemoteServers } from "./RemoteServers.ts"
 
-const servers = new PeerServers()
+const servers = new RemoteServers()
 afterAll(() => servers.close())
 
 const trusting = (): Partial<DialTarget["tls"]> => ({ ca: certificates().text("ca.crt"), serverName: "localhost" })
 
 describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
-  it("sends the server name and the ALPN protocols, and shows the certificate of the peer", async () => {
+  it("sends the server name and the ALPN protocols, and shows the certificate of the remote broker", async () => {
     const names: Array<string> = []
     const { accepted, address } = await servers.listen("mqtts", {
       ALPNProtocols: ["other", "x-amzn-mqtt-ca"],
@@ -85,7 +85,7 @@ describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
     assert.match(reason, /^the certificate expired on 2020-02-01$/)
   })
 
-  it("sends a client certificate, and says if the peer requires one", async () => {
+  it("sends a client certificate, and says if the remote broker requires one", async () => {
     const ca = certificates().text("ca.crt")
     const asks = { requestCert: true, rejectUnauthorized: true, ca }
     const { accepted, address } = await servers.listen("mqtts", asks)
@@ -93,29 +93,33 @@ describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
     // With TLS 1.3 a client learns it only after its own part of the handshake.
     await without.until(() => without.calls.includes("close"))
     assert.deepStrictEqual(without.calls, ["open", "close"])
-    assert.strictEqual(without.closeReason, "the peer requires a client certificate")
+    assert.strictEqual(without.closeReason, "the remote broker requires a client certificate")
     const dialed = new Dialed(address, { ...trusting(), ...certificates().pair("client") })
     const socket = await dialed.opened()
-    const peer = await accepted
-    peer.write("welcome")
+    const remote = await accepted
+    remote.write("welcome")
     await dialed.until(() => dialed.bytes === 7)
     socket.destroy()
   })
 
-  it("says that the peer accepts none of the ALPN protocols", async () => {
+  it("says that the remote broker accepts none of the ALPN protocols", async () => {
     const { address } = await servers.listen("mqtts", { ALPNProtocols: ["other"] })
     const { reason, step } = await new Dialed(address, { ...trusting(), alpn: ["mqtt"] }).failed()
-    assert.deepStrictEqual([step, reason], ["tls", "the peer accepts none of the ALPN protocols"])
+    assert.deepStrictEqual([step, reason], ["tls", "the remote broker accepts none of the ALPN protocols"])
   })
 
-  it("says that the peer does not speak TLS, or does not answer", async () => {
+  it("says that the remote broker does not speak TLS, or does not answer", async () => {
     const { accepted, port } = await servers.listen("mqtt")
-    void accepted.then((peer) => peer.write("HTTP/1.1 400 Bad Request\r\n\r\n"))
+    void accepted.then((remote) => remote.write("HTTP/1.1 400 Bad Request\r\n\r\n"))
     const spoken = await new Dialed(`mqtts://127.0.0.1:${port}`, trusting()).failed()
-    assert.deepStrictEqual([spoken.step, spoken.reason], ["tls", "the peer does not speak TLS on this port"])
+    assert.deepStrictEqual([spoken.step, spoken.reason], ["tls", "the remote broker does not speak TLS on this port"])
     const silent = await servers.listen("mqtt")
     const late = await new Dialed(`mqtts://127.0.0.1:${silent.port}`, trusting(), 200).failed()
-    assert.deepStrictEqual([late.step, late.code, late.reason], ["tls", "ETIMEDOUT", "the peer does not answer"])
+    assert.deepStrictEqual([late.step, late.code, late.reason], [
+      "tls",
+      "ETIMEDOUT",
+      "the remote broker does not answer"
+    ])
   })
 
   it("accepts one file with the certificate and its key", () => {

@@ -201,19 +201,19 @@ describe("the thread of a plugin", () => {
 })
 
 describe("a bridge beside a plugin in a thread", () => {
-  it("counts each message of the peer once, and publishes its status", async () => {
-    const peer = await startInnerBroker()
+  it("counts each message of the remote broker once, and publishes its status", async () => {
+    const remote = await startInnerBroker()
     await withClients({ files }, async ({ at: { broker }, delivered }) => {
-      const address = `mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`
+      const address = `mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}`
       const more = { localStatusTopic: "t/status", clientId: "bridge" }
       const bridges = [bridgeSettings("peer", address, [{ filter: "t/1", direction: "in" }], more)]
       await Effect.runPromise(broker.bridges.apply({ ...broker.services.settings, bridges }))
       await delivered("0 1/1", "1 2/2")
-      await eventually("the bridge has subscribed", () => peer.session("bridge").subscriptions !== null)
-      const publisher = await peer.connect(5)
+      await eventually("the bridge has subscribed", () => remote.session("bridge").subscriptions !== null)
+      const publisher = await remote.connect(5)
       publisher.send(publish("a"), publish("b"))
       await delivered("a 3/3", "b 4/3")
       assert.strictEqual(broker.bridges.current?.list()[0]?.messagesIn, 2)
-    }).finally(peer.stop)
+    }).finally(remote.stop)
   })
 })

@@ -185,8 +185,8 @@ describe.concurrent("a delayed message", () => {
   })
 
   it("may come from a bridge and from a message rule", () =>
-    usingBroker({}, async (peer) => {
-      const address = `mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`
+    usingBroker({}, async (remote) => {
+      const address = `mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}`
       const topics = [{ filter: "in", direction: "in", qos: 1, localPrefix: "$delayed/0/" }] as const
       const rule = { ...messageRuleDefaults, name: "again", sql: `SELECT * FROM "in"`, publishTopic: "$delayed/0/out" }
       const change = (settings: Settings): Settings => ({
@@ -199,9 +199,9 @@ describe.concurrent("a delayed message", () => {
         await reader.subscribe("#")
         await eventually(
           "the bridge has subscribed",
-          () => peer.broker.sessions.get("bridge")?.subscriptions?.size === 1
+          () => remote.broker.sessions.get("bridge")?.subscriptions?.size === 1
         )
-        await (await peer.connect(5)).publish("in", "", { qos: 1 })
+        await (await remote.connect(5)).publish("in", "", { qos: 1 })
         assert.deepStrictEqual(topicsOf(await reader.receivePublishes(2)), ["in", "out"])
         assert.strictEqual(at.broker.counters.delayed_published_total, 2)
       })

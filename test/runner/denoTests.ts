@@ -10,7 +10,7 @@ const parts = {
     "library/{createBroker,handle}",
     "manage/AdminSocket",
     "broker/slowConsumer",
-    "cli/{bridge/tryPeer,client/BrokerClient}",
+    "cli/{bridge/tryRemote,client/BrokerClient}",
     "cluster/{Dialer,discovery,handshake}",
     "connection/httpRules",
     "e2e/{mqttjs,systemCas}",

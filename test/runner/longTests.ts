@@ -23,7 +23,7 @@ const groups = {
     "access/backends/{ldap,mysql,postgres*,redis,tls}",
     "access/authentication/databaseAuthenticators",
     "{connection,e2e}/databases",
-    "bridge/{cloud,loopsMosquitto,peers}",
+    "bridge/{cloud,loopsMosquitto,remoteBrokers}",
     "library/crash",
     "messageRules/sinks/{sinks,roundTrips,*Sink,manual}",
     "platform/{connectPostgres,dialBrokers}",

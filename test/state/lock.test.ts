@@ -23,8 +23,8 @@ const deny = (node) => node.ctl("acl", "add", "deny", "pubsub", "secret/#", "--e
 describe.concurrent("a node that has lost", () => {
   it("a deny rule closes every entrance, also after a kill, until the operator has repaired it", async (context) => {
     const node = newNode(context)
-    const peer = await startInnerBrokerWithoutStore()
-    node.onClose.push(peer.stop)
+    const remote = await startInnerBrokerWithoutStore()
+    node.onClose.push(remote.stop)
     await node.start()
     const reader = await node.connect("reader")
     await reader.subscribe("#", 1)
@@ -38,7 +38,7 @@ describe.concurrent("a node that has lost", () => {
 
     const port = node.settings["http.port"] = await freePort()
     const status = async (path) => (await fetch(`http://127.0.0.1:${port}${path}`)).status
-    const addresses = [`mqtt://127.0.0.1:${peer.broker.addresses[0].port}`]
+    const addresses = [`mqtt://127.0.0.1:${remote.broker.addresses[0].port}`]
     node.settings["bridges.cloud"] = { addresses, topics: [{ filter: "plant/#" }] }
     await node.start()
     await node.process.told(/will denied.*secret\/will.*lost security records/)
@@ -50,14 +50,14 @@ describe.concurrent("a node that has lost", () => {
     assert.match(await node.run("ctl", "store", "status"), /Z +access +0+\d+ +record rule/)
     assert.isFalse((await get(node.data, "status")).health.ok)
     assert.notInclude(await node.run("ctl", "tree"), "delayed messages")
-    assert.strictEqual(peer.broker.connections, 0)
+    assert.strictEqual(remote.broker.connections, 0)
 
     await deny(node)
     assert.deepInclude(await node.ctl("store", "accept-losses"), { accepted: 1 })
     assert.strictEqual(await node.publish("secret/a"), 0x87)
     assert.deepStrictEqual(await Promise.all(["/api/v1/store", "/readyz"].map(status)), [401, 200])
     assert.include(await node.run("ctl", "tree"), "delayed messages")
-    await eventually("the bridge connects", () => peer.broker.connections === 1)
+    await eventually("the bridge connects", () => remote.broker.connections === 1)
     await node.restart("SIGKILL")
     await node.publish("open")
     await (await node.connect("reader")).receive("publish", { topic: "open" })

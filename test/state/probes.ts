@@ -33,7 +33,7 @@ const drain = async (node, topic, client) => {
 const durable = (clientId) => ({ clientId, clean: false, properties: { sessionExpiryInterval: 7 * day } })
 
 /** Returns a function that starts another broker in this process, each time on the same data. */
-const peerOf = (node, flags) => async () => {
+const otherBroker = (node, flags) => async () => {
   const own = { "node.data_dir": join(node.folder, "peer"), "http.enabled": "false" }
   mkdirSync(own["node.data_dir"], { recursive: true })
   const peer = await startInnerBroker(fromToml("", { ...own, ...flags }))
@@ -89,8 +89,8 @@ export const probes = {
         await publishAll(node, "bridged", values)
       },
       read: async () => {
-        const peer = await peerOf(node, { "listeners.tcp.port": `${port}`, "store.durability": "memory" })()
-        const client = await peer.connect(5)
+        const remote = await otherBroker(node, { "listeners.tcp.port": `${port}`, "store.durability": "memory" })()
+        const client = await remote.connect(5)
         await client.subscribe("bridged", 1)
         await node.ctl("bridges", "start", "cloud")
         return drain(node, "bridged", client)
@@ -127,7 +127,7 @@ export const probes = {
   outboxes: async (node) => {
     const [own, other] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`]
     Object.assign(node.settings, { "node.name": "own@test", "cluster.listen": own, "cluster.max_backoff": "200ms" })
-    const startPeer = peerOf(node, { "node.name": "other@test", "cluster.listen": other, "cluster.peers": own })
+    const startPeer = otherBroker(node, { "node.name": "other@test", "cluster.listen": other, "cluster.peers": own })
     return {
       write: async (values) => {
         const peer = await startPeer()

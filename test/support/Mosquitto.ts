@@ -1,4 +1,4 @@
-// Debian's Mosquitto as the peer of a bridge, with a listener for each transport on loopback.
+// Debian's Mosquitto as the remote broker of a bridge, with a listener for each transport on loopback.
 import { type ChildProcess, spawn } from "node:child_process"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { connect } from "node:net"

@@ -10,7 +10,7 @@ import { type InnerBroker, startInnerBroker } from "./innerBroker.ts"
 import type { PacketOf, TestClient } from "./TestClient.ts"
 
 export interface Link {
-  /** The bridge is in the settings of broker `from`. Brokers are numbered from 0; the peer may also be an address. */
+  /** The bridge is in the settings of broker `from`. Brokers are numbered from 0; the remote may also be an address. */
   readonly from: number
   readonly to: number | string
   readonly topics: ReadonlyArray<Partial<BridgeTopic>>
@@ -87,7 +87,7 @@ export class BridgedBrokers {
     await this.settle()
   }
 
-  /** A bridge counts as connected before its peer has read the SUBSCRIBE. A peer with an address is not checked. */
+  /** A bridge counts as connected before its remote has read the SUBSCRIBE. A remote with an address is not checked. */
   private hasSubscribed({ from, to, topics }: Link, index: number): boolean {
     if (typeof to === "string") return true
     const bridge = this.at(from).broker.bridges.current?.list().find(({ name }) => name === `link${index}`)

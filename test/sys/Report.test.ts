@@ -123,7 +123,7 @@ describe("metrics", () => {
 })
 
 describe("messages about clients", () => {
-  const client = { clientId: "c/1", userName: "joe", peer: "::1:4711", version: 4 } as const
+  const client = { clientId: "c/1", userName: "joe", remoteAddress: "::1:4711", version: 4 } as const
 
   it("connected: the original's fields, and EMQX's", () => {
     const terms = { cleanStart: false, keepAliveSeconds: 60, expiryMillis: Infinity }

@@ -239,7 +239,7 @@ describe("Sys", () => {
 })
 
 describe("ClientPresence", () => {
-  const client = { clientId: "c", userName: undefined, peer: "127.0.0.1:1", version: 5 } as const
+  const client = { clientId: "c", userName: undefined, remoteAddress: "127.0.0.1:1", version: 5 } as const
   const terms = { cleanStart: true, keepAliveSeconds: 1, expiryMillis: 0 }
 
   it.effect("is not wanted while nobody has subscribed under $SYS; an event that no filter is about is not put together", () =>

@@ -198,11 +198,11 @@ it("a browser that opens http.path without a slash is sent to the page", async (
   assert.include(await answer.text(), `src="dashboard/page.js"`)
 })
 
-it("names a certificate that expires, a faulty plugin, a bridge without its peer, and a reached limit", async (context) => {
+it("names a certificate that expires, a faulty plugin, a bridge without its remote broker, and a reached limit", async (context) => {
   context.skip(programAt("openssl") === undefined, "openssl not found")
-  const peer = net.createServer((socket) => socket.destroy())
-  await new Promise((resolve) => peer.listen(0, "127.0.0.1", resolve))
-  context.onTestFinished(() => void peer.close())
+  const remote = net.createServer((socket) => socket.destroy())
+  await new Promise((resolve) => remote.listen(0, "127.0.0.1", resolve))
+  context.onTestFinished(() => void remote.close())
   const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 20 -subj /CN=test -keyout -"
   const pem = execFileSync("openssl", request.split(" "), { encoding: "utf8", stdio: "pipe" })
   const [key, certificate] = pem.split(/(?=-----BEGIN CERTIFICATE)/)
@@ -211,7 +211,7 @@ it("names a certificate that expires, a faulty plugin, a bridge without its peer
 listeners.tcp.max_connections = 1
 listeners.tls = { address = "127.0.0.1", port = 0, certificate = "certificate", key = "key" }
 plugins = { directory = "plugins", on_failure = "pass" }
-bridges.cloud = { addresses = ["mqtt://127.0.0.1:${peer.address().port}"], topics = [{ filter = "up" }] }`,
+bridges.cloud = { addresses = ["mqtt://127.0.0.1:${remote.address().port}"], topics = [{ filter = "up" }] }`,
     { key, certificate, "plugins/broken.js": "export default 1" }
   )
   context.onTestFinished(stop)

@@ -59,9 +59,9 @@ export class Bans {
   }
 
   /** Checked when a socket is accepted, before anything is read from it. */
-  keepsOut(peer: { readonly remoteAddress: string }): boolean {
+  keepsOut(socket: { readonly remoteAddress: string }): boolean {
     if (!this.list.hasAddresses) return false
-    const asked = { clientId: undefined, userName: undefined, address: peer.remoteAddress }
+    const asked = { clientId: undefined, userName: undefined, address: socket.remoteAddress }
     if (this.list.find(asked, this.parts.now()) === undefined) return false
     this.parts.counters.connections_banned_total++
     return true

@@ -57,10 +57,10 @@ export class HttpListeners {
 
   private constructor(foundation: Foundation, health: HealthChecks) {
     this.foundation = foundation
-    this.handler = (request, peer) => {
+    this.handler = (request, remote) => {
       const answer = answerHealth(request, health) ?? answerStatus(request, foundation.settings, health)
       if (answer !== undefined) return Promise.resolve(answer)
-      if (this.site !== undefined) return this.site.handler(request, peer)
+      if (this.site !== undefined) return this.site.handler(request, remote)
       const message = "The broker is starting or stopping. /readyz says when it is ready."
       return Promise.resolve(errorAnswer(503, "NotReady", message, { "retry-after": "1" }))
     }
@@ -147,7 +147,7 @@ export class HttpListeners {
   private readonly begin = Effect.fnUntraced(
     { self: this },
     function* (this: HttpListeners, listener: NamedHttpListener, settings: Settings) {
-      const bans = { keepsOut: (peer: Parameters<Bans["keepsOut"]>[0]) => this.bans?.keepsOut(peer) ?? false }
+      const bans = { keepsOut: (socket: Parameters<Bans["keepsOut"]>[0]) => this.bans?.keepsOut(socket) ?? false }
       const unasked = isUnasked(listener, settings)
       // The other listeners open later, and must find their port free.
       const hasPort = (one: Pick<NamedHttpListener, "enabled" | "port">) => one.enabled && one.port === listener.port

@@ -30,7 +30,7 @@ export const lazySite = ({ services, ...parts }: LazySiteParts): HttpSite => {
   }
   let loaded: Promise<HttpHandler> | undefined
   return {
-    handler: async (request, peer) => (await (loaded ??= load()))(request, peer),
+    handler: async (request, remote) => (await (loaded ??= load()))(request, remote),
     recognize: (head, address) => known.recognize(head, address)
   }
 }

@@ -1,4 +1,4 @@
-// The steps by which `emqttd bridge test` connects to a peer, and what each of them found.
+// The steps by which `emqttd bridge test` connects to a remote broker, and what each of them found.
 import type { ReceivedConnack } from "../../mqtt/decodeConnack.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
 import type { SeenCertificate } from "../../platform/dial.ts"

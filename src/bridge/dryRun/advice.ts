@@ -3,7 +3,7 @@ import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { certificateRequired } from "../../platform/dialFailure.ts"
 import { unknownCaCodes } from "../../platform/dialTls.ts"
 import { dialRefusedCode } from "../../platform/limitedTo.ts"
-import type { DryRun, StepFailed } from "./tryPeer.ts"
+import type { DryRun, StepFailed } from "./tryRemote.ts"
 
 type Tried = Pick<DryRun, "clientId" | "isBridgesOwn" | "settings">
 
@@ -18,12 +18,14 @@ const tlsAdvice = (code: string, table: string): string => {
     return `Use a name of the certificate in ${table}.addresses, or set ${table}.server_name to it.`
   }
   if (code === "CERT_HAS_EXPIRED") {
-    return "The operator of the peer has to renew it. Also check the clock of this machine."
+    return "The operator of the remote broker has to renew it. Also check the clock of this machine."
   }
-  if (code.endsWith("NO_APPLICATION_PROTOCOL")) return `Change ${table}.alpn to what the peer expects.`
-  if (code.endsWith("WRONG_VERSION_NUMBER")) return "Use the TLS port of the peer, or mqtt:// or ws:// without TLS."
+  if (code.endsWith("NO_APPLICATION_PROTOCOL")) return `Change ${table}.alpn to what the remote broker expects.`
+  if (code.endsWith("WRONG_VERSION_NUMBER")) {
+    return "Use the TLS port of the remote broker, or mqtt:// or ws:// without TLS."
+  }
   if (code === "ECONNRESET" || code === "ETIMEDOUT") {
-    return "Check that this is the TLS port of the peer. Some peers do this if they do not know the server name."
+    return "Check that this is the TLS port of the remote broker. Some brokers do this if they do not know the server name."
   }
   return `Check ${table}.certificate and ${table}.key.`
 }
@@ -41,7 +43,8 @@ const connackAdvice = (
   }
   if (code === reasonName(ReasonCode.UseAnotherServer)) return `Check ${table}.addresses.`
   const port = code === "" ? "the port, " : ""
-  const login = `Check ${port}${table}.username and ${table}.password, and what the peer allows the client ${clientId}.`
+  const login =
+    `Check ${port}${table}.username and ${table}.password, and what the remote broker allows the client ${clientId}.`
   if (isBridgesOwn) return login
   return asker === "command"
     ? `${login} If it accepts only the client id of the bridge, add --same-id. That disconnects the running bridge.`
@@ -52,7 +55,7 @@ export const adviceFor = (failure: StepFailed, dryRun: Tried, asker: Asker = "co
   const { code, step } = failure
   const table = `bridges.${dryRun.settings.name}`
   if (code === reasonName(ReasonCode.PacketTooLarge)) {
-    return "Raise connection.max_packet_size here, or the limit of the peer. The bridge drops larger messages."
+    return "Raise connection.max_packet_size here, or the limit of the remote broker. The bridge drops larger messages."
   }
   if (code === dialRefusedCode) return `Check ${table}.addresses, or ask the operator of this broker about [outbound].`
   switch (step) {
@@ -66,19 +69,19 @@ export const adviceFor = (failure: StepFailed, dryRun: Tried, asker: Asker = "co
         : `Check the host in ${table}.addresses.`
     case "tcp":
       return code === "ECONNREFUSED"
-        ? `Check the port in ${table}.addresses, and that the peer is running.`
+        ? `Check the port in ${table}.addresses, and that the remote broker is running.`
         : `Check ${table}.addresses, the network, and the firewalls on the way.`
     case "tls":
       return tlsAdvice(code, table)
     case "websocket":
       return code === "404"
         ? `Check the path in ${table}.addresses. Many brokers use /mqtt.`
-        : "Check that this port of the peer accepts MQTT over WebSocket."
+        : "Check that this port of the remote broker accepts MQTT over WebSocket."
     case "connack":
       return connackAdvice(failure, table, dryRun, asker)
     case "suback":
-      return `Allow the client to subscribe to it at the peer, or change ${table}.topics. Some peers close the connection instead of a refusal.`
+      return `Allow the client to subscribe to it at the remote broker, or change ${table}.topics. Some brokers close the connection instead of a refusal.`
     case "publish":
-      return "Allow the client to publish to it at the peer. Some peers close the connection instead of a refusal."
+      return "Allow the client to publish to it at the remote broker. Some brokers close the connection instead of a refusal."
   }
 }

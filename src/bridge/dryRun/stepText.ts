@@ -32,13 +32,13 @@ export const stepText = (step: Step): string => {
       return `open at ${step.path}`
     case "connack": {
       const limits = limitsOf(step.connack)
-      const accepted = `the peer accepts ${step.clientId} with MQTT ${step.version}`
+      const accepted = `the remote broker accepts ${step.clientId} with MQTT ${step.version}`
       return limits.length === 0 ? accepted : `${accepted}; its limits: ${limits.join(", ")}`
     }
     case "suback":
       return `${step.topicFilter} with QoS ${step.granted}${step.granted < step.qos ? `, not ${step.qos}` : ""}`
     case "publish":
-      return `the peer has the message for ${step.topic}, after ${Math.max(1, Math.round(step.millis))} ms`
+      return `the remote broker has the message for ${step.topic}, after ${Math.max(1, Math.round(step.millis))} ms`
   }
 }
 

@@ -12,7 +12,7 @@ import { fnv1a } from "../../router/textHash.ts"
 /** The messages with one topic and payload since a point in time. */
 interface Content {
   readonly since: number
-  /** How many of them were for the peer, and how many came from there. */
+  /** How many of them were for the remote broker, and how many came from there. */
   out: number
   in: number
   /** The share of each publisher that is a bridge. */
@@ -21,9 +21,9 @@ interface Content {
 
 interface Copies {
   count: number
-  /** How many of them did not go to the peer. */
+  /** How many of them did not go to the remote broker. */
   dropped: number
-  /** How many equal messages of the peer did not go to this publisher. */
+  /** How many equal messages of the remote broker did not go to this publisher. */
   withheld: number
 }
 
@@ -74,7 +74,7 @@ export class LoopWatch {
     this.parts = parts
   }
 
-  /** A message without a mark comes from the peer. `topic` is its topic here. */
+  /** A message without a mark comes from the remote broker. `topic` is its topic here. */
   comes(message: Message, topic: string, now: number): void {
     if (now === this.cameAt && now > this.looksUntil) return
     this.cameAt = now
@@ -82,7 +82,7 @@ export class LoopWatch {
     if (content !== undefined) content.in++
   }
 
-  /** A message goes to the peer. Returns false if it must be dropped. */
+  /** A message goes to the remote broker. Returns false if it must be dropped. */
   goes(message: Message, entry: BridgeTopic, now: number): boolean {
     if (now === this.wentAt && now > this.looksUntil) return true
     this.wentAt = now
@@ -97,7 +97,7 @@ export class LoopWatch {
     const ofOthers = content.out - count
     if (ofOthers + content.in > 0) this.looksUntil = Math.max(this.looksUntil, now + windowMillis)
     if (!this.isLooping(publisher, now)) {
-      // If messages go round in both directions, those of the peer are returns too.
+      // If messages go round in both directions, those of the remote broker are returns too.
       const originals = content.in >= mostReturns ? Math.max(1, ofOthers) : ofOthers + content.in
       if (originals === 0 || count < Math.max(mostReturns, originals * returnsForEach)) return true
       this.found({ entry, topic, publisher }, now)
@@ -108,7 +108,7 @@ export class LoopWatch {
     return false
   }
 
-  /** A message of the peer is about to reach this subscriber. Returns true if the subscriber would send it round. */
+  /** A message of the remote is about to reach this subscriber. Returns true if the subscriber would send it round. */
   withholds(message: Message, subscriber: string, now: number): boolean {
     if (!this.isLooping(subscriber, now)) return false
     const copies = this.follow(message, message.topic, now)?.copies?.get(subscriber)

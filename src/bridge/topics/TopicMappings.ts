@@ -1,11 +1,12 @@
-// The topics of one bridge: which local topics go to the peer and under which names, and the reverse. Pure, except for
-// its memory of the last answers. Invariant: if several mappings match a topic, the first one in the settings counts.
+// The topics of one bridge: which local topics go to the remote broker and under which names, and the reverse. Pure,
+// except for its memory of the last answers. Invariant: if several mappings match a topic, the first one in the
+// settings counts.
+import { type RemoteLimits, remoteLimits, topicFault } from "../../config/remoteLimits.ts"
 import type { BridgeTopic } from "../../config/Settings.ts"
 import { controlCharacter, hasControl } from "../../mqtt/controlCharacters.ts"
 import type { QoS, SubscriptionRequest } from "../../mqtt/Packet.ts"
 import type { PublishLimits } from "../../mqtt/PublishDecoder.ts"
 import { levelsOf, matches } from "../../mqtt/Topic.ts"
-import { type PeerLimits, peerLimits, topicFault } from "../../config/peerLimits.ts"
 
 export interface Mapped {
   readonly topic: string
@@ -74,7 +75,7 @@ const filtersOf = (mappings: ReadonlyArray<Mapping>): ReadonlyMap<string, QoS> =
   return found
 }
 
-/** Bridges of several brokers may share a subscription at the peer. Its messages come without this prefix. */
+/** Bridges of several brokers may share a subscription at the remote broker. Its messages come without this prefix. */
 export const sharePrefix = /^\$share\/[^/]+\//
 
 const mappingOf = (topic: BridgeTopic, from: string, to: string): Mapping => ({
@@ -89,7 +90,7 @@ const mappingOf = (topic: BridgeTopic, from: string, to: string): Mapping => ({
   maxAgeMillis: topic.maxAgeMillis
 })
 
-const faultAtPeer = (limits: PeerLimits, topic: string): string | undefined => {
+const faultAtRemote = (limits: RemoteLimits, topic: string): string | undefined => {
   const fault = topicFault(limits, topic)
   return fault === undefined ? undefined : `has ${fault}, which ${limits.service || "MQTT"} refuses`
 }
@@ -105,17 +106,17 @@ export class TopicMappings {
   private readonly out: Direction
   private readonly in: Direction
 
-  constructor(topics: ReadonlyArray<BridgeTopic>, limits: PeerLimits = peerLimits(""), here?: PublishLimits) {
+  constructor(topics: ReadonlyArray<BridgeTopic>, limits: RemoteLimits = remoteLimits(""), here?: PublishLimits) {
     const out = topics.filter(({ direction }) => direction !== "in")
       .map((one) => mappingOf(one, one.localPrefix, one.remotePrefix))
     const into = topics.filter(({ direction }) => direction !== "out")
       .map((one) => mappingOf(one, one.remotePrefix, one.localPrefix))
-    this.out = new Direction(out, (topic) => faultAtPeer(limits, topic))
+    this.out = new Direction(out, (topic) => faultAtRemote(limits, topic))
     this.in = new Direction(into, (topic) => faultHere(here, topic))
   }
 
-  /** The topic at the peer. Undefined: no mapping sends the message there. */
-  toPeer(topic: string): Mapped | undefined {
+  /** The topic at the remote broker. Undefined: no mapping sends the message there. */
+  toRemote(topic: string): Mapped | undefined {
     return this.out.map(topic)
   }
 
@@ -125,7 +126,7 @@ export class TopicMappings {
   }
 
   /**
-   * The subscriptions of the bridge's session. A message does not go back to the peer that sent it, and a new
+   * The subscriptions of the bridge's session. A message does not go back to the remote broker that sent it, and a new
    * subscription sends the retained messages once.
    */
   get localSubscriptions(): ReadonlyArray<SubscriptionRequest> {
@@ -138,7 +139,7 @@ export class TopicMappings {
     }))
   }
 
-  /** The filters that the bridge subscribes to at the peer. */
+  /** The filters that the bridge subscribes to at the remote broker. */
   get remoteFilters(): ReadonlyMap<string, QoS> {
     return filtersOf(this.in.mappings)
   }

@@ -6,8 +6,8 @@ import { adviceFor } from "../../bridge/dryRun/advice.ts"
 import type { StepName } from "../../bridge/dryRun/Step.ts"
 import { certificateJson, certificateText, stepJson, stepText } from "../../bridge/dryRun/stepText.ts"
 import { type AddressDryRun, dryRunClientId, tryAddress } from "../../bridge/dryRun/tryAddress.ts"
-import type { StepFailed } from "../../bridge/dryRun/tryPeer.ts"
-import { peerClientId } from "../../config/bridgeNames.ts"
+import type { StepFailed } from "../../bridge/dryRun/tryRemote.ts"
+import { remoteClientId } from "../../config/bridgeNames.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { BridgeSettings, Settings } from "../../config/Settings.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
@@ -108,5 +108,5 @@ const identityIn = (dataDir: string): string | undefined => {
 const clientIdOf = ({ node }: Settings, bridge: BridgeSettings, sameId: boolean): string | undefined => {
   const identity = identityIn(node.dataDir)
   if (!sameId) return dryRunClientId(bridge, identity)
-  return bridge.clientId || (identity === undefined ? undefined : peerClientId(identity, bridge.name))
+  return bridge.clientId || (identity === undefined ? undefined : remoteClientId(identity, bridge.name))
 }

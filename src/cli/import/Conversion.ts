@@ -262,7 +262,7 @@ export class Conversion {
         const given = valueAt(this.#tree, [table, name, key])
         const topics = lists.get(name) ?? (Array.isArray(given) ? [...given] : [])
         const topic = topics[Number(index)]
-        // A topic without a QoS gets the default QoS, which every peer accepts.
+        // A topic without a QoS gets the default QoS, which every remote broker accepts.
         topics[Number(index)] = field === "qos" && isTree(topic) ? withoutPaths(topic, [["qos"]]) : undefined
         lists.set(name, topics)
       }

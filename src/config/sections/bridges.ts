@@ -24,8 +24,8 @@ import type { Dialling } from "./outbound.ts"
 export const bridgeDirections = ["out", "in", "both"] as const
 
 /** Services whose limits the broker knows. "" = any other broker. */
-export const bridgePeers = ["", "aws", "azure-iot-hub", "event-grid", "hivemq-cloud"] as const
-export type BridgePeer = (typeof bridgePeers)[number]
+export const presetNames = ["", "aws", "azure-iot-hub", "event-grid", "hivemq-cloud"] as const
+export type BridgePreset = (typeof presetNames)[number]
 
 const anyText = text("a text")
 /** AWS takes a token as a query in the user name. */
@@ -36,82 +36,84 @@ const topicFields = {
     The topics, as in "sensors/#". Required. With "" both prefixes are whole topics, and the bridge maps one to the
     other.`,
   direction: setting("direction", choice(bridgeDirections), "out")`
-    "out": from here to the peer. "in": from the peer to here. "both": each way.`,
+    "out": from here to the remote broker. "in": from there to here. "both": each way.`,
   qos: setting("qos", choice([0, 1, 2]), 1)`
     The highest QoS of these messages: 0, 1 or 2. With 0, messages are lost when the connection ends.`,
   localPrefix: setting("local_prefix", mqttText, "")`
     The beginning of the topic here, as in "cloud/". It usually ends with "/".`,
   remotePrefix: setting("remote_prefix", mqttText, "")`
-    The beginning of the topic at the peer, as in "plant-1/".`,
+    The beginning of the topic at the remote broker, as in "plant-1/".`,
   maxAgeMillis: setting("max_age", duration("1s", "3650d", "never"), "never")`
-    A message that has waited longer for the peer is dropped, {range}. "never" = it is kept. Set it for commands that
-    are dangerous when they are late. Not for "in": see session_expiry.`
+    A message that has waited longer for the remote broker is dropped, {range}. "never" = it is kept. Set it for
+    commands that are dangerous when they are late. Not for "in": see session_expiry.`
 }
 
 const listOfTopics = `a list of tables, as in [[bridges.NAME.topics]] or [{"filter": "sensors/#"}]`
 
 const fields = {
   start: setting("start", choice(["automatic", "lazy", "manual"]), "automatic")`
-    "automatic": always connected. "lazy": connected only while messages wait for the peer, so it receives nothing in
-    between. "manual": connected after \`emqttd ctl bridges start\`.`,
+    "automatic": always connected. "lazy": connected only while messages wait for the remote broker, so it receives
+    nothing in between. "manual": connected after \`emqttd ctl bridges start\`.`,
   // bridgeFaults.ts checks each address and says what is wrong with it.
   addresses: setting("addresses", addressList("addresses, as in mqtts://broker.example:8883"), [])`
-    Where the peer is, as in ["mqtts://broker.example"]: mqtt:// (port 1883), mqtts:// (with TLS, port 8883), ws:// or
-    wss:// (WebSocket, ports 80 and 443, path /mqtt), a host, and a port if it is another one. Required. If there are
-    several, the bridge prefers the first one and uses the next when it does not answer.`,
+    Where the remote broker is, as in ["mqtts://broker.example"]: mqtt:// (port 1883), mqtts:// (with TLS, port 8883),
+    ws:// or wss:// (WebSocket, ports 80 and 443, path /mqtt), a host, and a port if it is another one. Required. If
+    there are several, the bridge prefers the first one and uses the next when it does not answer.`,
   roundRobin: setting("round_robin", trueOrFalse, false)`
     false: while the bridge uses another address, it returns to the first one as soon as that answers. true: it stays
     where it is until the connection ends.`,
-  peer: setting("peer", choice(bridgePeers), "")`
+  peer: setting("peer", choice(presetNames), "")`
     A cloud service: "aws" (AWS IoT Core), "azure-iot-hub", "event-grid" (Azure Event Grid) or "hivemq-cloud". The
     bridge then respects its limits, and the broker refuses settings that cannot work there. "" = any broker. Default:
     the service whose host name is in addresses.`,
   protocol: setting("protocol", choice(["auto", "5", "3.1.1"]), "auto")`
-    "5" and "3.1.1" are versions of MQTT. "auto" = 5, or 3.1.1 if the peer refuses 5.`,
+    "5" and "3.1.1" are versions of MQTT. "auto" = 5, or 3.1.1 if the remote broker refuses 5.`,
   bridgeBit: setting("bridge_bit", trueOrFalse, true)`
-    With MQTT 3.1.1, the bridge tells the peer that it is a bridge. false: it connects as an ordinary client. The peer
-    then also sends the bridge its own messages, and RETAIN only with stored ones.`,
+    With MQTT 3.1.1, the bridge tells the remote broker that it is a bridge. false: it connects as an ordinary client.
+    That broker then also sends the bridge its own messages, and RETAIN only with stored ones.`,
   clientId: setting("client_id", mqttText, "")`
-    The client id at the peer. No other client there may have it. "" = a name that stays the same for this bridge of
-    this cluster.`,
+    The client id at the remote broker. No other client there may have it. "" = a name that stays the same for this
+    bridge of this cluster.`,
   username: setting("username", userName, "")`
-    The user name at the peer.`,
+    The user name at the remote broker.`,
   password: setting("password", secret, "")`
-    The password at the peer, or "file://PATH" for a file with it. Logs and dumps do not show it.`,
+    The password at the remote broker, or "file://PATH" for a file with it. Logs and dumps do not show it.`,
   passwordCommand: setting("password_command", command, [])`
     A program and its arguments, as in ["/usr/local/bin/sas-token", "plant-1"]. The bridge runs it before each
     connection and uses its output as the password, for tokens that expire.`,
   ca: setting("ca", pemFile, "")`
-    For mqtts and wss: a PEM file with the CAs that may sign the peer's certificate. "" = those of the system.`,
+    For mqtts and wss: a PEM file with the CAs that may sign the remote broker's certificate. "" = those of the
+    system.`,
   certificate: setting("certificate", pemFile, "")`
     A PEM file with the certificate of this bridge, followed by its chain. "" = none.`,
   key: setting("key", pemFile, "")`
     A PEM file with the private key of the certificate.`,
   serverName: setting("server_name", anyText, "", "trust")`
-    The name that the peer's certificate must have, and that the bridge asks for in the TLS handshake. "" = the host in
-    the address.`,
+    The name that the remote broker's certificate must have, and that the bridge asks for in the TLS handshake. "" = the
+    host in the address.`,
   alpn: setting("alpn", textList("texts"), [])`
     Protocol names for ALPN. Some services need one on port 443.`,
   verifyName: setting("verify_name", trueOrFalse, true, "trust")`
     false: accepts a certificate for another name. Its CA is still checked.`,
   keepAliveMillis: setting("keep_alive", duration("5s", "18h"), "1m")`
-    The bridge sends something at least this often, {range}. If the peer does not answer, the bridge connects again.`,
+    The bridge sends something at least this often, {range}. If the remote broker does not answer, the bridge connects
+    again.`,
   connectTimeoutMillis: setting("connect_timeout", duration("100ms", "10m"), "10s")`
     Time limit for each step of connecting: name, TCP, TLS, answer to CONNECT. {range}.`,
   answerTimeoutMillis: setting("answer_timeout", duration("1s", "1h"), "30s")`
-    The peer has this time to acknowledge a message, {range}. After it, the bridge connects again and repeats the
-    message.`,
+    The remote broker has this time to acknowledge a message, {range}. After it, the bridge connects again and repeats
+    the message.`,
   retryMinMillis: setting("retry_min", duration("100ms", "1h"), "1s")`
     The pause before the second attempt to connect, {range}. Later pauses are longer, up to retry_max, and vary at
     random, so that not all bridges come back at once.`,
   retryMaxMillis: setting("retry_max", duration("100ms", "1d"), "1m")`
     The longest pause between two attempts, {range}.`,
   cleanStart: setting("clean_start", trueOrFalse, false)`
-    true: the peer keeps no messages for the bridge while it is not connected. Messages for the peer wait here in any
-    case.`,
+    true: the remote broker keeps no messages for the bridge while it is not connected. Outgoing messages wait here in
+    any case.`,
   sessionExpiryMillis: setting("session_expiry", duration("0s", "3650d", "never"), "7d")`
-    How long an MQTT 5 peer keeps messages for the disconnected bridge, {range} or "never" (for ever). Some services
-    keep them for a shorter time.`,
+    How long a remote MQTT 5 broker keeps messages for the disconnected bridge, {range} or "never" (for ever). Some
+    services keep them for a shorter time.`,
   lazyMessages: setting("lazy_messages", integer(1, 10_000_000), 1)`
     With start = "lazy": connects when this many messages wait, {range}.`,
   lazyIdleMillis: setting("lazy_idle", duration("1s", "1d"), "1m")`
@@ -120,16 +122,16 @@ const fields = {
     The local user whose access rules apply to the messages that the bridge publishes and receives here. "" = it may use
     all topics of its table.`,
   connections: setting("connections", integer(1, mostBridgeConnections), 1)`
-    Connections to the peer, {range}, each with its own client id. The messages of one publisher stay on one connection
-    and in order. Raise it if one connection is too slow.`,
+    Connections to the remote broker, {range}, each with its own client id. The messages of one publisher stay on one
+    connection and in order. Raise it if one connection is too slow.`,
   maxHops: setting("max_hops", integer(1, 100), 3)`
     Bridges that a message may cross, {range}. It ends loops of three and more brokers. MQTT 5 only.`,
   outgoingRetain: setting("outgoing_retain", trueOrFalse, true)`
-    false: messages and the status go to the peer without RETAIN, for brokers that refuse it.`,
+    false: messages and the status go to the remote broker without RETAIN, for brokers that refuse it.`,
   localStatusTopic: setting("local_status_topic", mqttText, "")`
     A topic here that shows whether this bridge is connected: "1" or "0", retained. "" = none.`,
   remoteStatusTopic: setting("remote_status_topic", mqttText, "")`
-    A status topic at the peer, where "0" is the will of the bridge. "" = none.`,
+    A status topic at the remote broker, where "0" is the will of the bridge. "" = none.`,
   queueMessages: setting("queue_messages", integer(1, 100_000_000), 10_000_000)`
     Messages that may wait for each connection, {range}. At this limit, when_full decides which message is dropped.
     Every drop is counted, and the log warns before.`,
@@ -140,7 +142,7 @@ const fields = {
   // bridgeFaults.ts reports entries without a filter.
   topics: tableList("topics", listOfTopics, topicFields)`
     The topics of the bridge, one table for each entry, at most 1,000. The part that the filter matches follows
-    local_prefix here, and remote_prefix at the peer.`
+    local_prefix here, and remote_prefix at the remote broker.`
 }
 
 export const bridgeDefaults = defaultsOf(fields)
@@ -151,15 +153,15 @@ export const bridges = namedSection({
   isLive: true,
   explanation: `
     Bridges connect this broker to others and carry messages between them (docs/bridges.md). Each table [bridges.NAME]
-    is one bridge. NAME has 1 to 64 letters, digits, - and _. Messages for the other broker, the peer, are on disk
-    before their publisher gets its acknowledgement. They wait there while the peer cannot be reached. A reload starts,
+    is one bridge. NAME has 1 to 64 letters, digits, - and _. Messages for the remote broker are on disk before their
+    publisher gets its acknowledgement. They wait there while the remote broker cannot be reached. A reload starts,
     stops and changes the bridges that differ, and keeps their messages. For a bridge, remove the "#" before these two
     headers too.`,
   fields
 }, tableSchema(fields, bridgeDefaults))
 
 export type BridgeTopic = ValuesOf<typeof topicFields> & {
-  /** A suffix of the topic at the peer. Only bridges of `ctl bridges start NODE TOPIC` have it. */
+  /** A suffix of the topic at the remote broker. Only bridges of `ctl bridges start NODE TOPIC` have it. */
   readonly remoteSuffix?: string
 }
 

@@ -1,6 +1,6 @@
 // The receiving half of a connection. It decodes each PUBLISH, checks it against the limits of the connection,
 // publishes it and acknowledges it. It also makes sure that a QoS 2 message is published once. Plain code, owned by one
-// Connection or by the PeerConnection of a bridge, and called inside its turn.
+// Connection or by the RemoteConnection of a bridge, and called inside its turn.
 // Invariant: acknowledgements leave in the order of the packets that they answer [MQTT-4.6.0-2] [MQTT-4.6.0-3].
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import type { Decision, Subject } from "../../access/rules/Rule.ts"
@@ -242,7 +242,7 @@ export class Incoming implements PublishHandler, RateOwner {
     this.confirm(PacketType.Pubcomp, packetIdentifier, known ? awaitingPubrel.changedIn : 0)
   }
 
-  /** The peer of a bridge does not know the limits of this broker, and it drops a message that is refused. */
+  /** The remote broker of a bridge does not know the limits of this broker, and it drops a message that is refused. */
   private get isOfBridge(): boolean {
     return this.owner.reasonAsClient !== undefined
   }

@@ -106,7 +106,7 @@ export const formTexts = {
     in: "In/s",
     test: {
       title: "Connection test",
-      hint: "Connects to the peer with your entries, step by step. It saves and publishes nothing."
+      hint: "Connects to the remote broker with your entries, step by step. It saves and publishes nothing."
     },
     start: { verb: "Start", title: "Start this bridge?" },
     stop: { verb: "Stop", title: "Stop this bridge?", effect: "Its messages wait until you start it again." },

@@ -28,7 +28,7 @@ export interface UpgradeRules {
 }
 
 /** The socket of the request. */
-export interface UpgradePeer {
+export interface UpgradeClient {
   readonly remoteAddress: string
   /** True if the client has a verified certificate. */
   readonly hasCertificate: boolean
@@ -108,13 +108,13 @@ const has = (value: string | undefined, token: string): boolean =>
   listOf(value).some((one) => one.toLowerCase() === token)
 
 /** `head` is a request up to its empty line. */
-export const answerUpgrade = (head: Buffer, rules: UpgradeRules, peer: UpgradePeer): UpgradeAnswer => {
+export const answerUpgrade = (head: Buffer, rules: UpgradeRules, client: UpgradeClient): UpgradeAnswer => {
   const request = parseRequest(head)
   if (request?.version !== "1.1") return refused(400, "not an HTTP/1.1 request", whatThisIs(rules.paths))
   const key = request.header("sec-websocket-key") ?? ""
   const against = notWebSocket(request, key, rules)
   if (against !== undefined) return against
-  const address = addressBehindProxy(request, rules, peer)
+  const address = addressBehindProxy(request, rules, client)
   if (address === null) {
     return refused(
       400,
@@ -122,7 +122,7 @@ export const answerUpgrade = (head: Buffer, rules: UpgradeRules, peer: UpgradePe
       "The proxy in front of this port must send the client's address in X-Forwarded-For."
     )
   }
-  const foreign = foreignPage(request, rules, peer, address ?? peer.remoteAddress)
+  const foreign = foreignPage(request, rules, client, address ?? client.remoteAddress)
   if (foreign !== undefined) return foreign
   const offered = listOf(request.header("sec-websocket-protocol"))
   // [MQTT-6.0.0-3] [MQTT5-6.0.0-3] Clients offer subprotocols.
@@ -176,7 +176,7 @@ const accepted = (key: string, subprotocol: string | undefined): Buffer => {
 const addressBehindProxy = (
   request: HttpRequest,
   { trustForwardedFor }: UpgradeRules,
-  { remoteAddress }: UpgradePeer
+  { remoteAddress }: UpgradeClient
 ): string | undefined | null => {
   if (!trustForwardedFor) return isLoopback(remoteAddress) && comesFromElsewhere(request) ? unknownAddress : undefined
   const client = forwardedFor(request)
@@ -192,7 +192,7 @@ const addressBehindProxy = (
 const foreignPage = (
   request: HttpRequest,
   { allowedOrigins, favoursLoopback }: UpgradeRules,
-  { hasCertificate }: UpgradePeer,
+  { hasCertificate }: UpgradeClient,
   address: string
 ): Refused | undefined => {
   const origin = request.header("origin")

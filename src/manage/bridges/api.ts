@@ -23,16 +23,16 @@ const connectionFields = {
   address: Schema.String,
   /** The last failed attempt or lost connection. */
   last_failure: Schema.NullOr(Schema.Struct({ at: Schema.Finite, reason: Schema.String })),
-  /** The client id at the peer. */
+  /** The client id at the remote broker. */
   client_id: Schema.String,
   /** The version of MQTT. Null without a connection. */
   protocol: Schema.NullOr(Schema.Literals(["3.1.1", "5"])),
-  /** Messages that wait for the peer or its acknowledgement. Their size is estimated if they are on disk. */
+  /** Messages that wait for the remote broker or its acknowledgement. Their size is estimated if they are on disk. */
   queued_messages: Schema.Int,
   queued_bytes: Schema.Finite,
   /** The age of the oldest waiting message. Null if there is none, or if it is not known. */
   oldest_seconds: Schema.NullOr(Schema.Finite),
-  /** The time that the peer needs for an answer. */
+  /** The time that the remote broker needs for an answer. */
   round_trip_ms: Schema.NullOr(Schema.Finite)
 }
 
@@ -64,16 +64,16 @@ export const BridgesList = Schema.Struct({
 })
 
 export const NewBridge = Schema.Struct({
-  /** The address of the peer, such as "10.0.0.2:1883", "mqtts://broker.example" or "emqttd@10.0.0.2". */
+  /** The address of the remote broker, such as "10.0.0.2:1883", "mqtts://broker.example" or "emqttd@10.0.0.2". */
   node: Schema.String,
   /** A topic filter. */
   topic: Schema.String,
   /** The highest QoS, 1 by default. */
   qos: Schema.optional(Schema.Literals([0, 1, 2])),
-  /** The bridge adds prefix and suffix to the topic at the peer. */
+  /** The bridge adds prefix and suffix to the topic at the remote broker. */
   prefix: Schema.optional(Schema.String),
   suffix: Schema.optional(Schema.String),
-  /** The limit of messages that wait for the peer. */
+  /** The limit of messages that wait for the remote broker. */
   queue: Schema.optional(Schema.Int)
 })
 

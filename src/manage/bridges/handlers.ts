@@ -52,7 +52,7 @@ const order = Effect.fnUntraced(function* (node: ManagedNode, name: string, orde
 const addBridge = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBridge) {
   yield* requireWritable(node)
   const {
-    node: peer,
+    node: remote,
     prefix = "",
     qos = bridgeTopicDefaults.qos,
     queue = bridgeDefaults.queueMessages,
@@ -61,14 +61,14 @@ const addBridge = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBri
   } = wanted
   const register = node.sessions.bridges
   const refused = (message: string) => new Refused({ message })
-  if (isMember([nodeName(node), ...node.clusteredNode?.otherNodes.members() ?? []], peer)) {
+  if (isMember([nodeName(node), ...node.clusteredNode?.otherNodes.members() ?? []], remote)) {
     return yield* refused(
-      `${peer} belongs to this broker or its cluster, so all messages reach its clients without a bridge`
+      `${remote} belongs to this broker or its cluster, so all messages reach its clients without a bridge`
     )
   }
-  const address = addressOfNode(peer)
+  const address = addressOfNode(remote)
   if (address === undefined) {
-    return yield* refused(`${peer}: expected an address, as in 10.0.0.2:1883 or mqtts://broker.example`)
+    return yield* refused(`${remote}: expected an address, as in 10.0.0.2:1883 or mqtts://broker.example`)
   }
   const refusal = addressRefusal(brokerLimitsOf(node.currentSettings), address)
   if (refusal !== undefined) return yield* refused(refusal)

@@ -27,7 +27,7 @@ export const bridgeFamilies = (bridges: ReadonlyArray<BridgeStatus>): ReadonlyAr
     ),
     counter(
       "bridge_messages_total",
-      "Messages to and from the peer of the bridge.",
+      "Messages to and from the remote broker of the bridge.",
       each(({ messagesIn, messagesOut }) => [[{ direction: "out" }, messagesOut], [{ direction: "in" }, messagesIn]])
     ),
     counter(
@@ -36,7 +36,7 @@ export const bridgeFamilies = (bridges: ReadonlyArray<BridgeStatus>): ReadonlyAr
       each(({ dropped }) => bridgeDrops.map((reason: BridgeDrop) => [{ reason }, dropped[reason] ?? 0]))
     ),
     counter("bridge_reconnects_total", "Failed attempts and lost connections.", one(({ reconnects }) => reconnects)),
-    gauge("bridge_queued_messages", "Messages that wait for the peer or its acknowledgement.", one(queuedMessages)),
+    gauge("bridge_queued_messages", "Messages that the remote broker has yet to acknowledge.", one(queuedMessages)),
     gauge(
       "bridge_queued_bytes",
       "Size of the waiting messages. It is estimated for messages on disk.",
@@ -50,7 +50,7 @@ export const bridgeFamilies = (bridges: ReadonlyArray<BridgeStatus>): ReadonlyAr
     gauge("bridge_oldest_seconds", "Age of the oldest message that waits. No value if none waits.", one(oldestSeconds)),
     histogramFamily(
       "bridge_publish_seconds",
-      "Samples of the time from a PUBLISH to its first acknowledgement by the peer.",
+      "Samples of the time from a PUBLISH to its first acknowledgement by the remote broker.",
       bridges.map(({ answers, name }) => [{ bridge: name }, answers])
     )
   ]

@@ -150,7 +150,7 @@ const trafficOf = ({ outlet }: ClientConnection) => ({
 const clientRow = ({ client, session }: Connected, clock: SteadyClock): Client => ({
   client_id: shownId(session.clientId),
   user_name: client.subject.userName ?? null,
-  peer: client.peer,
+  peer: client.remoteAddress,
   listener: client.subject.listener ?? "",
   protocol: client.version,
   subscriptions: session.subscriptions?.size ?? 0,
@@ -172,7 +172,7 @@ export const subscriptionRow = (subscription: Subscription): ClientSubscription 
 })
 
 const connectionOf = (client: ClientConnection, clock: SteadyClock): ClientConnected => ({
-  peer: client.peer,
+  peer: client.remoteAddress,
   listener: client.subject.listener ?? "",
   protocol: client.version,
   connected_at: clock.toSystemTime(client.connectedAt),

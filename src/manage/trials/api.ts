@@ -21,7 +21,7 @@ export const DryRunStep = Schema.Struct({
 
 export const BridgeDraft = Schema.Struct({
   ...draft,
-  /** A topic at the peer, to which the dry run sends one message. */
+  /** A topic at the remote broker, to which the dry run sends one message. */
   publish: Schema.optional(Schema.String)
 })
 
@@ -144,7 +144,7 @@ export const TrialsApi = group("trials", {
   description: "Tests of bridges, message rules and sinks that need not be stored yet."
 }, [
   endpoint(HttpApiEndpoint.post("bridge", "/bridge", { payload: BridgeDraft, success: BridgeDryRun, error }), {
-    summary: "Connect to the peer of a bridge step by step",
+    summary: "Connect to the remote broker of a bridge step by step",
     description:
       "Does the same as emqttd bridge test, from this node. set and unset change the settings for this dry run only. A running bridge stays connected.",
     combining: alone

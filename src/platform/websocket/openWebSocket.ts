@@ -1,6 +1,6 @@
 /**
  * The client's side of a WebSocket, between the handlers of a TCP or TLS connection and those of `dial`. It asks for the
- * WebSocket, then puts each write into masked frames and takes the MQTT bytes out of the frames of the peer.
+ * WebSocket, then puts each write into masked frames and takes the MQTT bytes out of the frames of the remote broker.
  * Invariant: either `failed` is called once, or `open` once and `close` once. The inner handlers get only MQTT bytes.
  */
 import { randomBytes } from "node:crypto"
@@ -23,7 +23,7 @@ export interface WebSocketWish {
 }
 
 const longestHead = 16_384
-/** A peer that does not close its socket after the last frame is disconnected after this time, in ms. */
+/** A remote broker that does not close its socket after the last frame is disconnected after this time, in ms. */
 const lingerMillis = 5_000
 
 class ClientSocket<S> extends WrappedSocket {
@@ -39,7 +39,7 @@ class ClientSocket<S> extends WrappedSocket {
   private isEnding = false
   /** True after `failed` or `close`, or after the attempt was cancelled. */
   private isOver = false
-  /** Ends the wait for the answer, or for the peer to close. */
+  /** Ends the wait for the answer, or for the remote broker to close. */
   private timer: ReturnType<typeof setTimeout>
 
   constructor(
@@ -52,7 +52,7 @@ class ClientSocket<S> extends WrappedSocket {
     this.inner = inner
     this.onFailed = failed
     this.timer = setTimeout(
-      () => this.fail("ETIMEDOUT", "the peer does not answer the WebSocket request"),
+      () => this.fail("ETIMEDOUT", "the remote broker does not answer the WebSocket request"),
       timeoutMillis
     )
     const request = upgradeRequest(host, path, this.key)
@@ -102,8 +102,9 @@ class ClientSocket<S> extends WrappedSocket {
   close(error: string | undefined): void {
     this.isEnding = true
     clearTimeout(this.timer)
-    if (this.opened === undefined) this.fail("ECONNRESET", error ?? "the peer closes the connection without an answer")
-    else this.reportClose(error)
+    if (this.opened === undefined) {
+      this.fail("ECONNRESET", error ?? "the remote broker closes the connection without an answer")
+    } else this.reportClose(error)
   }
 
   // --- inside --------------------------------------------------------------------------------------------------------
@@ -129,7 +130,7 @@ class ClientSocket<S> extends WrappedSocket {
     const payload = frames.decode(chunk)
     if (payload.length > 0) this.inner.data(state, payload)
     if (this.isEnding) return
-    // Only the last Ping is answered, and only while the peer reads. So Pongs cannot pile up.
+    // Only the last Ping is answered, and only while the remote broker reads. So Pongs cannot pile up.
     if (frames.ping !== undefined && this.raw.bufferedBytes === 0) this.pong()
     if (frames.end === undefined) return
     this.sayLast(frames.end.code)
@@ -166,9 +167,9 @@ class ClientSocket<S> extends WrappedSocket {
 }
 
 const reasonOf = ({ code, fault, text = "" }: StreamEnd): string | undefined => {
-  if (fault !== undefined) return `the peer sent ${fault}`
+  if (fault !== undefined) return `the remote broker sent ${fault}`
   if (code === CloseCode.Normal && text === "") return undefined
-  return `the peer closed the WebSocket with code ${code}${text === "" ? "" : `: ${text}`}`
+  return `the remote broker closed the WebSocket with code ${code}${text === "" ? "" : `: ${text}`}`
 }
 
 export interface WebSocketAttempt<S> {

@@ -29,7 +29,7 @@ export interface UpgradeFault {
 }
 
 const invalidAnswer = "ERR_WEBSOCKET"
-export const notHttp: UpgradeFault = { code: invalidAnswer, reason: "the peer does not answer with HTTP" }
+export const notHttp: UpgradeFault = { code: invalidAnswer, reason: "the remote broker does not answer with HTTP" }
 
 const shownBytes = 80
 
@@ -42,12 +42,15 @@ export const readUpgradeAnswer = (head: Buffer, key: string): UpgradeFault | und
   if (status !== "101") {
     const location = headers.get("location")?.[0]
     const elsewhere = location === undefined ? "" : `, which names ${location.slice(0, shownBytes)} instead`
-    return { code: status, reason: `the peer answers ${`${status} ${text}`.slice(0, shownBytes).trim()}${elsewhere}` }
+    return {
+      code: status,
+      reason: `the remote broker answers ${`${status} ${text}`.slice(0, shownBytes).trim()}${elsewhere}`
+    }
   }
   const reason = wrongHeader(headers, key)
   return reason === undefined
     ? undefined
-    : { code: invalidAnswer, reason: `the answer of the peer opens no WebSocket: ${reason}` }
+    : { code: invalidAnswer, reason: `the answer of the remote broker opens no WebSocket: ${reason}` }
 }
 
 const wrongHeader = (headers: HttpHeaders, key: string): string | undefined => {

@@ -1,6 +1,6 @@
 // The data about bridges that all nodes of a cluster share: orders of an operator, the number of connections, and the
-// name under which peers know this cluster. Each entry is a record of the store, and the cluster copies it to all
-// nodes. Owned by Sessions.
+// name under which remote brokers know this cluster. Each entry is a record of the store, and the cluster copies it to
+// all nodes. Owned by Sessions.
 // Invariant: an entry is the same on all nodes that see each other, and the latest change wins.
 import { bridgeZone } from "../../config/bridgeNames.ts"
 import { decodeMade, encodeMade, type MadeBridge, madeBridgeName } from "../../config/madeBridges.ts"
@@ -13,7 +13,7 @@ export const bridgeRecords = "bridge"
 /** An operator has started or stopped the bridge. */
 export type BridgeOrder = "started" | "stopped"
 
-/** The name under which the peers know a cluster, and the time at which a node created it, in ms since 1970. */
+/** The name under which the remotes know a cluster, and the time at which a node created it, in ms since 1970. */
 export interface BridgeIdentity {
   readonly name: string
   readonly madeAt: number
@@ -125,7 +125,7 @@ export class BridgeRegister {
     return range
   }
 
-  /** True from the time that the peer had no session until this connection has sent it all retained messages. */
+  /** True from the time that the remote had no session until this connection has sent it all retained messages. */
   owesRetained(clientId: string): boolean {
     return this.entries.has(`retained ${clientId}`)
   }
@@ -134,9 +134,9 @@ export class BridgeRegister {
     this.setQuietly(`retained ${clientId}`, isOwed ? "owed" : undefined)
   }
 
-  // --- the name at the peers ---------------------------------------------------------------------------------------
+  // --- the name at the remote brokers ------------------------------------------------------------------------------
 
-  /** Nodes may bring different names. The oldest name counts, because peers have known it longest. */
+  /** Nodes may bring different names. The oldest name counts, because remote brokers have known it longest. */
   get identity(): BridgeIdentity | undefined {
     let oldest: BridgeIdentity | undefined
     for (const [key, value] of this.entries) {

@@ -1,5 +1,5 @@
-// The session of one connection of a bridge. Its client is the peer. It takes only the messages that its bridge gives to
-// this connection (BridgeSpread.ts).
+// The session of one connection of a bridge. Its client is the remote broker. It takes only the messages that its
+// bridge gives to this connection (BridgeSpread.ts).
 import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import { Route } from "../../router/Route.ts"
@@ -22,7 +22,7 @@ export class BridgeSession extends Session {
   private readonly register: BridgeRegister
   /** How many messages have come since `mark`. */
   private taken = 0
-  /** The retained messages that go to the peer again. Null: none do. */
+  /** The retained messages that go to the remote broker again. Null: none do. */
   private resent: ReadonlyArray<RetainedReading> | null = null
 
   constructor(clientId: string, services: SessionServices, registry: SessionRegistry, register: BridgeRegister) {
@@ -41,9 +41,9 @@ export class BridgeSession extends Session {
   }
 
   /**
-   * The peer keeps its session while the bridge moves from node to node. If a node has died, the peer may still know
-   * packet identifiers of QoS 2 that this node does not know. The peer would treat a new message with such an
-   * identifier as a duplicate. So each life of this session has a range of its own.
+   * The remote broker keeps its session while the bridge moves from node to node. If a node has died, the remote broker
+   * may still know packet identifiers of QoS 2 that this node does not know. The remote broker would treat a new
+   * message with such an identifier as a duplicate. So each life of this session has a range of its own.
    */
   protected override prepare({ inflight }: Outgoing): void {
     const first = this.register.nextRange(this.clientId, ranges) * rangeSize + 1
@@ -54,7 +54,7 @@ export class BridgeSession extends Session {
     return true
   }
 
-  /** True if nothing waits for the peer. */
+  /** True if nothing waits for the remote broker. */
   get isEmpty(): boolean {
     return this.owed + this.inbox.messageCount === 0
   }
@@ -69,13 +69,13 @@ export class BridgeSession extends Session {
   }
 
   /**
-   * A peer without a session may have lost its retained messages too, so it gets them again. If this was interrupted by
-   * a restart or a move, it begins anew.
+   * A remote broker without a session may have lost its retained messages too, so it gets them again. If this was
+   * interrupted by a restart or a move, it begins anew.
    */
   resendRetained(isSessionLost: boolean): void {
     const { clientId, register, subscriptions } = this
     if (subscriptions === null || !(isSessionLost || (this.resent === null && register.owesRetained(clientId)))) return
-    // The messages that wait go to the peer anyway.
+    // The messages that wait go to the remote broker anyway.
     const { inflight, queue } = this.outgoing
     const owed = [...inflight.inOrder(), ...queue.toArray()].map(({ message }) => message)
     const waiting = new Map<string, number>()

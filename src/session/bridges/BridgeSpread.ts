@@ -36,7 +36,7 @@ export class BridgeSpread {
     this.connections = connections
   }
 
-  /** True if this session has to take the message. Messages of the peer do not go back to it. */
+  /** True if this session has to take the message. Messages of the remote broker do not go back to it. */
   isFor(index: number, publisher: string): boolean {
     // All sessions are asked about a message, one after the other.
     if (publisher !== this.lastPublisher || this.connections !== this.lastCount) {
@@ -48,8 +48,8 @@ export class BridgeSpread {
   }
 
   private indexOf(publisher: string): number {
-    const isPeer = publisher.startsWith(this.own) && (publisher === this.own || publisher[this.own.length] === ":")
-    if (isPeer) return -1
+    const isRemote = publisher.startsWith(this.own) && (publisher === this.own || publisher[this.own.length] === ":")
+    if (isRemote) return -1
     return this.connections === 1 ? 0 : jumpHash(publisher, this.connections)
   }
 }

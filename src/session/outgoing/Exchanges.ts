@@ -151,7 +151,7 @@ export class Exchanges {
     }
   }
 
-  /** The peer of a bridge may take QoS 2 as QoS 1, as RabbitMQ does. Its PUBACK then ends the exchange. */
+  /** The remote broker of a bridge may take QoS 2 as QoS 1, as RabbitMQ does. Its PUBACK then ends the exchange. */
   private lowersQoS({ state }: InflightEntry): boolean {
     const translation = this.connection?.translation
     if (state !== ExchangeState.AwaitingPubrec || translation?.lowerQoS === undefined) return false
@@ -291,7 +291,7 @@ export class Exchanges {
     // [MQTT5-4.8.2-5] Without its route, a QoS 2 message that was sent goes to no other member of a shared group.
     const route = entry.written && entry.qos === 2 ? null : entry.route
     if (entry.message !== null && acl?.refuses(entry.message, entry.qos, route) === true) return this.finish(entry)
-    // [MQTT5-3.2.2-11] The peer of a bridge may take a lower QoS than on the earlier connection.
+    // [MQTT5-3.2.2-11] The remote broker of a bridge may take a lower QoS than on the earlier connection.
     const maximumQoS = connection.translation?.maximumQoS ?? 2
     if (entry.qos > maximumQoS && entry.message !== null && entry.route !== null) {
       if (maximumQoS === 0) {

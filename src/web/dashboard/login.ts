@@ -44,7 +44,7 @@ export const openLink = ({ log, loginLinks }: LoginParts, asked: SiteRequest): R
       { status: 403 }
     )
   }
-  log.info("login by link", { peer: asked.peer.address })
+  log.info("login by link", { peer: asked.remote.address })
   // A redirect would not work: if the link was on a page of another site, the browser would not send the cookie.
   return htmlPage("emqttd", html`<p>You are logged in. <a href="./">Go on</a></p>`, {
     head: html`<meta http-equiv="refresh" content="0;url=./">`,
@@ -57,7 +57,7 @@ export const logInWithKey = ({ keys, log, loginLinks }: LoginParts, asked: SiteR
   const hasSecret = /^basic /i.test(asked.request.headers.get("authorization") ?? "")
   const key = hasSecret ? keys.find(principal.keyName ?? "") : undefined
   if (key === undefined) return errorAnswer(403, "Forbidden", "A login needs the name and the secret of an API key.")
-  log.info("login with a key", { key: key.name, peer: asked.peer.address })
+  log.info("login with a key", { key: key.name, peer: asked.remote.address })
   const cookie = cookieHeader(loginLinks, loginLinks.openWithKey(key), asked)
   return new Response(null, { status: 204, headers: { "set-cookie": cookie } })
 }

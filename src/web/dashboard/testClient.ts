@@ -5,7 +5,7 @@ import { Buffer } from "node:buffer"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Listener } from "../../listener/Listener.ts"
 import { webSocketHandlers } from "../../listener/websocket/WebSocketSocket.ts"
-import type { HttpPeer } from "../../http/HttpServer.ts"
+import type { HttpRemote } from "../../http/HttpServer.ts"
 import { upgradeAnswer } from "../../http/Upgrade.ts"
 import type { TcpHandlers, TcpSocket } from "../../platform/Tcp.ts"
 import { errorAnswer } from "../answers.ts"
@@ -15,7 +15,7 @@ import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 const handshake = ["upgrade", "connection", "sec-websocket-key", "sec-websocket-version", "sec-websocket-protocol"]
 
-export const testClient = (node: ManagedNode, { isStillAllowed, peer, request, url }: SiteRequest): Response => {
+export const testClient = (node: ManagedNode, { isStillAllowed, remote, request, url }: SiteRequest): Response => {
   if (!request.headers.has("upgrade")) {
     return errorAnswer(426, "UpgradeRequired", "This path is for WebSocket. A proxy has to pass the header Upgrade on.")
   }
@@ -24,7 +24,7 @@ export const testClient = (node: ManagedNode, { isStillAllowed, peer, request, u
   const handlers = handlersOf(listener, node.services)
   const headers = handshake.map((name) => `${name}: ${request.headers.get(name) ?? ""}\r\n`).join("")
   return upgradeAnswer((socket) => {
-    const state = handlers.open(withPeer(socket, peer))
+    const state = handlers.open(withRemote(socket, remote))
     handlers.data(state, Buffer.from(`GET / HTTP/1.1\r\n${headers}\r\n`, "latin1"))
     const end = () => socket.destroy()
     const timer = setInterval(() => void isStillAllowed().then((isStill) => isStill || end(), end), checkMillis)
@@ -65,7 +65,7 @@ const handlersOf = (
     }
   }, listener)
 
-const withPeer = (socket: TcpSocket, { address, port }: HttpPeer): TcpSocket => ({
+const withRemote = (socket: TcpSocket, { address, port }: HttpRemote): TcpSocket => ({
   remoteAddress: address,
   remotePort: port,
   get bufferedBytes() {

@@ -1,6 +1,6 @@
 // A path below /api/v5 and what its methods do. emqxPart.ts has checked the principal's role before.
 import { Effect, Schema } from "effect"
-import type { HttpPeer } from "../../http/HttpServer.ts"
+import type { HttpRemote } from "../../http/HttpServer.ts"
 import type { Refused } from "../../manage/faults.ts"
 import type { Principal } from "../../manage/Principal.ts"
 import { BodyFault, readJsonBody } from "../../manage/server/readJsonBody.ts"
@@ -8,7 +8,7 @@ import { badRequest, type EmqxFault } from "./EmqxFault.ts"
 
 export interface EmqxRequest {
   readonly request: Request
-  readonly peer: HttpPeer
+  readonly remote: HttpRemote
   readonly query: URLSearchParams
   /** The decoded texts in place of each `*` of the path. */
   readonly names: ReadonlyArray<string>

@@ -46,7 +46,7 @@ export const emqxPart = (parts: EmqxParts): SitePart => {
     ...nodesRoutes(node, ask)
   ].map(({ methods, path }) => ({ methods, segments: path.split("/") }))
   const answer = async (asked: SiteRequest, path: string): Promise<Response> => {
-    const { peer, request, url } = asked
+    const { remote, request, url } = asked
     if (path === "/login" && request.method === "POST") return run(login(parts, asked))
     const segments = segmentsOf(path)
     if (segments === undefined) {
@@ -67,7 +67,7 @@ export const emqxPart = (parts: EmqxParts): SitePart => {
     const names = segments.filter((_, index) => route.segments[index] === "*")
     const query = url.searchParams
     return run(
-      Effect.flatMap(refuseNamespace(query), () => handler({ request, peer, query, names, principal })),
+      Effect.flatMap(refuseNamespace(query), () => handler({ request, remote, query, names, principal })),
       principal
     )
   }

@@ -21,13 +21,13 @@ const refused = (status: number, message: string) => new EmqxFault({ status, cod
 /** Checks the secret like that of any other request, so the limit of wrong passwords applies. */
 export const login = (
   { identify, keys, tokens }: LoginParts,
-  { peer, request }: Pick<EmqxRequest, "peer" | "request">
+  { remote, request }: Pick<EmqxRequest, "remote" | "request">
 ): Effect.Effect<Response, EmqxFault> =>
   Effect.gen(function* () {
     const { password, username } = yield* readBody(request, Login)
     const authorization = `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`
     const principal = yield* Effect.promise(() =>
-      identify(new Request(request.url, { headers: { authorization } }), peer)
+      identify(new Request(request.url, { headers: { authorization } }), remote)
     )
     if (principal instanceof Response) {
       return yield* refused(

@@ -91,14 +91,14 @@ const refusalOf = async (asked: SiteRequest, http: HttpSettings): Promise<Respon
   )
 }
 
-const isOpenFor = ({ peer, request }: SiteRequest, http: HttpSettings): boolean => {
+const isOpenFor = ({ remote, request }: SiteRequest, http: HttpSettings): boolean => {
   switch (http.openMetrics) {
     case "all":
       return true
     case "none":
       return false
     case "loopback":
-      return isLoopback(peer.address) && isKnownHost(request, http) &&
+      return isLoopback(remote.address) && isKnownHost(request, http) &&
         !comesFromElsewhere({ header: (name) => request.headers.get(name) ?? undefined })
     default:
       return http.openMetrics satisfies never

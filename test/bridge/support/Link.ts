@@ -52,9 +52,9 @@ export class Link {
   target: number | undefined
   /** What is sent from now on arrives so much later. */
   delayMillis = 0
-  /** A connection breaks instead of carrying this chunk from the bridge to its peer. */
+  /** A connection breaks instead of carrying this chunk from the bridge to its remote broker. */
   breaksAt: (chunk: Buffer) => boolean = () => false
-  /** The same for a chunk from the peer to the bridge. */
+  /** The same for a chunk from the remote broker to the bridge. */
   breaksAtAnswer: (chunk: Buffer) => boolean = () => false
   isStalled = false
   private isCut = false

@@ -1,4 +1,4 @@
-// `emqttd bridge test` as a process: its lines, its JSON and its exit codes, with real brokers as peers.
+// `emqttd bridge test` as a process: its lines, its JSON and its exit codes, with real remote brokers.
 import { assert, describe, it } from "@effect/vitest"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -54,10 +54,10 @@ describe.skipIf(opensslMissing !== undefined)("emqttd bridge test", () => {
       certificate: files.file("server.crt"),
       key: files.file("server.key")
     }))
-    const peer = await startInnerBroker((settings) => ({ ...settings, listeners }))
+    const remote = await startInnerBroker((settings) => ({ ...settings, listeners }))
     try {
       const { code, stderr, stdout } = await tested(
-        [`addresses = ${JSON.stringify(addressesOf(peer))}`, `client_id = "plant-1"`],
+        [`addresses = ${JSON.stringify(addressesOf(remote))}`, `client_id = "plant-1"`],
         ["--publish", "some/topic"],
         trusting()
       )
@@ -74,18 +74,21 @@ describe.skipIf(opensslMissing !== undefined)("emqttd bridge test", () => {
         [...tcp, ...tls, ...ws, ...mqtt]
       ])
       assert.match(stdout, /tls +TLSv1\.3, certificate for localhost, 127\.0\.0\.1.*, until \d{4}-.*, by O=emqttd test/)
-      assert.match(stdout, /connack +the peer accepts plant-1-test with MQTT 5; its limits: .*packets up to 16 MiB/)
+      assert.match(
+        stdout,
+        /connack +the remote broker accepts plant-1-test with MQTT 5; its limits: .*packets up to 16 MiB/
+      )
       assert.match(stdout, /suback +there\/in\/# with QoS 1$/m)
     } finally {
-      await peer.stop()
+      await remote.stop()
     }
   })
 
   it.skipIf(mosquittoMissing !== undefined)("connects to Mosquitto, and prints JSON", async () => {
-    const peer = await Mosquitto.start()
+    const remote = await Mosquitto.start()
     try {
       const { code, stdout } = await tested(
-        [`addresses = ${JSON.stringify(peer.addresses)}`],
+        [`addresses = ${JSON.stringify(remote.addresses)}`],
         ["--publish", "some/topic", "--json"],
         trusting()
       )
@@ -109,13 +112,13 @@ describe.skipIf(opensslMissing !== undefined)("emqttd bridge test", () => {
         granted_qos: 1
       })
     } finally {
-      await peer.stop()
+      await remote.stop()
     }
   })
 
   it("says for each address which step fails and what to do, exit 69", async () => {
     const files = certificates()
-    const peer = await startInnerBroker((settings) => ({
+    const remote = await startInnerBroker((settings) => ({
       ...settings,
       listeners: [{
         ...defaultListener,
@@ -127,7 +130,7 @@ describe.skipIf(opensslMissing !== undefined)("emqttd bridge test", () => {
       }]
     }))
     try {
-      const addresses = [`mqtts://127.0.0.1:${await freePort()}`, ...addressesOf(peer)]
+      const addresses = [`mqtts://127.0.0.1:${await freePort()}`, ...addressesOf(remote)]
       const lines = [`addresses = ${JSON.stringify(addresses)}`, `ca = "${files.file("ca.crt")}"`]
       const { code, stdout } = await tested(lines)
       assert.strictEqual(code, 69)
@@ -139,13 +142,13 @@ describe.skipIf(opensslMissing !== undefined)("emqttd bridge test", () => {
       assert.deepInclude(refused.steps.at(-1), { step: "tcp", ok: false, code: "ECONNREFUSED" })
       assert.strictEqual(json.code, 69)
     } finally {
-      await peer.stop()
+      await remote.stop()
     }
   })
 
   it("leaves the running bridge alone, unless --same-id is given", async () => {
-    const peer = await startInnerBroker()
-    const [address = ""] = addressesOf(peer)
+    const remote = await startInnerBroker()
+    const [address = ""] = addressesOf(remote)
     let dataDir = ""
     const near = await startInnerBroker((settings) => {
       dataDir = settings.node.dataDir
@@ -153,7 +156,7 @@ describe.skipIf(opensslMissing !== undefined)("emqttd bridge test", () => {
       return { ...settings, bridges: [{ ...bridgeDefaults, name: "cloud", addresses: [address], topics }] }
     })
     try {
-      const connections = () => peer.broker.listeners.open.flatMap((listener) => [...listener.connections])
+      const connections = () => remote.broker.listeners.open.flatMap((listener) => [...listener.connections])
       const isThere = () => connections().some(({ clientId }) => clientId.endsWith("-cloud"))
       await eventually("the bridge is connected", isThere)
       const [bridge] = connections()
@@ -168,7 +171,7 @@ describe.skipIf(opensslMissing !== undefined)("emqttd bridge test", () => {
       assert.notInclude(connections(), bridge)
     } finally {
       await near.stop()
-      await peer.stop()
+      await remote.stop()
     }
   })
 

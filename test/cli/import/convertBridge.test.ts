@@ -2,12 +2,12 @@ import { assert, describe, it } from "@effect/vitest"
 import { mosquitto } from "./converted.ts"
 
 describe("Mosquitto's bridges", () => {
-  const peer = "address broker.invalid"
+  const address = "address broker.invalid"
   const bridgesOf = (...lines: ReadonlyArray<string>) => {
     const { notes, tree } = mosquitto("connection cloud", ...lines)
     return { notes, bridge: tree.bridges?.cloud, bridges: tree.bridges }
   }
-  const topicsOf = (...lines: ReadonlyArray<string>) => bridgesOf(peer, ...lines).bridge?.topics
+  const topicsOf = (...lines: ReadonlyArray<string>) => bridgesOf(address, ...lines).bridge?.topics
 
   it("all settings that a gateway usually has", () => {
     const { bridge, notes } = bridgesOf(
@@ -72,7 +72,7 @@ describe("Mosquitto's bridges", () => {
   })
 
   it("absent options have the defaults of Mosquitto", () => {
-    assert.deepStrictEqual(bridgesOf(peer, "topic a").bridge, {
+    assert.deepStrictEqual(bridgesOf(address, "topic a").bridge, {
       addresses: ["mqtt://broker.invalid"],
       protocol: "3.1.1",
       client_id: "barn.cloud",
@@ -81,7 +81,7 @@ describe("Mosquitto's bridges", () => {
       remote_status_topic: "$SYS/broker/connection/barn.cloud/state",
       topics: [{ filter: "a", qos: 0 }]
     })
-    const version5 = bridgesOf(peer, "topic a", "bridge_protocol_version mqttv50").bridge
+    const version5 = bridgesOf(address, "topic a", "bridge_protocol_version mqttv50").bridge
     assert.deepInclude(version5, { protocol: "5", session_expiry: "0s" })
   })
 
@@ -98,7 +98,7 @@ describe("Mosquitto's bridges", () => {
     [["bridge_max_packet_size 1000"]],
     [["topic # out 1"]]
   ])("names the change of %j", (lines) => {
-    const { bridge, notes } = bridgesOf(peer, "topic a", ...lines)
+    const { bridge, notes } = bridgesOf(address, "topic a", ...lines)
     assert.lengthOf(notes, 1)
     assert.include(notes[0], `: ${lines.at(-1)}  (`)
     assert.isUndefined(bridge.start)
@@ -113,7 +113,7 @@ describe("Mosquitto's bridges", () => {
 
   it("keeps topics that would circle with MQTT 3.1.1, and says that it tries MQTT 5", () => {
     const { bridges, notes } = bridgesOf(
-      ...[peer, "bridge_protocol_version mqttv311", "topic a", "connection back", peer],
+      ...[address, "bridge_protocol_version mqttv311", "topic a", "connection back", address],
       ...["bridge_protocol_version mqttv50", "topic a in"]
     )
     assert.deepStrictEqual([bridges.cloud.protocol, bridges.cloud.topics.length], ["auto", 1])
@@ -136,7 +136,7 @@ describe("Mosquitto's bridges", () => {
 
   it("a topic that Mosquitto or emqttd refuses is named, and the others stay", () => {
     const { bridge, notes } = bridgesOf(
-      peer,
+      address,
       "topic a sideways",
       `topic "" out 0 x`,
       "topic b",
@@ -149,21 +149,21 @@ describe("Mosquitto's bridges", () => {
   })
 
   it("a lazy bridge waits for as many messages as before", () => {
-    assert.deepInclude(bridgesOf(peer, "topic a", "start_type lazy").bridge, { start: "lazy", lazy_messages: 10 })
-    assert.deepInclude(bridgesOf(peer, "topic a", "start_type lazy", "threshold 3", "idle_timeout 9").bridge, {
+    assert.deepInclude(bridgesOf(address, "topic a", "start_type lazy").bridge, { start: "lazy", lazy_messages: 10 })
+    assert.deepInclude(bridgesOf(address, "topic a", "start_type lazy", "threshold 3", "idle_timeout 9").bridge, {
       lazy_messages: 3,
       lazy_idle: "9s"
     })
   })
 
   it("a lazy bridge keeps messages with QoS 0, as in Mosquitto", () => {
-    assert.isTrue(mosquitto("connection c", peer, "topic a", "start_type lazy").tree.queue.store_qos0)
+    assert.isTrue(mosquitto("connection c", address, "topic a", "start_type lazy").tree.queue.store_qos0)
   })
 
   it("the state is shown under the same topics as before", () => {
     const topic = "notification_topic state/plant-1"
     const topicsWith = (...lines: ReadonlyArray<string>) => {
-      const { bridge, notes } = bridgesOf(peer, "topic a", topic, ...lines)
+      const { bridge, notes } = bridgesOf(address, "topic a", topic, ...lines)
       const namesQos = notes.map((note) => note.includes(`the state "1" with QoS 0`))
       assert.deepStrictEqual(namesQos, bridge?.remote_status_topic === undefined ? [] : [true])
       return [bridge?.local_status_topic, bridge?.remote_status_topic]
@@ -171,7 +171,7 @@ describe("Mosquitto's bridges", () => {
     assert.deepStrictEqual(topicsWith("notifications true"), ["state/plant-1", "state/plant-1"])
     assert.deepStrictEqual(topicsWith("notifications_local_only true"), ["state/plant-1", undefined])
     assert.deepStrictEqual(topicsWith("notifications false"), [undefined, undefined])
-    const { bridge, notes } = bridgesOf(peer, "topic a", "notification_topic $SYS/broker/connection/x/state")
+    const { bridge, notes } = bridgesOf(address, "topic a", "notification_topic $SYS/broker/connection/x/state")
     assert.strictEqual(bridge.remote_status_topic, "$SYS/broker/connection/x/state")
     assert.isUndefined(bridge.local_status_topic)
     assert.lengthOf(notes, 2)
@@ -204,7 +204,7 @@ describe("Mosquitto's bridges", () => {
   })
 
   it("a bridge without an address or topics is named and left out", () => {
-    const { bridges, notes } = bridgesOf("topic a", "connection b", peer, "connection c", "address x:y", "topic a")
+    const { bridges, notes } = bridgesOf("topic a", "connection b", address, "connection c", "address x:y", "topic a")
     assert.isUndefined(bridges)
     assert.deepStrictEqual(notes.map((note) => note.replace(/ {2}\(.*/, "")), [
       "#   m.conf:1: connection cloud",
@@ -214,7 +214,7 @@ describe("Mosquitto's bridges", () => {
   })
 
   it("names become valid and stay apart", () => {
-    const section = (name: string, topic: string) => [`connection ${name}`, peer, `topic ${topic}`]
+    const section = (name: string, topic: string) => [`connection ${name}`, address, `topic ${topic}`]
     const { tree } = mosquitto(...section("my.house", "a"), ...section("my/house", "b"), ...section("é", "c"))
     assert.deepStrictEqual(Object.keys(tree.bridges), ["my-house", "my-house-2", "-"])
   })

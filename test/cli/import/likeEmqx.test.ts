@@ -1,4 +1,4 @@
-// The rules and MQTT connectors of EMQX after the import, in a running broker with a Mosquitto as its peer.
+// The rules and MQTT connectors of EMQX after the import, in a running broker with a Mosquitto as its remote broker.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { freePort } from "../../support/freePort.ts"
 import { Mosquitto, mosquittoMissing } from "../../support/Mosquitto.ts"
@@ -7,14 +7,14 @@ import { run } from "../EmqttdProcess.ts"
 import { ImportFolder } from "./converted.ts"
 
 let folder: ImportFolder
-let peer: Mosquitto | undefined
+let remote: Mosquitto | undefined
 beforeEach(() => {
   folder = new ImportFolder()
 })
 afterEach(async () => {
   await folder.remove()
-  await peer?.stop()
-  peer = undefined
+  await remote?.stop()
+  remote = undefined
 })
 
 /** `saved` is what the dashboard of EMQX has written. It is saved as on Windows. */
@@ -73,24 +73,28 @@ describe("imported rules of EMQX", () => {
       ingress { remote.topic = "down/#", local { topic = "local/\${topic}", payload = "\${payload}" } }
     }`
 
-  it.skipIf(mosquittoMissing !== undefined).each([newer, older])("carry messages to a peer and back", async (saved) => {
-    peer = await Mosquitto.start()
-    const { host, port: peerPort } = new URL(peer.addresses[0] ?? "")
-    const [farReader, farWriter] = [await clientOf(Number(peerPort), "up/#"), await clientOf(Number(peerPort))]
-    const { broker, port } = await start(saved(host))
-    await broker.told(/bridge connected/)
-    const [reader, writer] = [await clientOf(port, "#"), await clientOf(port)]
-    await writer.publish("t/1", frame, { qos: 1 })
-    assert.deepStrictEqual((await farReader.receive("publish", { topic: "up/t/1", qos: 1 })).payload, frame)
-    await farWriter.publish("down/x", frame, { qos: 1 })
-    await reader.receive("publish", { topic: "t/1" })
-    assert.deepStrictEqual((await reader.receive("publish", { topic: "local/down/x", qos: 1 })).payload, frame)
+  it.skipIf(mosquittoMissing !== undefined).each([newer, older])(
+    "carry messages to a remote broker and back",
+    async (saved) => {
+      remote = await Mosquitto.start()
+      const { host, port: remotePort } = new URL(remote.addresses[0] ?? "")
+      const [farReader, farWriter] = [await clientOf(Number(remotePort), "up/#"), await clientOf(Number(remotePort))]
+      const { broker, port } = await start(saved(host))
+      await broker.told(/bridge connected/)
+      const [reader, writer] = [await clientOf(port, "#"), await clientOf(port)]
+      await writer.publish("t/1", frame, { qos: 1 })
+      assert.deepStrictEqual((await farReader.receive("publish", { topic: "up/t/1", qos: 1 })).payload, frame)
+      await farWriter.publish("down/x", frame, { qos: 1 })
+      await reader.receive("publish", { topic: "t/1" })
+      assert.deepStrictEqual((await reader.receive("publish", { topic: "local/down/x", qos: 1 })).payload, frame)
 
-    writer.send({ cmd: "publish", topic: "$outgoing/a/up/x", payload: "forged", qos: 1, messageId: 9 })
-    await writer.receive("puback", { reasonCode: 0x87 })
-    writer.send({ cmd: "subscribe", subscriptions: [{ topic: "$incoming/+/down/x", qos: 1 }], messageId: 10 })
-    await writer.receive("suback", { granted: [0x87] })
-  }, 120_000)
+      writer.send({ cmd: "publish", topic: "$outgoing/a/up/x", payload: "forged", qos: 1, messageId: 9 })
+      await writer.receive("puback", { reasonCode: 0x87 })
+      writer.send({ cmd: "subscribe", subscriptions: [{ topic: "$incoming/+/down/x", qos: 1 }], messageId: 10 })
+      await writer.receive("suback", { granted: [0x87] })
+    },
+    120_000
+  )
 
   it("a damaged file ends the import with its line", async () => {
     folder.write("cluster.hocon", `rule_engine {\n  rules.a.sql = "SELECT\n}`)

@@ -1,4 +1,5 @@
-// The imported broker beside a real Mosquitto with the same settings: clients and peers must see the same. Seeded.
+// The imported broker beside a real Mosquitto with the same settings: clients and remote brokers must see the same.
+// Seeded.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { pbkdf2Sync } from "node:crypto"
 import { readdirSync } from "node:fs"
@@ -161,7 +162,7 @@ describe.skipIf(mosquittoMissing !== undefined || plugin === undefined)("an impo
 })
 
 /** Accepts a bridge of MQTT 3.1.1, and records what it says. */
-const startPeer = async () => {
+const startRemote = async () => {
   const sockets: Array<Socket> = []
   const packets: Array<Packet> = []
   const server = createServer((socket) => {
@@ -212,7 +213,7 @@ describe.skipIf(mosquittoMissing !== undefined)("an imported bridge", () => {
       "keepalive_interval 7",
       "local_username x"
     ]]
-  ])("is the same client for its peer as that of Mosquitto, with %j", async (more) => {
+  ])("is the same client for its remote broker as that of Mosquitto, with %j", async (more) => {
     const rules = folder.write("acl", "user ann\ntopic write out/#\n")
     const lines = (port: number) => [
       ...[
@@ -224,7 +225,7 @@ describe.skipIf(mosquittoMissing !== undefined)("an imported bridge", () => {
       ],
       ...["topic out/#", "topic a out 0 out/ far/", "topic in/# in", ...more]
     ]
-    const [first, second] = [await startPeer(), await startPeer()]
+    const [first, second] = [await startRemote(), await startRemote()]
     try {
       const expected = await first.observe(await startMosquitto(lines(first.port)))
       assert.deepStrictEqual(await second.observe((await startImported(() => lines(second.port))).port), expected)

@@ -1,6 +1,6 @@
 // The clients of a run. Devices subscribe once and never again. Some stay connected, some take short naps all the time,
 // some sleep when the test says so, and some sleep until the end. Publishers send to single devices and to all of them,
-// also from the bridge's peer.
+// also from the bridge's remote broker.
 import { setTimeout as delay } from "node:timers/promises"
 import { Subscriber } from "../../crash/clients.ts"
 import type { Door } from "../../crash/MiniClient.ts"
@@ -10,9 +10,9 @@ import { Sender, type Sent } from "./Sender.ts"
 import type { Receiver } from "./verify.ts"
 
 export interface FleetParts {
-  /** The port of the proxy, and that of the bridge's peer. */
+  /** The port of the proxy, and that of the bridge's remote broker. */
   readonly cluster: Door
-  readonly peer: Door
+  readonly remoteBroker: Door
   readonly random: (below: number) => number
   readonly tell: (event: string) => void
   /** Adds stream readers, shared groups and delayed messages. */
@@ -51,7 +51,7 @@ export class Fleet {
   private readonly sleepers: ReadonlyArray<Device>
   private readonly absent: ReadonlyArray<Device>
   private readonly devices: ReadonlyArray<Device>
-  private readonly atPeer: Device
+  private readonly atRemote: Device
   private ticks: ReturnType<typeof setInterval> | undefined
   private isNapping = false
 
@@ -76,13 +76,13 @@ export class Fleet {
           ]
           : []
       )
-    this.senderLines = this.senders.map((one) => lineOf(one, one === this.remote ? parts.peer : parts.cluster))
+    this.senderLines = this.senders.map((one) => lineOf(one, one === this.remote ? parts.remoteBroker : parts.cluster))
     this.steady = devices("steady", 6)
     this.nappers = devices("napper", 6)
     this.sleepers = devices("sleeper", 6)
     this.absent = devices("absent", 3)
     this.devices = [...this.steady, ...this.nappers, ...this.sleepers, ...this.absent]
-    this.atPeer = device("at-peer", 2, parts.peer, ["local/+"])
+    this.atRemote = device("at-peer", 2, parts.remoteBroker, ["local/+"])
   }
 
   /** Clients connect one after the other, so the proxy gives each node some of each kind. */
@@ -92,7 +92,7 @@ export class Fleet {
       return eventually(`${line.device.name} is connected`, () => line.device.client !== undefined)
     }
     for (const line of this.senderLines) await connect(line)
-    for (const { filters, line, qos, subscriber } of [this.atPeer, ...this.devices]) {
+    for (const { filters, line, qos, subscriber } of [this.atRemote, ...this.devices]) {
       await connect(line)
       for (const filter of filters) await subscriber.subscribe(filter, qos)
     }
@@ -122,7 +122,7 @@ export class Fleet {
 
   /** `failures` has the times at which a node was killed or frozen. They excuse the order of a move that they met. */
   receivers(failures: ReadonlyArray<number>): ReadonlyArray<Receiver> {
-    return [this.atPeer, ...this.devices].map(({ filters, line, qos, subscriber, wants }) => ({
+    return [this.atRemote, ...this.devices].map(({ filters, line, qos, subscriber, wants }) => ({
       name: subscriber.name,
       payloads: subscriber.order,
       wants,
@@ -144,8 +144,8 @@ export class Fleet {
   /** Waits until each device that stays awake has got a new message of each publisher, or has lost its session. */
   async served(): Promise<void> {
     const marks = this.senders.map(({ name, sent }) => ({ name, sent, from: sent.length }))
-    const awake = [this.atPeer, ...this.steady, ...this.sleepers.filter(({ line }) => line.isAwake)]
-    for (const { subscriber, wants } of this.isNapping ? awake : [this.atPeer, ...this.devices]) {
+    const awake = [this.atRemote, ...this.steady, ...this.sleepers.filter(({ line }) => line.isAwake)]
+    for (const { subscriber, wants } of this.isNapping ? awake : [this.atRemote, ...this.devices]) {
       for (const { from, name, sent } of marks) {
         if (name === this.remote.name && !wants("remote/all")) continue
         const hasCome = ({ payload, topic }: Sent) => topic.endsWith("/all") && subscriber.received.has(payload)
@@ -169,7 +169,7 @@ export class Fleet {
   close(): void {
     this.isNapping = false
     clearInterval(this.ticks)
-    for (const line of [...this.senderLines, this.atPeer.line, ...this.devices.map(({ line }) => line)]) line.sleep()
+    for (const line of [...this.senderLines, this.atRemote.line, ...this.devices.map(({ line }) => line)]) line.sleep()
   }
 
   /** One publisher sends a few messages at once. It waits for their answers, so a slow machine gets fewer messages. */

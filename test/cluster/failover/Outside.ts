@@ -1,4 +1,5 @@
-// The things outside the cluster that get its messages: Mosquitto as the peer of a bridge, a web service, and files.
+// The things outside the cluster that get its messages: Mosquitto as the remote broker of a bridge, a web service, and
+// files.
 import * as fs from "node:fs"
 import * as http from "node:http"
 import type { AddressInfo } from "node:net"
@@ -11,7 +12,7 @@ const linesOf = (all: string): ReadonlyArray<string> => all.split("\n").filter((
 export class Outside {
   /** The payloads that the web service has got, in their order. */
   readonly posted: Array<string> = []
-  private readonly peer: Mosquitto
+  private readonly remoteBroker: Mosquitto
   private readonly service = http.createServer((request, response) =>
     text(request).then(
       (body) => {
@@ -23,8 +24,8 @@ export class Outside {
     )
   )
 
-  private constructor(peer: Mosquitto) {
-    this.peer = peer
+  private constructor(remoteBroker: Mosquitto) {
+    this.remoteBroker = remoteBroker
   }
 
   static async start(): Promise<Outside> {
@@ -35,8 +36,8 @@ export class Outside {
     return outside
   }
 
-  get peerPort(): number {
-    return Number(new URL(this.peer.addresses[0] ?? "").port)
+  get remotePort(): number {
+    return Number(new URL(this.remoteBroker.addresses[0] ?? "").port)
   }
 
   /**
@@ -47,7 +48,7 @@ export class Outside {
     const rule = (sink: string) =>
       `[message_rules.${sink}]\nsql = 'SELECT payload FROM "+/+"'\ntemplate = "\${payload}"\nsink = "${sink}"`
     return `[bridges.peer]
-addresses = ["${this.peer.addresses[0]}"]
+addresses = ["${this.remoteBroker.addresses[0]}"]
 topics = [{ filter = "local/#", qos = 2 }, { filter = "remote/#", qos = 2, direction = "in" }]
 ${rule("web")}
 ${rule("file")}
@@ -71,6 +72,6 @@ batch_time = "1s"`
   async stop(): Promise<void> {
     this.service.close()
     this.service.closeAllConnections()
-    await this.peer.stop()
+    await this.remoteBroker.stop()
   }
 }

@@ -53,7 +53,7 @@ export class Site {
     const tell = (event: string) => this.tell(event)
     this.fleet = new Fleet({
       cluster: this.proxy.port,
-      peer: this.outside.peerPort,
+      remoteBroker: this.outside.remotePort,
       random: seeded(~seed),
       tell,
       hasAllKinds

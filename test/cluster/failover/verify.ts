@@ -25,7 +25,7 @@ const streamsOf = (sent: ReadonlyArray<Sent>): ReadonlyArray<Published> =>
     acknowledged: new Set(messages.filter(({ isAcknowledged }) => isAcknowledged).map(({ payload }) => payload))
   }))
 
-/** The bridge publishes the messages of its peer, and it moves from node to node. */
+/** The bridge publishes the messages of its remote broker, and it moves from node to node. */
 const hasOneWay = ({ delaySeconds, isResent, topic }: Sent): boolean =>
   !isResent && delaySeconds === 0 && topic.startsWith("local/")
 

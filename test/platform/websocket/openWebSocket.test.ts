@@ -1,36 +1,36 @@
-// The client's side of a WebSocket against a peer that the test plays byte by byte.
+// The client's side of a WebSocket against a remote broker that the test plays byte by byte.
 import { assert, describe, it } from "@effect/vitest"
 import { afterAll } from "vitest"
 import { acceptanceOf } from "../../../src/platform/websocket/acceptanceOf.ts"
 import { clientFrame, serverFrame } from "../../support/wsPackage.ts"
 import { Dialed } from "../Dialed.ts"
-import { type Accepted, PeerServers } from "../PeerServers.ts"
+import { type Accepted, RemoteServers } from "../RemoteServers.ts"
 
-const servers = new PeerServers()
+const servers = new RemoteServers()
 afterAll(() => servers.close())
 
 const requested = async (path = "", timeoutMillis?: number) => {
   const { accepted, port } = await servers.listen("mqtt")
   const dialed = new Dialed(`ws://127.0.0.1:${port}${path}`, {}, timeoutMillis)
-  const peer = await accepted
-  await peer.until(() => peer.bytes.includes("\r\n\r\n"))
-  return { dialed, peer, port, request: peer.bytes.toString() }
+  const remote = await accepted
+  await remote.until(() => remote.bytes.includes("\r\n\r\n"))
+  return { dialed, remote, port, request: remote.bytes.toString() }
 }
 
 const answerTo = (request: string, more = ""): string =>
   "HTTP/1.1 101 Switching Protocols\r\nupgrade: WebSocket\r\nconnection: keep-alive, Upgrade\r\n" +
   `Sec-WebSocket-Accept: ${acceptanceOf(/Sec-WebSocket-Key: (.+)/.exec(request)?.[1] ?? "")}\r\n${more}\r\n`
 
-/** A connection whose request the peer has answered. The received bytes begin behind the request. */
+/** A connection whose request the remote broker has answered. The received bytes begin behind the request. */
 const opened = async () => {
-  const { dialed, peer, request } = await requested()
-  peer.write(answerTo(request, "Sec-WebSocket-Protocol: mqtt\r\n"))
+  const { dialed, remote, request } = await requested()
+  remote.write(answerTo(request, "Sec-WebSocket-Protocol: mqtt\r\n"))
   const socket = await dialed.opened()
   const frames = async (length: number): Promise<Buffer> => {
-    await peer.until(() => peer.receivedBytes >= request.length + length)
-    return peer.bytes.subarray(request.length)
+    await remote.until(() => remote.receivedBytes >= request.length + length)
+    return remote.bytes.subarray(request.length)
   }
-  return { dialed, peer, socket, frames }
+  return { dialed, remote, socket, frames }
 }
 
 /** The opcode and the payload of a masked control frame. */
@@ -50,12 +50,12 @@ describe("the client's side of a WebSocket", () => {
     assert.include(usual.request, "\r\nSec-WebSocket-Protocol: mqtt\r\n")
     given.dialed.cancel()
     usual.dialed.cancel()
-    await given.peer.until(() => given.peer.closed)
+    await given.remote.until(() => given.remote.closed)
     assert.isEmpty(given.dialed.calls)
   })
 
   it("reads frames that come with the answer, in fragments, and cut anywhere", async () => {
-    const { dialed, peer, request } = await requested()
+    const { dialed, remote, request } = await requested()
     const stream = Buffer.concat([
       Buffer.from(answerTo(request)),
       serverFrame(2, "one ", false),
@@ -63,25 +63,25 @@ describe("the client's side of a WebSocket", () => {
       serverFrame(0, "two "),
       serverFrame(2, Buffer.alloc(70_000, "x"))
     ])
-    for (const byte of stream.subarray(0, 200)) peer.write(Buffer.of(byte))
-    peer.write(stream.subarray(200))
+    for (const byte of stream.subarray(0, 200)) remote.write(Buffer.of(byte))
+    remote.write(stream.subarray(200))
     await dialed.until(() => dialed.bytes === 70_008)
     assert.strictEqual(dialed.all.toString(), `one two ${"x".repeat(70_000)}`)
   })
 
   it("answers a Ping with its payload", async () => {
-    const { frames, peer, socket } = await opened()
-    peer.write(serverFrame(9, "are you there?"))
+    const { frames, remote, socket } = await opened()
+    remote.write(serverFrame(9, "are you there?"))
     assert.deepStrictEqual(control(await frames(20)), [0xa, "are you there?"])
     socket.destroy()
   })
 
-  it("end sends a Close frame, and close follows when the peer has closed", async () => {
-    const { dialed, frames, peer, socket } = await opened()
+  it("end sends a Close frame, and close follows when the remote broker has closed", async () => {
+    const { dialed, frames, remote, socket } = await opened()
     socket.end()
     assert.deepStrictEqual(control(await frames(8)), [8, "\x03\xe8"])
-    peer.write(serverFrame(2, "late"))
-    peer.end("")
+    remote.write(serverFrame(2, "late"))
+    remote.end("")
     await dialed.until(() => dialed.calls.includes("close"))
     assert.deepStrictEqual([dialed.calls, dialed.bytes, dialed.closeReason], [["open", "close"], 0, undefined])
   })
@@ -92,52 +92,62 @@ describe("the client's side of a WebSocket", () => {
       "an end with a reason",
       serverFrame(8, Buffer.from("\x03\xf0no such user", "latin1")),
       1008,
-      "the peer closed the WebSocket with code 1008: no such user"
+      "the remote broker closed the WebSocket with code 1008: no such user"
     ],
-    ["a frame with a mask", clientFrame(2, "x"), 1002, "the peer sent a frame with a mask"],
-    ["a text frame", serverFrame(1, "x"), 1003, "the peer sent a text frame, but MQTT needs binary frames"]
+    ["a frame with a mask", clientFrame(2, "x"), 1002, "the remote broker sent a frame with a mask"],
+    ["a text frame", serverFrame(1, "x"), 1003, "the remote broker sent a text frame, but MQTT needs binary frames"]
   ])("%s: answers with its code, and says the reason", async (_, frame, code, reason) => {
-    const { dialed, frames, peer } = await opened()
-    peer.write(frame)
+    const { dialed, frames, remote } = await opened()
+    remote.write(frame)
     await dialed.until(() => dialed.calls.includes("close"))
     assert.strictEqual(dialed.closeReason, reason)
     const [opcode, payload] = control(await frames(8))
     assert.deepStrictEqual([opcode, Buffer.from(payload, "latin1").readUInt16BE(0)], [8, code])
   })
 
-  it.each<readonly [string, (peer: Accepted, request: string) => void, string, string]>([
+  it.each<readonly [string, (remote: Accepted, request: string) => void, string, string]>([
     [
       "another page",
-      (peer) => peer.write("HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"),
+      (remote) => remote.write("HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"),
       "404",
-      "the peer answers 404 Not Found"
+      "the remote broker answers 404 Not Found"
     ],
     [
       "a redirect",
-      (peer) => peer.write("HTTP/1.1 301 Moved Permanently\r\nLocation: https://127.0.0.1/\r\n\r\n"),
+      (remote) => remote.write("HTTP/1.1 301 Moved Permanently\r\nLocation: https://127.0.0.1/\r\n\r\n"),
       "301",
-      "the peer answers 301 Moved Permanently, which names https://127.0.0.1/ instead"
+      "the remote broker answers 301 Moved Permanently, which names https://127.0.0.1/ instead"
     ],
-    ["no HTTP", (peer) => peer.write("220 hello\r\n\r\n"), "ERR_WEBSOCKET", "the peer does not answer with HTTP"],
-    ["no end", (peer) => peer.write("x".repeat(20_000)), "ERR_WEBSOCKET", "the peer does not answer with HTTP"],
+    [
+      "no HTTP",
+      (remote) => remote.write("220 hello\r\n\r\n"),
+      "ERR_WEBSOCKET",
+      "the remote broker does not answer with HTTP"
+    ],
+    [
+      "no end",
+      (remote) => remote.write("x".repeat(20_000)),
+      "ERR_WEBSOCKET",
+      "the remote broker does not answer with HTTP"
+    ],
     [
       "another key",
-      (peer) => peer.write(answerTo("Sec-WebSocket-Key: x")),
+      (remote) => remote.write(answerTo("Sec-WebSocket-Key: x")),
       "ERR_WEBSOCKET",
-      "the answer of the peer opens no WebSocket: Sec-WebSocket-Accept is wrong"
+      "the answer of the remote broker opens no WebSocket: Sec-WebSocket-Accept is wrong"
     ],
     [
       "another subprotocol",
-      (peer, request) => peer.write(answerTo(request, "Sec-WebSocket-Protocol: chat\r\n")),
+      (remote, request) => remote.write(answerTo(request, "Sec-WebSocket-Protocol: chat\r\n")),
       "ERR_WEBSOCKET",
-      "the answer of the peer opens no WebSocket: its subprotocol is chat"
+      "the answer of the remote broker opens no WebSocket: its subprotocol is chat"
     ],
-    ["nothing", (peer) => peer.end(""), "ECONNRESET", "the peer closes the connection without an answer"]
+    ["nothing", (remote) => remote.end(""), "ECONNRESET", "the remote broker closes the connection without an answer"]
   ])("%s is a failure with a reason", async (_, answer, code, reason) => {
-    const { dialed, peer, request } = await requested()
-    answer(peer, request)
+    const { dialed, remote, request } = await requested()
+    answer(remote, request)
     assert.deepStrictEqual(await dialed.failed(), { step: "websocket", code, reason })
-    await peer.until(() => peer.closed)
+    await remote.until(() => remote.closed)
     assert.deepStrictEqual(dialed.calls, ["failed"])
   })
 
@@ -146,7 +156,7 @@ describe("the client's side of a WebSocket", () => {
     assert.deepStrictEqual(await dialed.failed(), {
       step: "websocket",
       code: "ETIMEDOUT",
-      reason: "the peer does not answer the WebSocket request"
+      reason: "the remote broker does not answer the WebSocket request"
     })
   })
 })

@@ -15,9 +15,9 @@ export const fixture = (name: string): Buffer =>
 export const largePayload = Buffer.from(Array.from({ length: 3_000 }, (_, at) => at % 256))
 
 /** The bridge and the rule that have a queue in these stores. */
-export const format2Settings = (peerPort: number, sinkPort: number): string => `
+export const format2Settings = (remotePort: number, sinkPort: number): string => `
 [bridges.cloud]
-addresses = ["mqtt://127.0.0.1:${peerPort}"]
+addresses = ["mqtt://127.0.0.1:${remotePort}"]
 [[bridges.cloud.topics]]
 filter = "bridged/#"
 qos = 1

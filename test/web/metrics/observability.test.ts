@@ -55,13 +55,13 @@ it("each panel of the board says why it is empty", () => {
 
 describe.skipIf(opensslMissing !== undefined)("the board and the alert rules", () => {
   let broker: MetricsBroker
-  let peer: InnerBroker
+  let remote: InnerBroker
   let plugins = ""
   beforeAll(async () => {
     plugins = mkdtempSync(resolve(tmpdir(), "emqttd-plugins-"))
     writeFileSync(resolve(plugins, "p.js"), `export default { api: 1, topics: ["p"], hooks: { onMessage() {} } }`)
     const { folder: files } = certificates()
-    peer = await startInnerBroker()
+    remote = await startInnerBroker()
     broker = await startMetricsBroker({}, (settings) => ({
       ...settings,
       store: { ...settings.store, maxBytes: 100_000_000 },
@@ -91,7 +91,7 @@ describe.skipIf(opensslMissing !== undefined)("the board and the alert rules", (
       bridges: [{
         ...bridgeDefaults,
         name: "cloud",
-        addresses: [`mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`],
+        addresses: [`mqtt://127.0.0.1:${remote.broker.addresses[0]?.port}`],
         topics: [{ ...bridgeTopicDefaults, filter: "out/#" }]
       }, {
         ...bridgeDefaults,
@@ -113,7 +113,7 @@ describe.skipIf(opensslMissing !== undefined)("the board and the alert rules", (
   })
   afterAll(async () => {
     await broker.stop()
-    await peer.stop()
+    await remote.stop()
     rmSync(plugins, { recursive: true })
   })
 

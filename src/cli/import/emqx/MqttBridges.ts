@@ -1,14 +1,15 @@
 // Converts the MQTT connectors of EMQX, with their actions and sources, to bridges. Plain code without I/O.
-// In EMQX only message rules see these messages, while a bridge carries topics. So a rule publishes for the peer below
-// "$outgoing/ACTION/", and the messages of the peer arrive below "$incoming/SOURCE/". An access rule denies both to clients.
+// In EMQX only message rules see these messages, while a bridge carries topics. So a rule publishes for the remote
+// broker below "$outgoing/ACTION/", and the messages of the remote broker arrive below "$incoming/SOURCE/". An access
+// rule denies both to clients.
 import { parseSharedFilter } from "../../../mqtt/Topic.ts"
 import type { Conversion } from "../Conversion.ts"
 import { type Action, tlsFilesOf } from "./Action.ts"
 import type { Section } from "./Section.ts"
 import { filterOfTemplate } from "./templates.ts"
 
-/** The SQL for the topic that an incoming message has at the peer. */
-export const topicAtPeer = String.raw`regex_replace(topic, '^[$]incoming/[^/]*/', '')`
+/** The SQL for the topic that an incoming message has at the remote broker. */
+export const remoteTopic = String.raw`regex_replace(topic, '^[$]incoming/[^/]*/', '')`
 
 const denial = { type: "inline", rules: [`{deny, all, pubsub, ["$outgoing/#", "$incoming/#"]}.`] }
 
@@ -38,8 +39,8 @@ export class MqttBridges {
   }
 
   /**
-   * Returns the prefix under which a message rule publishes for the peer. `topic` is the template of the topic at the
-   * peer.
+   * Returns the prefix under which a message rule publishes for the remote broker. `topic` is the template of the topic
+   * at the remote broker.
    */
   outgoing(action: Action, topic: string): string {
     const known = this.#prefixes.get(action)
@@ -74,7 +75,7 @@ export class MqttBridges {
     const prefix = `$incoming/${this.#to.tableName("incoming", name)}/`
     this.#add(bridge, source, { filter, direction: "in", qos: qosOf(parameters), local_prefix: prefix })
     if (connector.get("proto_ver") === "v5" && !parameters.isOn("no_local", false)) {
-      this.#to.note(own, "with MQTT 5, messages that went from here to the peer do not come back")
+      this.#to.note(own, "with MQTT 5, messages that went from here to the remote broker do not come back")
     }
     this.#to.note(own, `its messages are published below ${prefix}, which is denied to clients`)
     return bridge.name
@@ -132,7 +133,7 @@ const convertTls = (to: Conversion, connector: Section, set: SetKey): void => {
   const serverName = connector.get("ssl.server_name_indication")
   if (serverName !== "disable") set("server_name", serverName)
   if (connector.get("ssl.verify") === "verify_peer") return
-  to.note(connector.at("ssl.verify"), "a bridge always checks the certificate of its peer; see ca and verify_name")
+  to.note(connector.at("ssl.verify"), "a bridge always checks the remote certificate; see ca and verify_name")
 }
 
 /** `index` counts the bridges of the connector from 0. */

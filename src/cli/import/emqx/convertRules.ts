@@ -7,7 +7,7 @@ import { overlaps } from "../../../mqtt/topicRelations.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { type Action, actionsOf, isEnabled, referenceOf } from "./Action.ts"
 import { convertSink } from "./convertSink.ts"
-import { MqttBridges, topicAtPeer } from "./MqttBridges.ts"
+import { MqttBridges, remoteTopic } from "./MqttBridges.ts"
 import type { Section } from "./Section.ts"
 import { filterOfTemplate, payloadChange } from "./templates.ts"
 import { maySelect, withCondition, withField, withOurReasons, withSources } from "./translateSql.ts"
@@ -82,7 +82,7 @@ class Converter {
 
   /**
    * EMQX connects also for MQTT actions and sources without a message rule. A source whose rule is left out is not
-   * kept, because it would take messages from the peer and drop them.
+   * kept, because it would take messages from the remote broker and drop them.
    */
   #keepIdle(statements: ReadonlyArray<string>): void {
     const isIdle = (one: Action) =>
@@ -150,7 +150,7 @@ class Converter {
     if (known.length > 0) {
       for (const { source } of known) this.#used.add(source)
       const names = known.map(({ name, source }) => [name, `$bridges/mqtt:${this.#bridges.incoming(source)}`] as const)
-      sql = withSources(withField(sql, "topic", topicAtPeer), new Map(names))
+      sql = withSources(withField(sql, "topic", remoteTopic), new Map(names))
       if (/\b(?:server|message_received_at|dup)\b/.test(rule.sql)) {
         to.note(
           rule.line,

@@ -1,6 +1,6 @@
 // Converts a `connection` section of Mosquitto's settings. Plain code without I/O.
-// Invariants: the peer sees the same client as before, or a note says what differs. A bridge that names any form of TLS
-// never becomes a bridge without TLS.
+// Invariants: the remote broker sees the same client as before, or a note says what differs. A bridge that names any
+// form of TLS never becomes a bridge without TLS.
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { convertBridgeTopics } from "./bridgeTopics.ts"
 import { type Options, wordOf, wordsOf } from "./Options.ts"
@@ -159,7 +159,7 @@ const convertSession = ({ options, set, to }: Target, isVersion5: boolean): void
   if (isClean) set("clean_start", true)
   const line = options.peek("local_cleansession") ?? options.peek("cleansession")
   if ((options.flag("local_cleansession", false) ?? isClean) && line !== undefined) {
-    to.note(line, "messages for the peer now wait while it is away; see max_age and queue_messages")
+    to.note(line, "messages for the remote broker now wait while it is away; see max_age and queue_messages")
   }
   const expiry = options.whole("bridge_session_expiry_interval")
   const seconds = expiry?.value ?? 0
@@ -212,8 +212,13 @@ const convertNotifications = ({ absent, options, path, set, to }: Target, client
   const topic = given?.value ?? usual
   if (isLocalOnly !== true) {
     set("remote_status_topic", topic, line)
-    to.ifRefused(`${path}.remote_status_topic`, "", line, `the peer gets no notifications: it cannot take ${topic}`)
-    to.note(line, `the peer gets the state "1" with QoS 0, not with QoS 1`)
+    to.ifRefused(
+      `${path}.remote_status_topic`,
+      "",
+      line,
+      `the remote broker gets no notifications: it cannot take ${topic}`
+    )
+    to.note(line, `the remote broker gets the state "1" with QoS 0, not with QoS 1`)
   }
   // The setting sys.mosquitto publishes the state under the usual topic.
   if (!topic.startsWith("$SYS/")) set("local_status_topic", topic, line)
@@ -234,5 +239,5 @@ const convertQueue = ({ absent, set, to }: Target, general: Options): void => {
     set("when_full", "drop_newest")
   }
   if (general.peek("max_queued_messages") !== undefined) return
-  to.note(absent("max_queued_messages"), "10,000,000 messages may wait for the peer, not 1,000; see queue_messages")
+  to.note(absent("max_queued_messages"), "10,000,000 outgoing messages may wait, not 1,000; see queue_messages")
 }

@@ -117,7 +117,7 @@ export const bridgeOptions = new KeyTable([
   ),
   unsupported(
     "bridge_max_packet_size",
-    "larger messages go out too, unless an MQTT 5 peer names its limit",
+    "larger messages go out too, unless a remote MQTT 5 broker names its limit",
     zeroOrLess
   ),
   unsupported("bridge_max_topic_alias", "see connection.topic_alias_maximum"),

@@ -1,12 +1,12 @@
 // The documented limits of the cloud services to which bridges connect. The broker refuses settings that can never work
 // with a service. The connection of a bridge respects all other limits. Plain data without I/O.
-// Invariant: if an MQTT 5 peer names a lower limit in CONNACK, the bridge follows that one.
+// Invariant: if a remote MQTT 5 broker names a lower limit in CONNACK, the bridge follows that one.
 import type { Message } from "../mqtt/Message.ts"
 import { levelsOf } from "../mqtt/Topic.ts"
-import type { BridgePeer } from "./sections/bridges.ts"
+import type { BridgePreset } from "./sections/bridges.ts"
 
 /** `Infinity` = no known limit. */
-export interface PeerLimits {
+export interface RemoteLimits {
   /** The name for messages. "" = any broker. */
   readonly service: string
   /** False = the service only speaks MQTT 3.1.1. */
@@ -47,13 +47,13 @@ export interface PeerLimits {
   /** False = it closes the connection if PUBACK has an error. */
   readonly takesRefusals: boolean
   /**
-   * True if the bridge should try the bridge bit with MQTT 3.1.1. The peer then does not send the bridge its own
-   * messages.
+   * True if the bridge should try the bridge bit with MQTT 3.1.1. The remote broker then does not send the bridge its
+   * own messages.
    */
   readonly knowsBridgeBit: boolean
 }
 
-const noLimits: PeerLimits = {
+const noLimits: RemoteLimits = {
   service: "",
   speaksMqtt5: true,
   needsTls: false,
@@ -80,7 +80,7 @@ const noLimits: PeerLimits = {
   knowsBridgeBit: true
 }
 
-const limits: { readonly [Peer in BridgePeer]: PeerLimits } = {
+const limits: { readonly [Remote in BridgePreset]: RemoteLimits } = {
   "": noLimits,
   // https://docs.aws.amazon.com/general/latest/gr/iot-core.html#message-broker-limits
   // https://docs.aws.amazon.com/iot/latest/developerguide/protocols.html (ports and ALPN)
@@ -150,11 +150,11 @@ const limits: { readonly [Peer in BridgePeer]: PeerLimits } = {
   "hivemq-cloud": { ...noLimits, service: "HiveMQ Cloud", needsTls: true, knowsBridgeBit: false }
 }
 
-export const peerLimits = (peer: BridgePeer): PeerLimits => limits[peer]
+export const remoteLimits = (preset: BridgePreset): RemoteLimits => limits[preset]
 
-/** Returns why the peer will never accept this topic or filter, such as "more than 8 levels". */
+/** Returns why the remote broker will never accept this topic or filter, such as "more than 8 levels". */
 export const topicFault = (
-  { maxTopicBytes, maxTopicLevels, uncountedLevels }: PeerLimits,
+  { maxTopicBytes, maxTopicLevels, uncountedLevels }: RemoteLimits,
   topic: string
 ): string | undefined => {
   if (topic.length * 3 > maxTopicBytes && Buffer.byteLength(topic) > maxTopicBytes) {
@@ -165,9 +165,9 @@ export const topicFault = (
   return levelsOf(counted) <= maxTopicLevels ? undefined : `more than ${maxTopicLevels} levels`
 }
 
-/** Returns what is too large for the peer, such as "its payload has 9 bytes, and AWS IoT Core takes 8". */
+/** Returns what is too large for the remote broker, such as "its payload has 9 bytes, and AWS IoT Core takes 8". */
 export const sizeFault = (
-  limits: PeerLimits,
+  limits: RemoteLimits,
   message: Message,
   hasProperties: boolean,
   sendsRetain: boolean
@@ -187,5 +187,5 @@ export const sizeFault = (
     above("list of User Properties", Buffer.byteLength(userProperties.flat().join("")), maxUserPropertyBytes, limits)
 }
 
-const above = (part: string, bytes: number, most: number, { service }: PeerLimits): string | undefined =>
+const above = (part: string, bytes: number, most: number, { service }: RemoteLimits): string | undefined =>
   bytes > most ? `its ${part} has ${bytes} bytes, and ${service} takes ${most}` : undefined

@@ -1,8 +1,8 @@
-// A broker with one bridge, whose peer the test plays packet by packet. Both end with the test.
+// A broker with one bridge, whose remote broker the test plays packet by packet. Both end with the test.
 import type { IConnackPacket } from "mqtt-packet"
 import { onTestFinished } from "vitest"
 import type { BridgeSettings, BridgeTopic, Settings } from "../../../src/config/Settings.ts"
-import { type Accepted, PeerServers } from "../../platform/PeerServers.ts"
+import { type Accepted, RemoteServers } from "../../platform/RemoteServers.ts"
 import { bridgeSettings } from "../../support/bridgedBrokers.ts"
 import { eventually } from "../../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
@@ -22,7 +22,7 @@ const patient = { connectTimeoutMillis: 600_000, answerTimeoutMillis: 600_000, k
 
 type Answer = Partial<Omit<IConnackPacket, "cmd">>
 
-export class PlayedPeer {
+export class ScriptedRemote {
   /** The CONNECT of the last connection. */
   connect: PacketOf<"connect"> | undefined
   broker: InnerBroker
@@ -37,8 +37,8 @@ export class PlayedPeer {
 
   static async start(
     { bridge, change, connection, scheme = "mqtt", topics, version = 5 }: Played
-  ): Promise<PlayedPeer> {
-    const servers = new PeerServers()
+  ): Promise<ScriptedRemote> {
+    const servers = new RemoteServers()
     const waiting: Array<Accepted> = []
     const { address } = await servers.listen(scheme, {}, (accepted) => void waiting.push(accepted))
     const more = { protocol: version === 5 ? "5" : "3.1.1", ...patient, ...bridge } as const
@@ -48,13 +48,13 @@ export class PlayedPeer {
       connection: { ...settings.connection, ...connection },
       bridges: [bridgeSettings("b", address, topics, more)]
     }))
-    const peer = new PlayedPeer(first, waiting, version)
+    const remote = new ScriptedRemote(first, waiting, version)
     onTestFinished(async () => {
       servers.close()
-      if (peer.broker !== first) await peer.broker.stop()
+      if (remote.broker !== first) await remote.broker.stop()
       await first.stop()
     })
-    return peer
+    return remote
   }
 
   get status() {

@@ -1,24 +1,24 @@
 import { assert, describe, it } from "@effect/vitest"
-import { peerLimits, topicFault } from "../../src/config/peerLimits.ts"
-import { bridgePeers } from "../../src/config/sections/bridges.ts"
+import { remoteLimits, topicFault } from "../../src/config/remoteLimits.ts"
+import { presetNames } from "../../src/config/sections/bridges.ts"
 
-describe("what a peer accepts", () => {
+describe("what a remote broker accepts", () => {
   it("any broker has no limit but those of MQTT", () => {
-    const limits = peerLimits("")
+    const limits = remoteLimits("")
     assert.strictEqual(topicFault(limits, "a/".repeat(32_767)), undefined)
     assert.strictEqual(topicFault(limits, "a".repeat(65_536)), "longer than 65535 bytes")
     assert.strictEqual(limits.maximumQoS, 2)
   })
 
   it("every cloud service needs TLS and ignores the bridge bit", () => {
-    for (const peer of bridgePeers.filter((one) => one !== "")) {
-      const { knowsBridgeBit, needsTls, service } = peerLimits(peer)
+    for (const preset of presetNames.filter((one) => one !== "")) {
+      const { knowsBridgeBit, needsTls, service } = remoteLimits(preset)
       assert.deepStrictEqual([needsTls, knowsBridgeBit], [true, false], service)
     }
   })
 
   it("a topic has at most eight levels and 256 bytes for AWS", () => {
-    const limits = peerLimits("aws")
+    const limits = remoteLimits("aws")
     assert.strictEqual(topicFault(limits, "1/2/3/4/5/6/7/8"), undefined)
     assert.strictEqual(topicFault(limits, "1/2/3/4/5/6/7/8/9"), "more than 8 levels")
     assert.strictEqual(topicFault(limits, "$aws/rules/store/1/2/3/4/5/6/7/8"), undefined)

@@ -1,10 +1,10 @@
-// The reason codes between a bridge and its peer: what those of the peer mean for a message, and which ones the bridge
-// may send. The bridge is a client, and MQTT 5 keeps some codes for servers. Pure.
-import type { PeerLimits } from "../config/peerLimits.ts"
+// The reason codes between a bridge and its remote broker: what those of the remote broker mean for a message, and
+// which ones the bridge may send. The bridge is a client, and MQTT 5 keeps some codes for servers. Pure.
+import type { RemoteLimits } from "../config/remoteLimits.ts"
 import { disconnectReasons } from "../mqtt/decodeControl.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 
-/** A DISCONNECT of the peer with one of these reasons may be about a message. */
+/** A DISCONNECT of the remote broker with one of these reasons may be about a message. */
 export const blamingReasons: ReadonlySet<number> = new Set([
   ReasonCode.UnspecifiedError,
   ReasonCode.MalformedPacket,
@@ -18,7 +18,7 @@ export const blamingReasons: ReadonlySet<number> = new Set([
   ReasonCode.QoSNotSupported
 ])
 
-/** These reasons of the peer are temporary, so the message is sent again on a later connection. */
+/** These reasons of the remote broker are temporary, so the message is sent again on a later connection. */
 export const passingReasons: ReadonlySet<number> = new Set([
   ReasonCode.QuotaExceeded,
   ReasonCode.ServerBusy,
@@ -34,5 +34,5 @@ export const disconnectReason = (reasonCode: number): number =>
  * [MQTT5-3.4.2-1] [MQTT5-3.5.2-1] Returns the reason for PUBACK or PUBREC. Only a server may say that a message had no
  * subscribers.
  */
-export const ackReason = (reasonCode: number, { takesRefusals }: PeerLimits): number =>
+export const ackReason = (reasonCode: number, { takesRefusals }: RemoteLimits): number =>
   reasonCode < 0x80 || !takesRefusals ? ReasonCode.Success : reasonCode

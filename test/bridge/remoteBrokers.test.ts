@@ -5,7 +5,7 @@ import { MqttClient, uniqueName, type Version } from "../e2e/support/MqttClient.
 import { type BridgeOptions, bridgeSettings, type Mapping } from "./support/bridgeSettings.ts"
 import { type Make, missing, RestartedBroker } from "./support/RestartedBroker.ts"
 
-const pairs: ReadonlyArray<readonly [bridging: Make, peer: Make]> = [
+const pairs: ReadonlyArray<readonly [bridging: Make, remote: Make]> = [
   ["emqttd", "emqttd"],
   ["emqttd", "mosquitto"],
   ["mosquitto", "emqttd"]
@@ -123,7 +123,7 @@ describe.each(pairs)("a bridge of %s to %s", (bridging, make) => {
   })
 
   if (bridging !== "emqttd") return
-  it("what was published while the peer was dead arrives after it has come back", async () => {
+  it("what was published while the remote broker was dead arrives after it has come back", async () => {
     const publisher = await MqttClient.connect(near.port, client)
     const watcher = await MqttClient.connect(far.port, client)
     const topic = `5/out/1/${uniqueName("a")}`

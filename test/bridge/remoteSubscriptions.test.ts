@@ -1,8 +1,8 @@
-// A bridge keeps its subscriptions at the peer right, at whichever packet the link breaks.
+// A bridge keeps its subscriptions at the remote broker right, at whichever packet the link breaks.
 import { Effect } from "effect"
 import { expect, it, onTestFinished } from "vitest"
-import { type FiltersAtPeer, PeerSubscriptions } from "../../src/bridge/PeerSubscriptions.ts"
-import { peerLimits } from "../../src/config/peerLimits.ts"
+import { type RemoteFilters, RemoteSubscriptions } from "../../src/bridge/RemoteSubscriptions.ts"
+import { remoteLimits } from "../../src/config/remoteLimits.ts"
 import { FrameReader } from "../../src/mqtt/FrameReader.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
@@ -20,8 +20,8 @@ const first = (type: keyof typeof firstByte) => {
 }
 
 const start = async (prepare: (link: Link) => void = () => {}) => {
-  const peer = await startInnerBroker()
-  const link = await Link.open(peer.broker.addresses[0]?.port)
+  const remote = await startInnerBroker()
+  const link = await Link.open(remote.broker.addresses[0]?.port)
   prepare(link)
   const bridges = (filter: string) => [
     bridgeSettings("b", `mqtt://127.0.0.1:${link.port}`, [{ filter, direction: "in" }, { filter: "out" }], {
@@ -32,20 +32,20 @@ const start = async (prepare: (link: Link) => void = () => {}) => {
   onTestFinished(async () => {
     await here.stop()
     await link.close()
-    await peer.stop()
+    await remote.stop()
   })
   const count = (text: string) => here.lines.filter((line) => line.includes(text)).length
   return {
     link,
-    peer,
+    remote,
     change: (filter: string) =>
       Effect.runPromise(here.broker.bridges.apply({ ...here.broker.services.settings, bridges: bridges(filter) })),
-    /** Returns the filters at the peer when a message has crossed connection number `n` and was acknowledged. */
+    /** Returns the filters at the remote when a message has crossed connection number `n` and was acknowledged. */
     filtersAfter: async (n: number) => {
       await eventually(`connection ${n}`, () => count("bridge connected") >= n)
       await (await here.connect(5)).publish("out", "", { qos: 1 })
-      await eventually("the acknowledgement of the peer", () => here.session("bridge:b").owed === 0)
-      return peer.session("bridge").subscriptions?.topicFilters() ?? []
+      await eventually("the acknowledgement of the remote broker", () => here.session("bridge:b").owed === 0)
+      return remote.session("bridge").subscriptions?.topicFilters() ?? []
     }
   }
 }
@@ -63,39 +63,39 @@ it("repeats an UNSUBSCRIBE that was lost", async () => {
   expect(await filtersAfter(3)).toEqual(["other"])
 })
 
-it("subscribes again if the peer has a new session and its CONNACK was lost", async () => {
-  const { filtersAfter, link, peer } = await start()
+it("subscribes again if the remote broker has a new session and its CONNACK was lost", async () => {
+  const { filtersAfter, link, remote } = await start()
   await filtersAfter(1)
   link.cut()
-  await (await peer.connect(5, { clientId: "bridge", clean: true })).disconnect()
+  await (await remote.connect(5, { clientId: "bridge", clean: true })).disconnect()
   link.breaksAtAnswer = first("connack")
   link.restore()
   expect(await filtersAfter(2)).toEqual(["in"])
 })
 
-it("does not repeat a SUBSCRIBE that the peer has confirmed", async () => {
-  const { filtersAfter, link, peer } = await start()
+it("does not repeat a SUBSCRIBE that the remote broker has confirmed", async () => {
+  const { filtersAfter, link, remote } = await start()
   await filtersAfter(1)
   let repeated = 0
   link.breaksAt = (chunk) => {
     if (chunk[0] === firstByte.subscribe) repeated++
     return false
   }
-  peer.connection("bridge").post({ _tag: "Close", reasonCode: ReasonCode.AdministrativeAction, reason: "test" })
+  remote.connection("bridge").post({ _tag: "Close", reasonCode: ReasonCode.AdministrativeAction, reason: "test" })
   expect([await filtersAfter(2), repeated]).toEqual([["in"], 0])
 })
 
-it("asks again only for the filter that the peer has refused", () => {
-  const atPeer: FiltersAtPeer = new Map()
+it("asks again only for the filter that the remote broker has refused", () => {
+  const atRemote: RemoteFilters = new Map()
   const filters = new Map([["granted", 1], ["refused", 1]] as const)
-  const wanted = { atPeer, filters, peerLimits: peerLimits(bridgeSettings("b", "", []).peer) }
+  const wanted = { atRemote, filters, remoteLimits: remoteLimits(bridgeSettings("b", "", []).peer) }
   const offer = { maximumPacketSize: 100, sharedAvailable: true, wildcardAvailable: true }
-  const subscriptions = new PeerSubscriptions(wanted, 4)
+  const subscriptions = new RemoteSubscriptions(wanted, 4)
   expect([...subscriptions.requests({ ...offer, sessionPresent: false })]).toHaveLength(1)
   const suback = new FrameReader(100)
   suback.push(bytes("90 04 ff ff 01 80"))
   suback.next()
   expect(subscriptions.onSuback(suback)).toEqual([{ topicFilter: "refused", reasonCode: 0x80 }])
-  const again = Buffer.concat([...new PeerSubscriptions(wanted, 4).requests({ ...offer, sessionPresent: true })])
+  const again = Buffer.concat([...new RemoteSubscriptions(wanted, 4).requests({ ...offer, sessionPresent: true })])
   expect([again.includes("granted"), again.includes("refused")]).toEqual([false, true])
 })

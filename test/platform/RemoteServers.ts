@@ -1,4 +1,5 @@
-// Servers on loopback to which `dial` connects. They hand over raw connections, so tests play the peer byte by byte.
+// Servers on loopback to which `dial` connects. They hand over raw connections, so tests play the remote broker byte by
+// byte.
 import { createServer as createTcpServer, type Server, type Socket } from "node:net"
 import { createServer as createTlsServer, type TlsOptions } from "node:tls"
 import { acceptanceOf } from "../../src/platform/websocket/acceptanceOf.ts"
@@ -7,7 +8,7 @@ import { FrameDecoder } from "../../src/platform/websocket/FrameDecoder.ts"
 import { certificates } from "../support/certificates.ts"
 import { Happenings } from "./RawClient.ts"
 
-/** The peer's end of a connection. */
+/** The remote broker's end of a connection. */
 export class Accepted extends Happenings {
   readonly received: Array<Buffer> = []
   receivedBytes = 0
@@ -107,30 +108,30 @@ class WebSocketAccepted extends Accepted {
   }
 }
 
-export type PeerScheme = "mqtt" | "mqtts" | "ws" | "wss"
+export type RemoteScheme = "mqtt" | "mqtts" | "ws" | "wss"
 
-export interface PeerServer {
+export interface RemoteServer {
   readonly address: string
   readonly port: number
   /** The first connection. */
   readonly accepted: Promise<Accepted>
 }
 
-export class PeerServers {
+export class RemoteServers {
   private readonly servers: Array<Server> = []
   private readonly sockets = new Set<Socket>()
 
   async listen(
-    scheme: PeerScheme,
+    scheme: RemoteScheme,
     options: TlsOptions = {},
-    onAccepted: (peer: Accepted) => void = () => {}
-  ): Promise<PeerServer> {
+    onAccepted: (remote: Accepted) => void = () => {}
+  ): Promise<RemoteServer> {
     let server: Server
     const accepted = new Promise<Accepted>((resolve) => {
       let below: Socket | undefined
-      const ready = (peer: Accepted) => {
-        resolve(peer)
-        onAccepted(peer)
+      const ready = (remote: Accepted) => {
+        resolve(remote)
+        onAccepted(remote)
       }
       const accept = (socket: Socket) => {
         if (scheme === "mqtt" || scheme === "mqtts") return ready(new Accepted(socket, below ?? socket))

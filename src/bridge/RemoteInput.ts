@@ -1,26 +1,27 @@
-// The receiving side of a connection to a peer: it keeps the bytes that have arrived, and cuts them into packets.
-// Plain state of one PeerConnection. Invariant: no packet above `connection.max_packet_size` is kept in memory.
+// The receiving side of a connection to a remote broker: it keeps the bytes that have arrived, and cuts them into
+// packets. Plain state of one RemoteConnection. Invariant: no packet above `connection.max_packet_size` is kept in
+// memory.
 import { ChunkMailbox } from "../connection/ChunkMailbox.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { FrameReader } from "../mqtt/FrameReader.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import { OversizedPackets } from "./OversizedPackets.ts"
-import type { PeerHabits } from "./PeerHabits.ts"
-import type { PeerLogin } from "./peerLogin.ts"
+import type { RemoteHabits } from "./RemoteHabits.ts"
+import type { RemoteLogin } from "./remoteLogin.ts"
 
 export interface InputParts {
   readonly services: Pick<ConnectionServices, "counters" | "settings">
-  readonly login: PeerLogin
+  readonly login: RemoteLogin
   readonly tally: BridgeTally
-  readonly habits: PeerHabits
+  readonly habits: RemoteHabits
 }
 
-export class PeerInput {
+export class RemoteInput {
   /** Has the current packet. */
   readonly reader: FrameReader
   readonly chunks: ChunkMailbox
-  /** Set if the peer has ignored the Maximum Packet Size. No packet follows, and the connection has to end. */
+  /** Set if the remote broker has ignored the Maximum Packet Size. No packet follows, and the connection has to end. */
   breach: string | undefined = undefined
   private readonly parts: InputParts
   private readonly packets: OversizedPackets
@@ -62,7 +63,8 @@ export class PeerInput {
    */
   private onOversized(topic: string, bytes: number): void {
     const { habits, login: { maximumPacketSize, version }, tally } = this.parts
-    const fault = `the peer sent a packet of ${bytes} bytes, and connection.max_packet_size is ${maximumPacketSize}`
+    const fault =
+      `the remote broker sent a packet of ${bytes} bytes, and connection.max_packet_size is ${maximumPacketSize}`
     tally.drop("too_large", topic, fault)
     if (version !== 5 || habits.ignoresPacketSize) return
     habits.ignoresPacketSize = true

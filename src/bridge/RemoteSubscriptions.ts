@@ -1,8 +1,8 @@
-// Makes the SUBSCRIBE and UNSUBSCRIBE packets that give a bridge its subscriptions at the peer, and reads the answers.
-// Plain state of one PeerConnection.
-// Invariants: no packet has more than the peer accepts. A subscription counts only if the peer has confirmed it,
-// so the next connection repeats a request that was lost or refused.
-import type { PeerLimits } from "../config/peerLimits.ts"
+// Makes the SUBSCRIBE and UNSUBSCRIBE packets that give a bridge its subscriptions at the remote broker, and reads the
+// answers. Plain state of one RemoteConnection.
+// Invariants: no packet has more than the remote broker accepts. A subscription counts only if the remote broker has
+// confirmed it, so the next connection repeats a request that was lost or refused.
+import type { RemoteLimits } from "../config/remoteLimits.ts"
 import type { RefusedFilter } from "../consumer/SessionClient.ts"
 import { ByteReader } from "../mqtt/ByteReader.ts"
 import type { ReceivedConnack } from "../mqtt/decodeConnack.ts"
@@ -13,25 +13,25 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { hasWildcard } from "../mqtt/Topic.ts"
 import { sharePrefix } from "./topics/TopicMappings.ts"
 
-/** The subscriptions in the session at a peer. "unsure": the peer may have this filter or not. */
-export type FiltersAtPeer = Map<string, QoS | "unsure">
+/** The subscriptions in the session at a remote broker. "unsure": the remote broker may have this filter or not. */
+export type RemoteFilters = Map<string, QoS | "unsure">
 
 export interface WantedSubscriptions {
-  /** The filters that the bridge subscribes to at the peer. */
+  /** The filters that the bridge subscribes to at the remote broker. */
   readonly filters: ReadonlyMap<string, QoS>
-  /** All connections to one address share this map, and PeerSubscriptions keeps it up to date. */
-  readonly atPeer: FiltersAtPeer
-  readonly peerLimits: PeerLimits
+  /** All connections to one address share this map, and RemoteSubscriptions keeps it up to date. */
+  readonly atRemote: RemoteFilters
+  readonly remoteLimits: RemoteLimits
 }
 
-/** Limit of topic filters in one packet, if the peer has no lower limit. */
+/** Limit of topic filters in one packet, if the remote broker has no lower limit. */
 const filtersAtATime = 100
 /** The bytes of a SUBSCRIBE without its filters, at most, and those that come with each filter. */
 const packetBytes = 8
 const filterBytes = 3
 
 /** The parts of CONNACK that concern subscriptions. */
-export type PeerOffer = Pick<
+export type RemoteOffer = Pick<
   ReceivedConnack,
   "maximumPacketSize" | "sessionPresent" | "sharedAvailable" | "wildcardAvailable"
 >
@@ -40,8 +40,8 @@ export type PeerOffer = Pick<
 export const bridgeOptions = (topicFilter: string): number =>
   SubscriptionOption.RetainAsPublished | (sharePrefix.test(topicFilter) ? 0 : SubscriptionOption.NoLocal)
 
-/** Returns why the peer would end the connection if it got this filter. Undefined: its CONNACK allows the filter. */
-export const unsupportedReason = (offer: PeerOffer, topicFilter: string): number | undefined => {
+/** Returns why the remote would end the connection if it got this filter. Undefined: its CONNACK allows the filter. */
+export const unsupportedReason = (offer: RemoteOffer, topicFilter: string): number | undefined => {
   if (!offer.wildcardAvailable && hasWildcard(topicFilter)) return ReasonCode.WildcardSubscriptionsNotSupported
   if (!offer.sharedAvailable && sharePrefix.test(topicFilter)) return ReasonCode.SharedSubscriptionsNotSupported
   // [MQTT5-3.2.2-15]
@@ -49,40 +49,40 @@ export const unsupportedReason = (offer: PeerOffer, topicFilter: string): number
   return isTooLarge ? ReasonCode.PacketTooLarge : undefined
 }
 
-export class PeerSubscriptions {
+export class RemoteSubscriptions {
   private readonly wanted: WantedSubscriptions
   private readonly version: ProtocolVersion
   /** The session counts its packet identifiers up from 1, so these count down from the other end. */
   private identifier = 65_535
   /** The filters of each SUBSCRIBE and UNSUBSCRIBE that waits for its answer. */
   private readonly unanswered = new Map<number, ReadonlyArray<string>>()
-  /** A copy of `atPeer` from before this connection. */
-  private readonly before: FiltersAtPeer
+  /** A copy of `atRemote` from before this connection. */
+  private readonly before: RemoteFilters
 
   constructor(wanted: WantedSubscriptions, version: ProtocolVersion) {
     this.wanted = wanted
     this.version = version
-    this.before = new Map(wanted.atPeer)
+    this.before = new Map(wanted.atRemote)
     // The CONNECT may begin a new session. If its CONNACK is lost, the next one says that a session is present.
-    for (const filter of this.before.keys()) wanted.atPeer.set(filter, "unsure")
+    for (const filter of this.before.keys()) wanted.atRemote.set(filter, "unsure")
   }
 
   /**
-   * A peer that has kept the session only gets the changes. With MQTT 3, a repeated SUBSCRIBE would bring all retained
-   * messages again.
+   * A remote broker that has kept the session only gets the changes. With MQTT 3, a repeated SUBSCRIBE would bring all
+   * retained messages again.
    */
-  *requests(offer: PeerOffer): Iterable<Uint8Array> {
+  *requests(offer: RemoteOffer): Iterable<Uint8Array> {
     const { sessionPresent } = offer
-    const { before, version, wanted: { atPeer, filters } } = this
-    if (!sessionPresent) atPeer.clear()
+    const { before, version, wanted: { atRemote, filters } } = this
+    if (!sessionPresent) atRemote.clear()
     for (const [filter, qos] of filters) {
-      atPeer.set(filter, sessionPresent && before.get(filter) === qos ? qos : "unsure")
+      atRemote.set(filter, sessionPresent && before.get(filter) === qos ? qos : "unsure")
     }
-    for (const topicFilters of this.inPackets([...atPeer.keys()].filter((filter) => !filters.has(filter)), offer)) {
+    for (const topicFilters of this.inPackets([...atRemote.keys()].filter((filter) => !filters.has(filter)), offer)) {
       yield encodeUnsubscribe(version, this.identifierFor(topicFilters), topicFilters, [])
     }
     const missing = [...filters].filter(([filter, qos]) =>
-      atPeer.get(filter) !== qos && unsupportedReason(offer, filter) === undefined
+      atRemote.get(filter) !== qos && unsupportedReason(offer, filter) === undefined
     )
     for (const alike of Map.groupBy(missing, ([filter, qos]) => qos | bridgeOptions(filter)).values()) {
       const [first = "", qos = 0] = alike[0] ?? []
@@ -94,16 +94,16 @@ export class PeerSubscriptions {
   }
 
   /** Returns the filters that `requests` leaves out. */
-  unsupported(offer: PeerOffer): ReadonlyArray<RefusedFilter> {
+  unsupported(offer: RemoteOffer): ReadonlyArray<RefusedFilter> {
     return [...this.wanted.filters.keys()].flatMap((topicFilter) => {
       const reasonCode = unsupportedReason(offer, topicFilter)
       return reasonCode === undefined ? [] : [{ topicFilter, reasonCode }]
     })
   }
 
-  /** Returns the filters that the peer refuses, or grants with a lower QoS. Then the reason code is this QoS. */
+  /** Returns the filters that the remote refuses, or grants with a lower QoS. Then the reason code is this QoS. */
   onSuback({ bodyStart, buffer, end }: FrameReader): ReadonlyArray<RefusedFilter> {
-    const { atPeer, filters } = this.wanted
+    const { atRemote, filters } = this.wanted
     const bytes = new ByteReader(buffer, bodyStart, end)
     const topicFilters = this.answered(bytes.uint16())
     const propertiesLength = this.version === 5 ? bytes.variableByteInteger() : 0
@@ -113,14 +113,14 @@ export class PeerSubscriptions {
       const reasonCode = codes[index] ?? ReasonCode.UnspecifiedError
       const qos = filters.get(topicFilter)
       if (reasonCode >= 0x80 || reasonCode < (qos ?? 0)) refused.push({ topicFilter, reasonCode })
-      if (reasonCode < 0x80) atPeer.set(topicFilter, qos ?? "unsure")
+      if (reasonCode < 0x80) atRemote.set(topicFilter, qos ?? "unsure")
     }
     return refused
   }
 
   onUnsuback({ bodyStart, buffer, end }: FrameReader): void {
     for (const filter of this.answered(new ByteReader(buffer, bodyStart, end).uint16())) {
-      this.wanted.atPeer.delete(filter)
+      this.wanted.atRemote.delete(filter)
     }
   }
 
@@ -137,9 +137,9 @@ export class PeerSubscriptions {
 
   private *inPackets(
     filters: ReadonlyArray<string>,
-    { maximumPacketSize }: PeerOffer
+    { maximumPacketSize }: RemoteOffer
   ): Iterable<ReadonlyArray<string>> {
-    const most = Math.min(this.wanted.peerLimits.maxFiltersPerSubscribe, filtersAtATime)
+    const most = Math.min(this.wanted.remoteLimits.maxFiltersPerSubscribe, filtersAtATime)
     let packet: Array<string> = []
     let size = packetBytes
     for (const filter of filters) {

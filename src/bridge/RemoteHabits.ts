@@ -1,10 +1,11 @@
-// Remembers what a peer has refused or done wrong, so that the next CONNECT avoids it. A client learns the limits of a
-// server only from CONNACK, and the will is in CONNECT already. Plain state of one BridgeConnection, for one address.
+// Remembers what a remote broker has refused or done wrong, so that the next CONNECT avoids it. A client learns the
+// limits of a server only from CONNACK, and the will is in CONNECT already. Plain state of one BridgeConnection, for
+// one address.
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import type { PeerLogin } from "./peerLogin.ts"
+import type { RemoteLogin } from "./remoteLogin.ts"
 
-export class PeerHabits {
-  /** The peer has sent a message above the Maximum Packet Size of the bridge. */
+export class RemoteHabits {
+  /** The remote broker has sent a message above the Maximum Packet Size of the bridge. */
   ignoresPacketSize = false
   /** A CONNECT got no answer. It may have begun a new session, which the next CONNACK calls present. */
   mayHaveNewSession = false
@@ -12,7 +13,7 @@ export class PeerHabits {
   private refusesQoS = false
   private refusesProperties = false
 
-  /** The peer has refused a CONNECT with this reason. */
+  /** The remote broker has refused a CONNECT with this reason. */
   refused(reasonCode: number): void {
     if (reasonCode === ReasonCode.RetainNotSupported) this.refusesRetain = true
     else if (reasonCode === ReasonCode.QoSNotSupported) this.refusesQoS = true
@@ -21,7 +22,7 @@ export class PeerHabits {
   }
 
   /** [MQTT5-3.2.2-12] [MQTT5-3.2.2-13] A server refuses a will with a QoS or RETAIN that it does not support. */
-  fitted(login: PeerLogin): PeerLogin {
+  fitted(login: RemoteLogin): RemoteLogin {
     const { brokerName, topicAliasMaximum, will } = login
     return {
       ...login,

@@ -6,24 +6,24 @@ import type { BridgeSettings } from "../config/Settings.ts"
 import type { DialTarget } from "../platform/dial.ts"
 import { readPassword } from "./readPassword.ts"
 
-export interface PeerAccess {
+export interface RemoteAccess {
   readonly tls: DialTarget["tls"]
   readonly username: string | undefined
   readonly password: string | undefined
 }
 
 /** One line with the setting and the file, never the content. */
-export class PeerAccessFailed extends Data.TaggedError("PeerAccessFailed")<{ readonly message: string }> {}
+export class RemoteAccessFailed extends Data.TaggedError("RemoteAccessFailed")<{ readonly message: string }> {}
 
-const pem = (key: string, path: string): Effect.Effect<string | undefined, PeerAccessFailed, FileSystem.FileSystem> =>
-  Effect.mapError(readPem(key, path), (message) => new PeerAccessFailed({ message }))
+const pem = (key: string, path: string): Effect.Effect<string | undefined, RemoteAccessFailed, FileSystem.FileSystem> =>
+  Effect.mapError(readPem(key, path), (message) => new RemoteAccessFailed({ message }))
 
-export const peerAccess = Effect.fn("peerAccess")(function* (settings: BridgeSettings) {
+export const remoteAccess = Effect.fn("remoteAccess")(function* (settings: BridgeSettings) {
   const { alpn, name, serverName, username, verifyName } = settings
   const table = `bridges.${name}`
   const password = yield* Effect.mapError(
     readPassword(settings),
-    ({ message }) => new PeerAccessFailed({ message })
+    ({ message }) => new RemoteAccessFailed({ message })
   )
   return {
     tls: {
@@ -36,5 +36,5 @@ export const peerAccess = Effect.fn("peerAccess")(function* (settings: BridgeSet
     },
     username: username === "" ? undefined : username,
     password
-  } satisfies PeerAccess
+  } satisfies RemoteAccess
 })

@@ -1,7 +1,8 @@
-// One connection to the peer of a bridge: CONNECT, the subscriptions at the peer, and then packets in both directions.
-// The peer sees it as a client, and the session of the bridge sees it as its connection. So the session writes its
-// messages straight to the peer's socket, and messages of the peer enter the broker as those of clients do.
-// Invariants: the peer's messages are acknowledged like those of clients. Packets are handled in their order.
+// One connection to the remote broker of a bridge: CONNECT, the subscriptions at the remote broker, and then packets in
+// both directions. The remote broker sees it as a client, and the session of the bridge sees it as its connection. So
+// the session writes its messages straight to the remote broker's socket, and messages of the remote broker enter the
+// broker as those of clients do.
+// Invariants: the remote broker's messages are acknowledged like those of clients. Packets are handled in their order.
 import { outletFor } from "../connection/ConnectionServices.ts"
 import { Incoming, type Publisher } from "../connection/publish/Incoming.ts"
 import type { OtherAnswer } from "../connection/RuleAsking.ts"
@@ -20,59 +21,59 @@ import { BridgeSession } from "../session/bridges/BridgeSession.ts"
 import type { InflightEntry } from "../session/outgoing/InflightWindow.ts"
 import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
 import type { BridgeTranslation } from "./BridgeTranslation.ts"
-import { type InputParts, PeerInput } from "./PeerInput.ts"
-import { connectPacket, statusPacket } from "./peerLogin.ts"
-import { ackReason, blamingReasons, disconnectReason, passingReasons } from "./peerReasons.ts"
 import { PacedOutlet } from "./PacedOutlet.ts"
-import { PeerSubscriptions, type WantedSubscriptions } from "./PeerSubscriptions.ts"
+import { type InputParts, RemoteInput } from "./RemoteInput.ts"
+import { connectPacket, statusPacket } from "./remoteLogin.ts"
+import { ackReason, blamingReasons, disconnectReason, passingReasons } from "./remoteReasons.ts"
+import { RemoteSubscriptions, type WantedSubscriptions } from "./RemoteSubscriptions.ts"
 
-export interface PeerParts extends ConsumerParts, Omit<InputParts, "services">, WantedSubscriptions {
+export interface RemoteParts extends ConsumerParts, Omit<InputParts, "services">, WantedSubscriptions {
   readonly translation: BridgeTranslation
   readonly connectTimeoutMillis: number
   readonly answerTimeoutMillis: number
-  /** The peer gets one message at a time, because one of them may end the connection. */
+  /** The remote broker gets one message at a time, because one of them may end the connection. */
   readonly isCautious: boolean
 }
 
 /** How a connection ended. */
-export interface PeerEnding {
+export interface RemoteEnding {
   /** For the log and the status. */
   readonly reason: string
-  /** The peer's reason code, if it gave one. */
+  /** The remote broker's reason code, if it gave one. */
   readonly reasonCode: number | undefined
-  /** True if the peer or the network has caused the end. The next attempt then comes after a pause. */
-  readonly isByPeer: boolean
+  /** True if the remote broker or the network has caused the end. The next attempt then comes after a pause. */
+  readonly isByRemote: boolean
   /** True if a message may have caused the end. False after a time-out. */
   readonly mayBlameMessage: boolean
   /** The step that the connection had reached. */
   readonly step: "connack" | "session" | "connected"
 }
 
-export interface PeerOwner {
-  connectionReady(connection: PeerConnection): void
-  connectionEnded(connection: PeerConnection, ending: PeerEnding): void
+export interface RemoteOwner {
+  connectionReady(connection: RemoteConnection): void
+  connectionEnded(connection: RemoteConnection, ending: RemoteEnding): void
 }
 
 const Phase = { AwaitingConnack: 0, Opening: 1, Connected: 2, Waiting: 3, Closed: 4 } as const
 type Phase = (typeof Phase)[keyof typeof Phase]
 
-/** A peer that does not close its half of the connection is cut off after this time, in ms. */
+/** A remote broker that does not close its half of the connection is cut off after this time, in ms. */
 const lingerMillis = 2_000
 
-/** [MQTT-7.0.0-1] The broker is a client of the peer. */
-export class PeerConnection extends SessionClient implements Publisher, Timed {
-  /** The limits from the peer's CONNACK. */
+/** [MQTT-7.0.0-1] The broker is a client of the remote broker. */
+export class RemoteConnection extends SessionClient implements Publisher, Timed {
+  /** The limits from the remote broker's CONNACK. */
   limits: ReceivedConnack | undefined = undefined
-  /** The time from a PINGREQ or a message to the answer of the peer, in ms. */
+  /** The time from a PINGREQ or a message to the answer of the remote broker, in ms. */
   roundTripMillis: number | undefined = undefined
-  /** Messages that the peer has acknowledged on this connection. */
+  /** Messages that the remote broker has acknowledged on this connection. */
   acknowledged = 0
   override translation: BridgeTranslation
-  protected override readonly parts: PeerParts
+  protected override readonly parts: RemoteParts
   private readonly socket: TcpSocket
-  private readonly owner: PeerOwner
-  private readonly input: PeerInput
-  /** The store takes no messages. Those of the peer get no answer, so it sends them again on the next connection. */
+  private readonly owner: RemoteOwner
+  private readonly input: RemoteInput
+  /** The store takes no messages. Those of the remote get no answer, so it sends them again on the next connection. */
   private isDeferring = false
   private phase: Phase = Phase.AwaitingConnack
   private incoming: Incoming | null = null
@@ -83,32 +84,32 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
   private nextPingAt = Infinity
   private pingMillis = Infinity
   private readonly paced: PacedOutlet | undefined
-  /** The peer takes no more messages until then. */
+  /** The remote broker takes no more messages until then. */
   private pausedUntil = Infinity
   private drained = false
   private socketGone = false
-  private readonly subscriptions: PeerSubscriptions
+  private readonly subscriptions: RemoteSubscriptions
 
-  constructor(socket: TcpSocket, parts: PeerParts, owner: PeerOwner) {
-    const { peerLimits, services: all } = parts
-    const paced = peerLimits.maxPublishRate === Infinity
+  constructor(socket: TcpSocket, parts: RemoteParts, owner: RemoteOwner) {
+    const { remoteLimits, services: all } = parts
+    const paced = remoteLimits.maxPublishRate === Infinity
       ? undefined
-      : new PacedOutlet(socket, all, all.arena, peerLimits, (until) => this.pauseUntil(until))
+      : new PacedOutlet(socket, all, all.arena, remoteLimits, (until) => this.pauseUntil(until))
     super("bridge connection", paced ?? outletFor(socket, all), parts)
     this.paced = paced
     const { login, services } = this.parts = parts
     this.socket = socket
     this.owner = owner
     this.version = login.version
-    this.subscriptions = new PeerSubscriptions(parts, login.version)
+    this.subscriptions = new RemoteSubscriptions(parts, login.version)
     this.translation = parts.translation
-    this.input = new PeerInput(socket, parts)
+    this.input = new RemoteInput(socket, parts)
     this.begunAt = services.scheduler.refresh()
     this.outlet.appendBytes(connectPacket(login))
     this.setTimer(this.begunAt + parts.connectTimeoutMillis)
   }
 
-  get peer(): string {
+  get remoteAddress(): string {
     return hostPort(this.socket.remoteAddress, this.socket.remotePort)
   }
 
@@ -162,11 +163,13 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
       isAllRead = takeFrames(this, this.scheduler)
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
-      return this.reject(`the peer sent a packet that is not valid: ${error.message}`, error.reasonCode)
+      return this.reject(`the remote broker sent a packet that is not valid: ${error.message}`, error.reasonCode)
     }
     // `takeEvents` and `takeFrames` may have ended the connection.
     if (this.isOver) return
-    if (this.socketGone && isAllRead && !this.isBusy) return this.endedByPeer("the peer closed the connection")
+    if (this.socketGone && isAllRead && !this.isBusy) {
+      return this.endedByRemote("the remote broker closed the connection")
+    }
     if (this.input.breach !== undefined && !this.isBusy && this.incoming?.holdsAnswers !== true) {
       return this.reject(this.input.breach, ReasonCode.PacketTooLarge)
     }
@@ -185,7 +188,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     return this.phase === Phase.Opening || this.phase === Phase.Waiting
   }
 
-  /** True while the bridge reads nothing from the peer. */
+  /** True while the bridge reads nothing from the remote broker. */
   private get isHeld(): boolean {
     if (this.outlet.congested && this.paced?.isPaused !== true) return true
     return (!this.isDeferring && this.incoming?.isFull === true) || this.session?.isBehind === true
@@ -200,10 +203,10 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     return this.input.next()
   }
 
-  /** A refusal would make the peer drop its message. The connection stays, so that the queue for the peer can shrink. */
+  /** A refusal would make the remote broker drop its message. The connection stays, so that our queue can shrink. */
   private defer(): void {
     this.isDeferring = true
-    this.services.log.warning("bridge: the store takes no messages, so those of the peer wait there", {
+    this.services.log.warning("bridge: the store takes no messages, so those of the remote broker wait there", {
       client_id: this.clientId
     })
   }
@@ -213,7 +216,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     const type = this.input.reader.header >> 4
     if (this.phase === Phase.AwaitingConnack) {
       if (type === PacketType.Connack) return this.onConnack(decodeConnack(this.input.reader, this.version))
-      return this.reject("the peer answered CONNECT with another packet", ReasonCode.ProtocolError)
+      return this.reject("the remote broker answered CONNECT with another packet", ReasonCode.ProtocolError)
     }
     switch (type) {
       case PacketType.Publish:
@@ -238,7 +241,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
       case PacketType.Disconnect: {
         const { bodyStart, buffer, end } = this.input.reader
         const code = end > bodyStart ? buffer[bodyStart] ?? 0 : 0
-        return this.endedByPeer(`the peer ended the connection: ${reasonName(code)}`, code)
+        return this.endedByRemote(`the remote broker ended the connection: ${reasonName(code)}`, code)
       }
       default:
         throw new ProtocolError(ReasonCode.ProtocolError, "MQTT5-2.1.2", `a packet of type ${type}`)
@@ -249,7 +252,8 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     const { session } = this
     if (session === null) throw new ProtocolError(ReasonCode.ProtocolError, "MQTT-3.3.1", "a PUBLISH too early")
     if (this.incoming !== null) return this.incoming
-    // The translation checks the topics, and a peer that is too fast has to wait. So no message ends the connection.
+    // The translation checks the topics, and a remote broker that is too fast has to wait. So no message ends the
+    // connection.
     const publishLimits = { maximumTopicAlias: this.parts.login.topicAliasMaximum, maximumTopicLevels: Infinity }
     const limits = { ...this.services.settings.limits, whenExceeded: "slow" } as const
     // Mosquitto 2.0.11 exceeds Receive Maximum when it resumes a session, and would do so on each new connection.
@@ -268,22 +272,22 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     }, other)
   }
 
-  /** Part of `Publisher`. The connection stays open, because the peer would send the same message on the next one. */
+  /** Part of `Publisher`. The connection stays open, because the remote would send the same message on the next one. */
   onDenied(): void {
     this.parts.tally.count("denied")
   }
 
   /** Part of `Publisher`. */
   reasonAsClient(reasonCode: number): number {
-    return ackReason(reasonCode, this.parts.peerLimits)
+    return ackReason(reasonCode, this.parts.remoteLimits)
   }
 
-  /** The peer may refuse a message for good. The bridge drops it, so that it does not block the others. */
+  /** The remote broker may refuse a message for good. The bridge drops it, so that it does not block the others. */
   private onAcknowledgement(type: number, packed: number): void {
     const reasonCode = packed >>> 16
     if (reasonCode >= 0x80 && type !== PacketType.Pubcomp) {
-      const reason = `the peer refuses it: ${reasonName(reasonCode)}`
-      if (passingReasons.has(reasonCode)) return this.endedByPeer(reason, reasonCode)
+      const reason = `the remote broker refuses it: ${reasonName(reasonCode)}`
+      if (passingReasons.has(reasonCode)) return this.endedByRemote(reason, reasonCode)
       this.parts.tally.drop("refused", this.topicOf(packed & 0xffff), reason)
     }
     this.acknowledged++
@@ -312,15 +316,15 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     const { login, translation } = this.parts
     if (connack.reasonCode !== ReasonCode.Success) {
       const more = connack.reasonString === "" ? "" : ` (${connack.reasonString})`
-      return this.endedByPeer(
-        `the peer refuses the connection: ${reasonName(connack.reasonCode)}${more}`,
+      return this.endedByRemote(
+        `the remote broker refuses the connection: ${reasonName(connack.reasonCode)}${more}`,
         connack.reasonCode
       )
     }
     this.limits = connack
-    const { isCautious, peerLimits } = this.parts
-    this.receiveMaximum = isCautious ? 1 : Math.min(connack.receiveMaximum, peerLimits.maxUnacknowledged)
-    this.maximumPacketSize = Math.min(connack.maximumPacketSize, peerLimits.maxPacketBytes)
+    const { isCautious, remoteLimits } = this.parts
+    this.receiveMaximum = isCautious ? 1 : Math.min(connack.receiveMaximum, remoteLimits.maxUnacknowledged)
+    this.maximumPacketSize = Math.min(connack.maximumPacketSize, remoteLimits.maxPacketBytes)
     // [MQTT5-3.2.2-5] A new session uses the packet identifiers of the old one again, and these are not duplicates.
     if (!connack.sessionPresent) this.parts.sessions.get(this.clientId)?.awaitingPubrel.expire(Infinity)
     translation.limitTo(connack)
@@ -366,14 +370,14 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.owner.connectionReady(this)
   }
 
-  /** Publishes the status of the bridge at the peer. If the connection breaks, the will does this. */
+  /** Publishes the status of the bridge at the remote broker. If the connection breaks, the will does this. */
   private tellStatus(isConnected: boolean): void {
     const { login: { version, will }, tally } = this.parts
     if (will === undefined) return
     // [MQTT5-3.2.2-14] [MQTT5-3.2.2-15]
     const packet = statusPacket(will.topic, isConnected, { version, retain: this.translation.sendsRetain })
     if (packet.length <= this.maximumPacketSize) this.outlet.append(packet, 0, packet.length)
-    else tally.drop("too_large", will.topic, "its topic is too long for the packets of the peer")
+    else tally.drop("too_large", will.topic, "its topic is too long for the packets of the remote broker")
   }
 
   protected lost(reason: string): void {
@@ -385,8 +389,8 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
       const reason = reasonCode < 0x80 ? `QoS ${reasonCode}` : reasonName(reasonCode)
       const fields = { client_id: this.clientId, topic_filter: topicFilter, reason }
       if (reasonCode < 0x80) {
-        this.parts.tally.warnOnce("bridge: the peer grants a subscription with a lower QoS", fields)
-      } else this.services.log.warning("bridge: the peer refuses a subscription", fields)
+        this.parts.tally.warnOnce("bridge: the remote broker grants a subscription with a lower QoS", fields)
+      } else this.services.log.warning("bridge: the remote broker refuses a subscription", fields)
     }
   }
 
@@ -409,8 +413,10 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
   private onDeadline(now: number): void {
     const { answerTimeoutMillis } = this.parts
     if (this.phase !== Phase.Connected && this.phase !== Phase.Waiting) {
-      return this.endedByPeer(
-        this.phase === Phase.AwaitingConnack ? "the peer does not answer CONNECT" : "the session was not there in time"
+      return this.endedByRemote(
+        this.phase === Phase.AwaitingConnack
+          ? "the remote broker does not answer CONNECT"
+          : "the session was not there in time"
       )
     }
     if (now >= this.pausedUntil) {
@@ -419,10 +425,10 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
       this.session?.wake()
     }
     if (this.pingedAt !== 0 && now - this.pingedAt >= answerTimeoutMillis) {
-      return this.endedByPeer("the peer does not answer any more")
+      return this.endedByRemote("the remote broker does not answer any more")
     }
     if (this.hasUnanswered(now - answerTimeoutMillis)) {
-      return this.endedByPeer("the peer did not acknowledge a message in time (answer_timeout)")
+      return this.endedByRemote("the remote broker did not acknowledge a message in time (answer_timeout)")
     }
     if (now >= this.nextPingAt) {
       this.nextPingAt = now + this.pingMillis
@@ -449,27 +455,27 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
 
   /** The broker ends the connection. */
   disconnect(reason: string): void {
-    const ending = { reason, reasonCode: undefined, isByPeer: false, mayBlameMessage: false, step: this.step }
+    const ending = { reason, reasonCode: undefined, isByRemote: false, mayBlameMessage: false, step: this.step }
     this.finish(ending, ReasonCode.NormalDisconnection)
   }
 
-  /** The broker ends the connection because the peer has broken the protocol. */
+  /** The broker ends the connection because the remote broker has broken the protocol. */
   private reject(reason: string, reasonCode: number): void {
-    const ending = { reason, reasonCode: undefined, isByPeer: true, mayBlameMessage: false, step: this.step }
+    const ending = { reason, reasonCode: undefined, isByRemote: true, mayBlameMessage: false, step: this.step }
     this.finish(ending, disconnectReason(reasonCode))
   }
 
-  private endedByPeer(reason: string, reasonCode?: number): void {
+  private endedByRemote(reason: string, reasonCode?: number): void {
     const mayBlameMessage = reasonCode === undefined ? this.socketGone : blamingReasons.has(reasonCode)
-    const ending = { reason, reasonCode, isByPeer: true, mayBlameMessage, step: this.step }
+    const ending = { reason, reasonCode, isByRemote: true, mayBlameMessage, step: this.step }
     this.finish(ending, ReasonCode.NormalDisconnection)
   }
 
-  private get step(): PeerEnding["step"] {
+  private get step(): RemoteEnding["step"] {
     return this.accepting ? "connected" : this.phase === Phase.AwaitingConnack ? "connack" : "session"
   }
 
-  private finish(ending: PeerEnding, reasonCode: number): void {
+  private finish(ending: RemoteEnding, reasonCode: number): void {
     if (this.isOver) return
     const wasAccepted = this.limits !== undefined
     this.phase = Phase.Closed
@@ -497,7 +503,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.owner.connectionEnded(this, {
       reason: "an error in the broker",
       reasonCode: undefined,
-      isByPeer: false,
+      isByRemote: false,
       mayBlameMessage: false,
       step: "connected"
     })

@@ -63,7 +63,7 @@ const topicNameInvalid = 0x90
 const receiveMaximumExceeded = 0x93
 const qosNotSupported = 0x9b
 
-export class CloudPeer {
+export class CloudBroker {
   readonly taken: Array<Taken> = []
   /** Why it has closed connections or refused packets. */
   readonly offences: Array<string> = []
@@ -89,11 +89,11 @@ export class CloudPeer {
     })
   }
 
-  static start(rules: Partial<CloudRules> = {}): Promise<CloudPeer> {
+  static start(rules: Partial<CloudRules> = {}): Promise<CloudBroker> {
     const server = createServer({ noDelay: true })
     return new Promise((resolve, reject) => {
       server.once("error", reject)
-      server.listen(0, "127.0.0.1", () => resolve(new CloudPeer(server, { ...likeAws, ...rules })))
+      server.listen(0, "127.0.0.1", () => resolve(new CloudBroker(server, { ...likeAws, ...rules })))
     })
   }
 
@@ -107,8 +107,8 @@ export class CloudPeer {
     for (const client of this.clients) client.publish(topic, payload, qos)
   }
 
-  /** Resolves once this is true. It fails with what the peer has seen. */
-  async until(isSo: (peer: this) => boolean): Promise<void> {
+  /** Resolves once this is true. It fails with what the remote broker has seen. */
+  async until(isSo: (remote: this) => boolean): Promise<void> {
     for (const deadline = Date.now() + 60_000; !isSo(this); await delay(10)) {
       if (Date.now() < deadline) continue
       const { connects, offences, subscribes, taken } = this
@@ -135,7 +135,7 @@ export class CloudPeer {
 
 class CloudClient {
   private readonly socket: Socket
-  private readonly peer: CloudPeer
+  private readonly remote: CloudBroker
   private readonly rules: CloudRules
   private unacknowledged = 0
   private identifier = 0
@@ -143,9 +143,9 @@ class CloudClient {
   private silenceMillis = 0
   private isAccepted = false
 
-  constructor(socket: Socket, peer: CloudPeer, rules: CloudRules) {
+  constructor(socket: Socket, remote: CloudBroker, rules: CloudRules) {
     this.socket = socket
-    this.peer = peer
+    this.remote = remote
     this.rules = rules
     const incoming = parser()
     incoming.on("packet", (packet: Packet) => {
@@ -173,9 +173,9 @@ class CloudClient {
     if (!this.socket.destroyed) this.socket.write(generate(packet, { protocolVersion: this.rules.version }))
   }
 
-  /** Closes the connection. An MQTT 5 peer says why. */
+  /** Closes the connection. A remote MQTT 5 broker says why. */
   private offend(what: string, reasonCode = 0x82): void {
-    this.peer.offences.push(what)
+    this.remote.offences.push(what)
     if (this.rules.version === 5 && this.isAccepted) this.send({ cmd: "disconnect", reasonCode })
     this.socket.destroySoon()
   }
@@ -195,7 +195,7 @@ class CloudClient {
           granted: packet.unsubscriptions.map(() => 0)
         })
       case "pingreq":
-        this.peer.pings++
+        this.remote.pings++
         return this.send({ cmd: "pingresp" })
       case "disconnect":
         return this.close()
@@ -205,7 +205,7 @@ class CloudClient {
   private onConnect(packet: IConnectPacket): void {
     const { knowsBridgeBit, maximumQoS, receiveMaximum, serverKeepAliveSeconds, tellsLimits, version } = this.rules
     const { bridgeMode = false, keepalive = 0 } = packet
-    this.peer.connects.push(packet)
+    this.remote.connects.push(packet)
     if (packet.protocolVersion !== version || (bridgeMode && !knowsBridgeBit)) {
       const code = unsupportedVersion[version]
       if (!this.rules.isSilentAtOtherVersions) {
@@ -235,10 +235,10 @@ class CloudClient {
 
   private onPublish({ messageId = 0, payload, qos, retain, topic }: IPublishPacket): void {
     const { acknowledgeMillis, maximumQoS, maxPayloadBytes, maxTopicLevels, receiveMaximum } = this.rules
-    if (this.peer.isStuck) return
+    if (this.remote.isStuck) return
     if (qos > maximumQoS) return this.offend(`QoS ${qos}`, qosNotSupported)
     if (qos > 0) this.unacknowledged++
-    this.peer.mostUnacknowledged = Math.max(this.peer.mostUnacknowledged, this.unacknowledged)
+    this.remote.mostUnacknowledged = Math.max(this.remote.mostUnacknowledged, this.unacknowledged)
     if (this.unacknowledged > receiveMaximum) return this.offend("more than Receive Maximum", receiveMaximumExceeded)
     const fault = payload.length > maxPayloadBytes
       ? { what: `${payload.length} bytes for ${topic}`, reasonCode: packetTooLarge }
@@ -248,8 +248,8 @@ class CloudClient {
     if (fault !== undefined && (qos === 0 || this.rules.refuses === "by closing" || this.rules.version === 4)) {
       return this.offend(fault.what, fault.reasonCode)
     }
-    if (fault === undefined) this.peer.taken.push({ topic, payload: payload.toString(), qos, retain })
-    else this.peer.offences.push(fault.what)
+    if (fault === undefined) this.remote.taken.push({ topic, payload: payload.toString(), qos, retain })
+    else this.remote.offences.push(fault.what)
     if (qos === 0) return
     // PUBACK has no reason code for a packet that is too large, so services use the one for any other reason.
     const reasonCode = fault === undefined ? 0 : fault.reasonCode === packetTooLarge ? 0x80 : fault.reasonCode
@@ -264,7 +264,7 @@ class CloudClient {
   private onSubscribe({ messageId = 0, subscriptions }: ISubscribePacket): void {
     const { maxFiltersPerSubscribe, maximumQoS } = this.rules
     if (subscriptions.length > maxFiltersPerSubscribe) return this.offend(`${subscriptions.length} filters`)
-    this.peer.subscribes.push(subscriptions.map(({ topic }) => topic))
+    this.remote.subscribes.push(subscriptions.map(({ topic }) => topic))
     this.send({ cmd: "suback", messageId, granted: subscriptions.map(({ qos }) => Math.min(qos, maximumQoS)) })
   }
 }

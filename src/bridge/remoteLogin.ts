@@ -1,5 +1,7 @@
-// Makes the CONNECT and the status for a peer from the settings of the bridge. The bridge and `emqttd bridge test` use it. Pure.
+// Makes the CONNECT and the status for a remote broker from the settings of the bridge. The bridge and `emqttd bridge
+// test` use it. Pure.
 import { Redacted } from "effect"
+import { remoteLimits } from "../config/remoteLimits.ts"
 import type { BridgeSettings, ConnectionSettings } from "../config/Settings.ts"
 import { markName } from "../mqtt/bridgeMark.ts"
 import { type ClientWill, encodeConnect } from "../mqtt/encodeClient.ts"
@@ -7,11 +9,10 @@ import { noMaximumPacketSize, PacketType } from "../mqtt/Packet.ts"
 import { Property } from "../mqtt/Properties.ts"
 import { lengthPrefixed } from "../mqtt/propertyList.ts"
 import { variableByteInteger } from "../mqtt/variableByteInteger.ts"
-import type { PeerAccess } from "./peerAccess.ts"
-import { peerLimits } from "../config/peerLimits.ts"
+import type { RemoteAccess } from "./remoteAccess.ts"
 
-/** The fields of the CONNECT for the peer. */
-export interface PeerLogin {
+/** The fields of the CONNECT for the remote broker. */
+export interface RemoteLogin {
   readonly version: 4 | 5
   /** Sets bit 7 of the protocol level, which tells a broker with 3.1.1 that this client is a bridge. */
   readonly asBridge: boolean
@@ -29,14 +30,14 @@ export interface PeerLogin {
   readonly brokerName: string | undefined
 }
 
-/** This broker as a client of the peer. */
+/** This broker as a client of the remote broker. */
 export interface LoginParts
-  extends Pick<PeerAccess, "password" | "username">, Pick<PeerLogin, "brokerName" | "clientId"> {
+  extends Pick<RemoteAccess, "password" | "username">, Pick<RemoteLogin, "brokerName" | "clientId"> {
   /** The limits of this broker. */
   readonly connection: ConnectionSettings
 }
 
-export type PeerProtocol = Pick<PeerLogin, "version" | "asBridge">
+export type RemoteProtocol = Pick<RemoteLogin, "version" | "asBridge">
 
 /** The bridge tries these MQTT versions in this order. With 3.1.1 it first sets the bridge bit. */
 const protocols = [
@@ -45,9 +46,9 @@ const protocols = [
   { version: 4, asBridge: false }
 ] as const
 
-export const protocolsFor = (settings: BridgeSettings): ReadonlyArray<PeerProtocol> => {
+export const protocolsFor = (settings: BridgeSettings): ReadonlyArray<RemoteProtocol> => {
   const { bridgeBit, password, passwordCommand, peer, protocol, username } = settings
-  const { knowsBridgeBit, speaksMqtt5 } = peerLimits(peer)
+  const { knowsBridgeBit, speaksMqtt5 } = remoteLimits(peer)
   // [MQTT-3.1.2-22] MQTT 3.1.1 has no password without a user name.
   const needs5 = protocol === "5" ||
     (username === "" && (Redacted.value(password) !== "" || passwordCommand.length > 0))
@@ -61,11 +62,11 @@ export const protocolsFor = (settings: BridgeSettings): ReadonlyArray<PeerProtoc
 /** The payload of the status topics, as Mosquitto's bridges write it. */
 export const statusPayload = (isConnected: boolean): Buffer => Buffer.from(isConnected ? "1" : "0")
 
-/** The PUBLISH with the status for the peer. It has QoS 0, because the session owns the window for higher ones. */
+/** The PUBLISH with the status for the remote. It has QoS 0, because the session owns the window for higher ones. */
 export const statusPacket = (
   topic: string,
   isConnected: boolean,
-  { retain, version }: { readonly retain: boolean; readonly version: PeerLogin["version"] }
+  { retain, version }: { readonly retain: boolean; readonly version: RemoteLogin["version"] }
 ): Buffer => {
   const noProperties = version === 5 ? Buffer.of(0) : Buffer.of()
   const body = Buffer.concat([lengthPrefixed(topic), noProperties, statusPayload(isConnected)])
@@ -74,14 +75,14 @@ export const statusPacket = (
 
 /** False if the settings or the service allow no RETAIN. */
 export const sendsRetain = ({ outgoingRetain, peer }: BridgeSettings): boolean =>
-  outgoingRetain && peerLimits(peer).retainAvailable
+  outgoingRetain && remoteLimits(peer).retainAvailable
 
 /** Without a `protocol`, it uses the first version of MQTT that the bridge tries. */
 export const loginOf = (
   settings: BridgeSettings,
-  protocol: PeerProtocol | undefined,
+  protocol: RemoteProtocol | undefined,
   { brokerName, clientId, connection, password, username }: LoginParts
-): PeerLogin => ({
+): RemoteLogin => ({
   ...(protocol ?? protocols[0]),
   clientId,
   username,
@@ -89,7 +90,7 @@ export const loginOf = (
   cleanStart: settings.cleanStart,
   keepAliveSeconds: Math.round(settings.keepAliveMillis / 1000),
   sessionExpirySeconds: Math.min(Math.round(settings.sessionExpiryMillis / 1000), 0xffff_ffff),
-  // The will tells subscribers at the peer that the bridge is disconnected, even after a crash.
+  // The will tells subscribers at the remote broker that the bridge is disconnected, even after a crash.
   will: settings.remoteStatusTopic === "" ? undefined : {
     topic: settings.remoteStatusTopic,
     payload: statusPayload(false),
@@ -104,8 +105,8 @@ export const loginOf = (
   brokerName: settings.peer === "" ? brokerName : undefined
 })
 
-/** [MQTT5-3.1.2-24] An MQTT 5 peer sends no packet above the Maximum Packet Size. */
-export const connectPacket = (login: PeerLogin): Buffer => {
+/** [MQTT5-3.1.2-24] A remote MQTT 5 broker sends no packet above the Maximum Packet Size. */
+export const connectPacket = (login: RemoteLogin): Buffer => {
   const { brokerName, maximumPacketSize, topicAliasMaximum } = login
   return encodeConnect({
     ...login,

@@ -1,9 +1,9 @@
 // Connects to one address of a bridge step by step, as the bridge would, and reports each step that works.
-// Invariant: the running bridge at the same peer is not disturbed, unless the caller uses its client id.
+// Invariant: the running bridge at the same remote broker is not disturbed, unless the caller uses its client id.
 import { Data, Effect } from "effect"
 import { lookup } from "node:dns"
 import { isIP } from "node:net"
-import { peerLimits } from "../../config/peerLimits.ts"
+import { remoteLimits } from "../../config/remoteLimits.ts"
 import type { BridgeSettings } from "../../config/Settings.ts"
 import { shownPath } from "../../config/shownAddress.ts"
 import { decodeConnack, type ReceivedConnack } from "../../mqtt/decodeConnack.ts"
@@ -19,41 +19,41 @@ import { dialFailure } from "../../platform/dialFailure.ts"
 import type { TcpHandlers } from "../../platform/Tcp.ts"
 import { BrokerClient, type ClientWatch } from "../client/BrokerClient.ts"
 import { BrokerFailed } from "../client/BrokerFailed.ts"
-import type { PeerAccess } from "../peerAccess.ts"
-import { PeerHabits } from "../PeerHabits.ts"
-import type { LoginParts, PeerLogin } from "../peerLogin.ts"
-import { connectPacket, loginOf, protocolsFor } from "../peerLogin.ts"
-import { bridgeOptions, unsupportedReason } from "../PeerSubscriptions.ts"
+import type { RemoteAccess } from "../remoteAccess.ts"
+import { RemoteHabits } from "../RemoteHabits.ts"
+import type { LoginParts, RemoteLogin } from "../remoteLogin.ts"
+import { connectPacket, loginOf, protocolsFor } from "../remoteLogin.ts"
+import { bridgeOptions, unsupportedReason } from "../RemoteSubscriptions.ts"
 import { TopicMappings } from "../topics/TopicMappings.ts"
 import type { Step, StepName } from "./Step.ts"
 
 export class StepFailed extends Data.TaggedError("StepFailed")<{
   readonly step: StepName
-  /** The code of the system or of TLS, or the name of MQTT's reason code. "" = the peer gave none. */
+  /** The code of the system or of TLS, or the name of MQTT's reason code. "" = the remote broker gave none. */
   readonly code: string
   readonly reason: string
-  /** The certificate of the peer, if it has shown one. */
+  /** The certificate of the remote broker, if it has shown one. */
   readonly certificate?: SeenCertificate | undefined
 }> {}
 
 export interface DryRun extends Pick<LoginParts, "brokerName" | "connection"> {
   readonly settings: BridgeSettings
-  readonly access: PeerAccess
+  readonly access: RemoteAccess
   readonly address: string
   readonly clientId: string
-  /** True if the test uses the client id of the bridge. Then the session at the peer must stay unchanged. */
+  /** True if the test uses the client id of the bridge. Then the session at the remote broker must stay unchanged. */
   readonly isBridgesOwn: boolean
-  /** The topic at the peer for one message. */
+  /** The topic at the remote broker for one message. */
   readonly publish: string | undefined
   readonly onStep: (step: Step) => void
 }
 
-export const tryPeer = Effect.fnUntraced(function* (dryRun: DryRun) {
+export const tryRemote = Effect.fnUntraced(function* (dryRun: DryRun) {
   const address = dialAddress(dryRun.address)
   if (typeof address === "string") return yield* new StepFailed({ step: "name", code: "", reason: address })
   yield* findName(dryRun, address)
   const protocols = protocolsFor(dryRun.settings)
-  const habits = new PeerHabits()
+  const habits = new RemoteHabits()
   for (let index = 0, isFirst = true; index < protocols.length; isFirst = false) {
     const wanted = dryRunLogin(dryRun, loginOf(dryRun.settings, protocols[index], { ...dryRun, ...dryRun.access }))
     const isLast = index === protocols.length - 1
@@ -61,16 +61,17 @@ export const tryPeer = Effect.fnUntraced(function* (dryRun: DryRun) {
       converse({ ...dryRun, login: habits.fitted(wanted), habits, isFirst, isLast }, address)
     )
     if (next === "done") return
-    // The bridge also tries the next version if the peer does not know this one, or if it closes the connection.
+    // The bridge also tries the next version if the remote broker does not know this one, or if it closes the
+    // connection.
     if (next === "another version") index++
   }
 })
 
 /**
- * The test's own session leaves no state at the peer. If the test uses the bridge's session, that session keeps its
- * settings.
+ * The test's own session leaves no state at the remote broker. If the test uses the bridge's session, that session
+ * keeps its settings.
  */
-const dryRunLogin = ({ isBridgesOwn }: DryRun, login: PeerLogin): PeerLogin =>
+const dryRunLogin = ({ isBridgesOwn }: DryRun, login: RemoteLogin): RemoteLogin =>
   isBridgesOwn ? login : { ...login, cleanStart: true, sessionExpirySeconds: 0 }
 
 const findName = ({ onStep, settings }: DryRun, { host }: DialAddress) =>
@@ -93,21 +94,21 @@ const findName = ({ onStep, settings }: DryRun, { host }: DialAddress) =>
   )
 
 interface Attempt extends DryRun {
-  readonly login: PeerLogin
-  readonly habits: PeerHabits
+  readonly login: RemoteLogin
+  readonly habits: RemoteHabits
   /** The steps before CONNACK are reported only once. */
   readonly isFirst: boolean
   readonly isLast: boolean
 }
 
-/** Says what to try next: the peer may accept another version of MQTT, or a CONNECT that asks for less. */
+/** Says what to try next: the remote broker may accept another version of MQTT, or a CONNECT that asks for less. */
 const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAddress) {
   const { isFirst, isLast, login, onStep, settings } = attempt
   let connack: ReceivedConnack | undefined
   const admits = (reader: FrameReader): boolean => {
     const type = reader.header >> 4
     if (type === PacketType.Connack) connack ??= decodeConnack(reader, login.version)
-    // The test acknowledges no message, so the peer sends it to the bridge again.
+    // The test acknowledges no message, so the remote broker sends it to the bridge again.
     return type !== PacketType.Publish && type !== PacketType.Pubrel
   }
   const client = yield* connect(attempt, address, { admits, maximumPacketSize: login.maximumPacketSize })
@@ -123,7 +124,7 @@ const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAdd
     attempt.habits.refused(reasonCode)
     if (!connectPacket(attempt.habits.fitted(login)).equals(connectPacket(login))) return "less"
     const more = reasonString === "" ? "" : ` (${reasonString})`
-    const reason = `the peer refuses the client ${login.clientId}: ${reasonName(reasonCode)}${more}`
+    const reason = `the remote broker refuses the client ${login.clientId}: ${reasonName(reasonCode)}${more}`
     return yield* new StepFailed({ step: "connack", code: reasonName(reasonCode), reason })
   }
   onStep({
@@ -132,12 +133,16 @@ const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAdd
     version: login.version === 5 ? "5" : "3.1.1",
     connack
   })
-  const filters = new TopicMappings(settings.topics, peerLimits(settings.peer)).remoteFilters
+  const filters = new TopicMappings(settings.topics, remoteLimits(settings.peer)).remoteFilters
   for (const [topicFilter, qos] of filters) {
     const unsupported = unsupportedReason(connack, topicFilter)
     if (unsupported !== undefined) {
       const code = reasonName(unsupported)
-      return yield* new StepFailed({ step: "suback", code, reason: `the peer refuses ${topicFilter}: ${code}` })
+      return yield* new StepFailed({
+        step: "suback",
+        code,
+        reason: `the remote broker refuses ${topicFilter}: ${code}`
+      })
     }
     yield* subscribe(attempt, client, topicFilter, qos)
   }
@@ -178,7 +183,7 @@ const connect = (
       },
       data: (client, chunk) => client.onData(chunk),
       drain: () => {},
-      close: (client, error) => client.onClosed(error ?? "the peer closed the connection")
+      close: (client, error) => client.onClosed(error ?? "the remote broker closed the connection")
     }
     return Effect.sync(
       dial(destination, handlers, (failure) => resume(Effect.fail(new StepFailed({ ...failure, certificate }))), watch)
@@ -187,25 +192,25 @@ const connect = (
   return Effect.acquireRelease(opening, (client) => Effect.promise(() => client.close()), { interruptible: true })
 }
 
-/** Waits for an answer of the peer. The reason of a failure begins with `prefix`. */
+/** Waits for an answer of the remote broker. The reason of a failure begins with `prefix`. */
 const ask = <A>({ settings }: Attempt, step: StepName, prefix: string, request: () => Promise<A>) => {
   const failed = (reason: string, reasonCode?: number) =>
     new StepFailed({ step, code: reasonCode === undefined ? "" : reasonName(reasonCode), reason: prefix + reason })
   const explain = (error: unknown): StepFailed => {
     const failure = error instanceof BrokerFailed ? error.failure : undefined
     if (failure?._tag === "Ended") {
-      return failed(`the peer ended the connection: ${reasonName(failure.reasonCode)}`, failure.reasonCode)
+      return failed(`the remote broker ended the connection: ${reasonName(failure.reasonCode)}`, failure.reasonCode)
     }
     if (failure?._tag !== "Lost" || failure.reason === undefined) return failed(String(error))
     const { fault, reason } = failure
     if (fault instanceof ProtocolError && fault.reasonCode === ReasonCode.PacketTooLarge) {
-      return failed(`the peer sent ${reason}`, fault.reasonCode)
+      return failed(`the remote broker sent ${reason}`, fault.reasonCode)
     }
-    return failed(fault === undefined ? reason : `the peer sent a packet that is not valid: ${reason}`)
+    return failed(fault === undefined ? reason : `the remote broker sent a packet that is not valid: ${reason}`)
   }
   return Effect.timeoutOrElse(Effect.tryPromise({ try: request, catch: explain }), {
     duration: settings.connectTimeoutMillis,
-    orElse: () => Effect.fail(failed("the peer does not answer"))
+    orElse: () => Effect.fail(failed("the remote broker does not answer"))
   })
 }
 
@@ -216,8 +221,8 @@ const subscribe = Effect.fnUntraced(function* (attempt: Attempt, client: BrokerC
   const [granted = ReasonCode.MalformedPacket] = yield* ask(attempt, "suback", `${topicFilter}: `, request)
   if (granted < 0x80) return attempt.onStep({ step: "suback", topicFilter, qos, granted })
   const code = attempt.login.version === 5 ? reasonName(granted) : ""
-  const why = code === "" ? "the peer gives no reason" : code
-  return yield* new StepFailed({ step: "suback", code, reason: `the peer refuses ${topicFilter}: ${why}` })
+  const why = code === "" ? "the remote broker gives no reason" : code
+  return yield* new StepFailed({ step: "suback", code, reason: `the remote broker refuses ${topicFilter}: ${why}` })
 })
 
 const publish = Effect.fnUntraced(function* (
@@ -233,11 +238,12 @@ const publish = Effect.fnUntraced(function* (
   const begun = performance.now()
   const code = yield* ask(attempt, "publish", `${topic}: `, async () => {
     const answer = await client.publish(message, now)
-    // QoS 0 has no answer. If the peer still answers a PINGREQ, the message has not made it close the connection.
+    // QoS 0 has no answer. If the remote broker still answers a PINGREQ, the message has not made it close the
+    // connection.
     if (qos === 0) await client.ping()
     return answer
   })
   if (code < 0x80) return attempt.onStep({ step: "publish", topic, qos, millis: performance.now() - begun })
   const name = reasonName(code)
-  return yield* new StepFailed({ step: "publish", code: name, reason: `the peer refuses ${topic}: ${name}` })
+  return yield* new StepFailed({ step: "publish", code: name, reason: `the remote broker refuses ${topic}: ${name}` })
 })
