@@ -9,7 +9,7 @@ import * as path from "node:path"
 import { freePort, projectRoot, type RunningBroker, startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, type Result, runLoadGenerator } from "./loadGenerator.ts"
 import { medianInterval, showsLoss } from "./medianInterval.ts"
-import { faultKeys, type Scenario, scenarioNamed } from "./scenarios.ts"
+import { errorKeys, type Scenario, scenarioNamed } from "./scenarios.ts"
 
 const numberFrom = (name: string, otherwise: number): number => {
   const value = Number(process.env[name] || otherwise)
@@ -56,13 +56,13 @@ const takeTurn = async (scenario: Scenario, broker: RunningBroker, seconds: numb
   throw new Error(`${scenario.id}: no message arrived in 10 turns`)
 }
 
-const faultsOf = (result: Result): ReadonlyArray<string> =>
-  faultKeys.flatMap((key) => Number(result[key] ?? 0) > 0 ? [`${key} ${result[key]}`] : [])
+const errorsOf = (result: Result): ReadonlyArray<string> =>
+  errorKeys.flatMap((key) => Number(result[key] ?? 0) > 0 ? [`${key} ${result[key]}`] : [])
 
 interface Round {
   /** Above 1 if the new build does more in a second of CPU. */
   readonly ratio: number
-  readonly faults: ReadonlyArray<string>
+  readonly errors: ReadonlyArray<string>
 }
 
 /**
@@ -91,13 +91,13 @@ const measureRound = async (
   baseFirst: boolean
 ): Promise<Round> => {
   const cost = { base: 0, next: 0 }
-  const faults: Array<string> = []
+  const errors: Array<string> = []
   for (const isBase of baseFirst ? [true, false, false, true] : [false, true, true, false]) {
     const result = await takeTurn(scenario, isBase ? base : next, seconds)
     cost[isBase ? "base" : "next"] += costOf(scenario, result)
-    if (!isBase) faults.push(...faultsOf(result))
+    if (!isBase) errors.push(...errorsOf(result))
   }
-  return { ratio: cost.base / cost.next, faults }
+  return { ratio: cost.base / cost.next, errors }
 }
 
 const startNext = async (program: string): Promise<RunningBroker> => {
@@ -163,15 +163,15 @@ const main = async (): Promise<number> => {
       measured.push(...await measureProcesses(scenario, { base, next }, count))
     }
     const interval = medianInterval(measured.map(({ ratio }) => ratio))
-    const faults = measured.flatMap((round) => round.faults)
+    const errors = measured.flatMap((round) => round.errors)
     const isLoss = showsLoss(interval, bar)
-    if (isLoss || faults.length > 0) failures++
+    if (isLoss || errors.length > 0) failures++
     const verdict = isLoss ? `LOSS: below ${bar}` : interval.low < bar && interval.median < bar ? "not certain" : "ok"
     console.log(
       `${scenario.id.padEnd(8)} median ${interval.median.toFixed(3)}  ` +
         `${Math.round(100 * interval.confidence)} % interval ${interval.low.toFixed(3)} to ${
           interval.high.toFixed(3)
-        }  ${[verdict, ...faults].join(", ")}`
+        }  ${[verdict, ...errors].join(", ")}`
     )
   }
   return failures > 0 ? 1 : 0

@@ -6,7 +6,7 @@
 // Invariant: only a complete run changes docs/benchmarks.md.
 import * as os from "node:os"
 import { grouped, median, numberFrom } from "./figures.ts"
-import { buildLoadGenerator, faultsOf } from "./loadGenerator.ts"
+import { buildLoadGenerator, errorsOf } from "./loadGenerator.ts"
 import {
   type BridgeLoad,
   type Bridging,
@@ -40,11 +40,11 @@ const throughputLine = async (brokers: ReadonlyArray<Bridging>, load: Load): Pro
     const order = run % 2 === 0 ? [...brokers.entries()] : [...brokers.entries()].toReversed()
     for (const [index, broker] of order) {
       const result = await throughput(broker, load, { seconds, warmup })
-      const faults = faultsOf(result)
+      const errors = errorsOf(result)
       const figure = Number(result["msgs_per_broker_cpu_s"])
       figures[index]?.push(figure)
       const perSecond = grouped(Number(result["delivered_per_s"]))
-      console.log(`${load.title}, ${broker.title}: ${grouped(figure)} a CPU second, ${perSecond} a second`, ...faults)
+      console.log(`${load.title}, ${broker.title}: ${grouped(figure)} a CPU second, ${perSecond} a second`, ...errors)
     }
   }
   const [mosquitto = NaN, ours = NaN] = figures.map(median)

@@ -7,7 +7,7 @@ import * as os from "node:os"
 import * as path from "node:path"
 import { freePort, projectRoot, scratchFolder, startProcess } from "./brokers.ts"
 import { grouped, median, numberFrom } from "./figures.ts"
-import { buildLoadGenerator, faultsOf, runLoadGenerator } from "./loadGenerator.ts"
+import { buildLoadGenerator, errorsOf, runLoadGenerator } from "./loadGenerator.ts"
 import { scenarios } from "./scenarios.ts"
 import { writeSection } from "./writtenSection.ts"
 
@@ -37,7 +37,7 @@ const perCpuSecond = (id: "qos0" | "qos1") => async (kind: Kind): Promise<number
   const broker = await startProcess([node, ...hostArguments(kind, "serve", port)], port, scratchFolder())
   try {
     const result = await runLoadGenerator([...load, "--warmup", String(warmup), "--secs", String(seconds)], broker)
-    for (const fault of faultsOf(result)) console.error(`${kind}, ${id}: ${fault}`)
+    for (const error of errorsOf(result)) console.error(`${kind}, ${id}: ${error}`)
     return Number(result["msgs_per_broker_cpu_s"])
   } finally {
     await broker.stop()

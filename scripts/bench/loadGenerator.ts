@@ -4,7 +4,7 @@ import { spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { projectRoot, type RunningBroker } from "./brokers.ts"
-import { faultKeys } from "./scenarios.ts"
+import { errorKeys } from "./scenarios.ts"
 
 export type Result = Readonly<Record<string, number | string>>
 
@@ -45,5 +45,5 @@ export const runLoadGenerator = async (args: ReadonlyArray<string>, broker: Runn
 }
 
 /** The figures of a result that should be 0 and are not, such as "lost 3". */
-export const faultsOf = (result: Result): ReadonlyArray<string> =>
-  faultKeys.flatMap((key) => Number(result[key] ?? 0) === 0 ? [] : [`${key} ${result[key]}`])
+export const errorsOf = (result: Result): ReadonlyArray<string> =>
+  errorKeys.flatMap((key) => Number(result[key] ?? 0) === 0 ? [] : [`${key} ${result[key]}`])

@@ -2,7 +2,7 @@
 // without I/O.
 // Invariant: a run that failed or lost a message counts for neither table.
 import type { Result } from "./loadGenerator.ts"
-import { type Bar, faultKeys, type Figure, type Scenario } from "./scenarios.ts"
+import { type Bar, errorKeys, type Figure, type Scenario } from "./scenarios.ts"
 
 /** One measurement. `broker` is the broker's id. */
 export interface Row {
@@ -26,16 +26,16 @@ export const median = (values: ReadonlyArray<number>): number | undefined => {
   return sorted.length % 2 ? upper : (sorted[(sorted.length >> 1) - 1]! + upper) / 2
 }
 
-/** Returns the faults of a run: figures that should be 0, such as lost messages, and the error if the run failed. */
-const faultsOf = (result: Result): ReadonlyArray<string> => [
-  ...faultKeys.flatMap((key) =>
+/** Returns the errors of a run: figures that should be 0, such as lost messages, and the reason if the run failed. */
+const errorsOf = (result: Result): ReadonlyArray<string> => [
+  ...errorKeys.flatMap((key) =>
     Number(result[key] ?? 0) > 0 ? [`${key} ${Number(result[key]).toLocaleString("en")}`] : []
   ),
   ...(typeof result["error"] === "string" ? [result["error"].split("\n")[0] ?? ""] : [])
 ]
 
 const soundRows = (frame: Frame, scenario: Scenario): ReadonlyArray<Row> =>
-  frame.rows.filter((row) => row.scenario === scenario.id && faultsOf(row.result).length === 0)
+  frame.rows.filter((row) => row.scenario === scenario.id && errorsOf(row.result).length === 0)
 
 export const figureOf = (
   frame: Frame,
@@ -182,11 +182,11 @@ export const terminalReport = (frame: Frame): string => {
     row.map((cell, column) => column === 0 ? cell.padEnd(widths[0] ?? 0) : cell.padStart(widths[column] ?? 0))
       .join("  ").trimEnd()
   )
-  const faulty = frame.rows.flatMap((row) => {
-    const faults = faultsOf(row.result)
-    return faults.length === 0
+  const failed = frame.rows.flatMap((row) => {
+    const errors = errorsOf(row.result)
+    return errors.length === 0
       ? []
-      : [`not counted: ${row.scenario}, ${row.broker}, run ${row.run}: ${faults.join(", ")}`]
+      : [`not counted: ${row.scenario}, ${row.broker}, run ${row.run}: ${errors.join(", ")}`]
   })
-  return [...aligned, ...faulty].join("\n")
+  return [...aligned, ...failed].join("\n")
 }

@@ -433,7 +433,7 @@ export const scenarios: ReadonlyArray<Scenario> = single.flatMap((scenario) =>
  * Results that have to be 0. `given_up` is not one of them: it counts messages that took longer than half a second,
  * even if they arrived later.
  */
-export const faultKeys: ReadonlyArray<string> = [
+export const errorKeys: ReadonlyArray<string> = [
   "lost",
   "duplicates",
   "out_of_order",

@@ -6,7 +6,7 @@ import * as os from "node:os"
 import { builtExecutable, residentBytes, startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, runLoadGenerator } from "./loadGenerator.ts"
 import { median } from "./report.ts"
-import { faultKeys } from "./scenarios.ts"
+import { errorKeys } from "./scenarios.ts"
 import { writeSection } from "./writtenSection.ts"
 
 const minutes = Number(process.env["MINUTES"] ?? 60)
@@ -39,7 +39,7 @@ const heapBytes = (): number => {
   return Number(execFileSync(executable, [...firstWords, ...words], { encoding: "utf8", timeout: 60_000 }))
 }
 const samples: Array<{ readonly minute: number; readonly bytes: number; readonly heap: number }> = []
-const total = { messages: 0, clients: 0, faults: 0 }
+const total = { messages: 0, clients: 0, errors: 0 }
 const windowOf = (end: number) => samples.filter(({ minute }) => minute > end - windowMinutes && minute <= end)
 const memoryAt = (end: number): number => median(windowOf(end).map(({ bytes }) => bytes)) ?? NaN
 /** The heap is smallest after a full collection. A leak raises this figure. */
@@ -52,9 +52,9 @@ try {
     for (const result of await Promise.all(loadsOf(round).map((load) => runLoadGenerator(load, broker)))) {
       total.messages += Number(result["received"] ?? result["replayed"] ?? result["messages"] ?? 0)
       total.clients += Number(result["cycles"] ?? 0)
-      const faults = faultKeys.reduce((sum, key) => sum + Number(result[key] ?? 0), 0)
-      if (faults > 0) console.log(JSON.stringify(result))
-      total.faults += faults
+      const errors = errorKeys.reduce((sum, key) => sum + Number(result[key] ?? 0), 0)
+      if (errors > 0) console.log(JSON.stringify(result))
+      total.errors += errors
     }
     minute += Math.min(longestRoundMillis, performance.now() - began) / 60_000
     samples.push({ minute, bytes: residentBytes(broker.pid), heap: heapBytes() })
@@ -73,7 +73,7 @@ const row = (title: string, at: (minute: number) => number): string =>
 const section = [
   `${os.cpus()[0]?.model}, ${os.cpus().length} cores; \`make bench WHAT=soak\`. ` +
   `${total.messages.toLocaleString("en")} messages, ${total.clients.toLocaleString("en")} clients, ` +
-  `${total.faults} faults.`,
+  `${total.errors} errors.`,
   "",
   `| minute | ${marks.join(" | ")} | change |`,
   `| --- |${" ---: |".repeat(marks.length + 1)}`,
@@ -84,4 +84,4 @@ console.log(section)
 if (["MINUTES", "EMQTTD"].every((name) => process.env[name] === undefined)) {
   writeSection("benchmarks.md", "bench WHAT=soak", section)
 }
-process.exitCode = Math.abs(growthOf(memoryAt)) < 0.05 && total.faults === 0 ? 0 : 1
+process.exitCode = Math.abs(growthOf(memoryAt)) < 0.05 && total.errors === 0 ? 0 : 1

@@ -18,7 +18,7 @@ import {
   startEmqttd
 } from "./brokers.ts"
 import { grouped, median, numberFrom } from "./figures.ts"
-import { buildLoadGenerator, faultsOf, type Result, runLoadGenerator } from "./loadGenerator.ts"
+import { buildLoadGenerator, errorsOf, type Result, runLoadGenerator } from "./loadGenerator.ts"
 import { type Bridging, delivery, emqttdBridge, mosquittoBridge, throughput } from "./measureBridge.ts"
 import { measureRule, ruleIntoPostgres } from "./measureRule.ts"
 import { scenarioNamed } from "./scenarios.ts"
@@ -188,8 +188,8 @@ const measure = async ({ id, key, load }: Row) => {
     for (const name of run % 2 === 0 ? names : names.toReversed()) {
       const result = await load[name]?.()
       if (result === undefined) continue
-      const faults = [...faultsOf(result), ...result["store_acked"] === 0 ? ["not all were acknowledged"] : []]
-      if (faults.length > 0) throw new Error(`${id}, ${name}: ${faults.join(", ")}`)
+      const errors = [...errorsOf(result), ...result["store_acked"] === 0 ? ["not all were acknowledged"] : []]
+      if (errors.length > 0) throw new Error(`${id}, ${name}: ${errors.join(", ")}`)
       console.error(`${id}, ${name}: ${grouped(Number(result[key]))}`)
       results.push({ name, result })
     }

@@ -12,7 +12,7 @@ import { FrameReader } from "../../src/mqtt/FrameReader.ts"
 import { noMaximumPacketSize, PacketType } from "../../src/mqtt/Packet.ts"
 import { freePort, residentBytes, type RunningBroker, scratchFolder, startEmqttd } from "./brokers.ts"
 import { grouped, median, numberFrom } from "./figures.ts"
-import { buildLoadGenerator, faultsOf, runLoadGenerator } from "./loadGenerator.ts"
+import { buildLoadGenerator, errorsOf, runLoadGenerator } from "./loadGenerator.ts"
 import { longestWait } from "./longestWait.ts"
 import { millisOf } from "./millisOf.ts"
 import { ProbeClient } from "./ProbeClient.ts"
@@ -175,7 +175,7 @@ const keeping = async (): Promise<void> => {
   const measure = (maxBytes: number | undefined) =>
     withBroker(maxBytes, async (stage) => {
       const result = await runLoadGenerator(load, stage)
-      if (faultsOf(result).length > 0) throw new Error(`QoS 0: ${faultsOf(result).join(", ")}`)
+      if (errorsOf(result).length > 0) throw new Error(`QoS 0: ${errorsOf(result).join(", ")}`)
       if (maxBytes !== undefined) expect("QoS 0", await kept(stage), Number(result["sent"]))
       return Number(result["msgs_per_broker_cpu_s"])
     })

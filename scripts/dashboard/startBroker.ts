@@ -76,9 +76,9 @@ export const startBroker = async (
       if (child.exitCode !== null) throw new Error(`the broker has ended: ${log}`)
       return fetch(`${url}/readyz`).then((answer) => answer.text().then(() => answer.ok), () => false)
     })
-  } catch (fault) {
+  } catch (error) {
     await stop()
-    throw fault
+    throw error
   }
   return { api, connect, folder, loginLink, pid: child.pid, port, stop, url }
 }

@@ -63,10 +63,10 @@ const loggedPort = (broker: ChildProcess, type: string): Promise<number> =>
 const output = (child: ChildProcess): Promise<string> =>
   new Promise((resolve, reject) => {
     let text = ""
-    let faults = ""
+    let stderr = ""
     child.stdout?.on("data", (chunk: Buffer) => (text += chunk.toString()))
-    child.stderr?.on("data", (chunk: Buffer) => (faults += chunk.toString()))
-    child.on("close", (code) => code === 0 ? resolve(text) : reject(new Error(`the attacker failed:\n${faults}`)))
+    child.stderr?.on("data", (chunk: Buffer) => (stderr += chunk.toString()))
+    child.on("close", (code) => code === 0 ? resolve(text) : reject(new Error(`the attacker failed:\n${stderr}`)))
   })
 
 const statusOf = async (folder: string): Promise<Status> => {

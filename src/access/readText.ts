@@ -1,4 +1,4 @@
-// Reads a file that a setting names. A fault is one line with the file, the reason and the setting.
+// Reads a file that a setting names. An error is one line with the file, the reason and the setting.
 import { Effect, type FileSystem } from "effect"
 import { decodePem, decodeText } from "../config/decodeText.ts"
 import { readTextFile } from "../config/readTextFile.ts"

@@ -3,11 +3,6 @@
 // other parts are not disturbed.
 import { Data, Deferred, Effect, type Scope } from "effect"
 import type { RulesInvalid } from "../access/rules/loadRules.ts"
-import { adminSocketPath, claimAdminSocket, startAdmin } from "../manage/server/socket.ts"
-import type { Reloaded } from "../manage/node/api.ts"
-import type { LoginLink } from "../manage/dashboard/api.ts"
-import { Refused } from "../manage/faults.ts"
-import { type HostProgram, noProgram } from "../manage/server/HostProgram.ts"
 import { changedForRestart, withLiveTables } from "../config/changedSettings.ts"
 import { type LoadedSettings, withoutSources } from "../config/loadSettings.ts"
 import { nodeNameOf } from "../config/nodeAddresses.ts"
@@ -15,20 +10,27 @@ import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { TableExpiry } from "../listener/expiring.ts"
 import type { Listeners } from "../listener/Listeners.ts"
-import { sameSettings } from "../listener/sameSettings.ts"
 import type { Overload } from "../listener/Overload.ts"
+import { sameSettings } from "../listener/sameSettings.ts"
+import type { LoginLink } from "../manage/dashboard/api.ts"
+import { makeLoginLink } from "../manage/dashboard/makeLoginLink.ts"
+import { Refused } from "../manage/errors.ts"
+import type { Reloaded } from "../manage/node/api.ts"
+import { type HostProgram, noProgram } from "../manage/server/HostProgram.ts"
+import { lazyApi } from "../manage/server/lazyApi.ts"
+import { recordersOf } from "../manage/server/recorders.ts"
+import { adminSocketPath, claimAdminSocket, startAdmin } from "../manage/server/socket.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { TreeNode } from "../otp/ChildSpec.ts"
 import type { IntensityExceeded, Supervisor } from "../otp/Supervisor.ts"
 import type { Sessions } from "../session/Sessions.ts"
-import { LoginLinks } from "../web/loginLinks.ts"
 import type { Engine, OpenEngine } from "../store/Engine.ts"
 import { lockReason, type Losses } from "../store/Losses.ts"
 import type { NodeState } from "../store/StoredState.ts"
+import { LoginLinks } from "../web/loginLinks.ts"
 import type { BuiltInAccess } from "./access/loadBuiltInAccess.ts"
 import { clientRecheck, countRevoked, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
-import { makeLoginLink } from "../manage/dashboard/makeLoginLink.ts"
 import { changeLimits } from "./changeLimits.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import { prepareCluster, startCluster } from "./cluster/startCluster.ts"
@@ -49,11 +51,9 @@ import { Shutdown } from "./Shutdown.ts"
 import { type Core, startCore } from "./startCore.ts"
 import { startDelayedPublisher } from "./startDelayedPublisher.ts"
 import { startSystemTopics, type SystemTopics } from "./startSystemTopics.ts"
-import { startTelemetry } from "./telemetry/startTelemetry.ts"
 import { type DurableStore, openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
-import { lazyApi } from "../manage/server/lazyApi.ts"
-import { recordersOf } from "../manage/server/recorders.ts"
+import { startTelemetry } from "./telemetry/startTelemetry.ts"
 
 /**
  * `message` is one line for the operator. The process ends with `exitCode`: 69 for an address, 74 for a file or a disk,
@@ -202,7 +202,7 @@ export class Broker {
       const adminSocket = adminSocketPath(ofFile)
       if (adminSocket !== undefined) yield* claimAdminSocket(adminSocket, ofFile.node.dataDir)
       const early = yield* makeFoundation(ofFile)
-      // Faults in the files of access rules end the start before it touches the store. But a source of the file
+      // Errors in the files of access rules end the start before it touches the store. But a source of the file
       // may have its address among the stored settings.
       const earlyRules = (yield* hasHadStored(ofFile.node)) ? undefined : yield* readAccessRules(early)
       // Workers of one node share the ports of MQTT. The first one answers over HTTP for all.
@@ -326,7 +326,7 @@ export class Broker {
     return this.root.tree(limit)
   }
 
-  /** Reads the access rules again. They hold from the next packet on. If a file has a fault, the former ones stay. */
+  /** Reads the access rules again. They hold from the next packet on. If a file is invalid, the former ones stay. */
   private replaceAccessRules(settings: Settings): Effect.Effect<void, RulesInvalid> {
     return Effect.map(this.access.rules.read(settings), (authorization) => {
       this.services.rules.authorization = authorization.replacing(this.builtIn.rules.set)
@@ -374,15 +374,15 @@ export class Broker {
       const isReload = occasion === "reload"
       const former = this.current
       const { log } = this.services
-      const faults: Array<string> = []
+      const errors: Array<string> = []
       const unchanged = (what: string, found: ReadonlyArray<string>) =>
         Effect.sync(() => {
-          for (const fault of found) log.error(`${what} not changed`, { fault })
-          faults.push(...found.map((fault) => `${what} not changed: ${fault}`))
+          for (const error of found) log.error(`${what} not changed`, { fault: error })
+          errors.push(...found.map((error) => `${what} not changed: ${error}`))
         })
-      yield* Effect.catch(this.replaceAccessRules(next), ({ faults }) => unchanged("access rules", faults))
+      yield* Effect.catch(this.replaceAccessRules(next), ({ errors }) => unchanged("access rules", errors))
       this.builtIn.change(next)
-      yield* Effect.catch(this.access.authentication.reload(next), ({ faults }) => unchanged("authentication", faults))
+      yield* Effect.catch(this.access.authentication.reload(next), ({ errors }) => unchanged("authentication", errors))
       yield* Effect.catch(
         isReload && this.clusteredNode !== undefined ? this.clusteredNode.reload(next.cluster) : Effect.void,
         ({ message }) => unchanged("cluster secret and certificates", [message])
@@ -405,18 +405,18 @@ export class Broker {
       if (this.http !== undefined) {
         const keys = Effect.map(loadKeysFile(next), (found) => this.builtIn.keys.useFile(found))
         if (isReload) yield* Effect.catch(keys, ({ message }) => unchanged("API keys", [message]))
-        faults.push(...(yield* this.http.apply(this.current)))
+        errors.push(...(yield* this.http.apply(this.current)))
       }
       const extensions = this.extensions.filter((one) => isReload || one !== this.plugins)
-      faults.push(...(yield* reloadExtensions(extensions, this.current, log)))
-      // A listener that could not open before is no fault of a stored change that leaves it alone.
+      errors.push(...(yield* reloadExtensions(extensions, this.current, log)))
+      // A listener that could not open before does not fail a stored change that leaves it alone.
       const failed = (yield* this.listeners.apply(this.current)).filter((name) =>
         isReload || !sameSettings(listenerOf(former, name), listenerOf(next, name))
       )
       yield* recheckClients(this, this.current)
       if (isReload) log.answer("info", "settings read again", { not_changed: failed.join(", ") || undefined })
-      faults.push(...failed.map((name) => `listener ${name} not changed: the log says why`))
-      return { faults, need_restart: needRestart }
+      errors.push(...failed.map((name) => `listener ${name} not changed: the log says why`))
+      return { faults: errors, need_restart: needRestart }
     })
   }
 }

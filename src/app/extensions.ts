@@ -104,31 +104,31 @@ export const listExtensions = Effect.fnUntraced(function* (
   return { all, plugins, messageRules, bridges, followers }
 })
 
-/** The first fault ends the start, unless its extension is optional. */
+/** The first error ends the start, unless its extension is optional. */
 export const startExtensions = (all: ReadonlyArray<LazyExtension>, settings: Settings, log: EventLog) =>
   Effect.forEach(all, (extension) =>
-    Effect.catchTag(extension.apply(settings), "ExtensionFailed", ({ faults }) => {
+    Effect.catchTag(extension.apply(settings), "ExtensionFailed", ({ errors }) => {
       const { isOptional, noun } = extension.definition
       return isOptional?.(settings) === true
-        ? Effect.sync(() => faults.forEach((fault) => log.error(`${noun} not loaded`, { fault })))
-        : Effect.fail({ message: faults[0] ?? "", exitCode: 78 })
+        ? Effect.sync(() => errors.forEach((error) => log.error(`${noun} not loaded`, { fault: error })))
+        : Effect.fail({ message: errors[0] ?? "", exitCode: 78 })
     }), { discard: true })
 
-/** Returns the faults, which are in the log too. A part with a fault keeps its former settings. */
+/** Returns the errors, which are in the log too. A part with an error keeps its former settings. */
 export const reloadExtensions = Effect.fnUntraced(function* (
   all: ReadonlyArray<LazyExtension>,
   settings: Settings,
   log: EventLog
 ) {
-  const faults: Array<string> = []
+  const errors: Array<string> = []
   for (const extension of all) {
     const report = (failure: ExtensionFailed | StoreFailure) => {
-      for (const fault of failure._tag === "ExtensionFailed" ? failure.faults : [failure.message]) {
-        log.error(`${extension.definition.noun} not changed`, { fault })
-        faults.push(fault)
+      for (const error of failure._tag === "ExtensionFailed" ? failure.errors : [failure.message]) {
+        log.error(`${extension.definition.noun} not changed`, { fault: error })
+        errors.push(error)
       }
     }
     yield* Effect.catch(extension.apply(settings), (failure) => Effect.sync(() => report(failure)))
   }
-  return faults
+  return errors
 })

@@ -3,7 +3,7 @@
 // the next connection.
 // Invariant: each dropped message is counted with its reason.
 import { Buffer } from "node:buffer"
-import { type RemoteLimits, sizeFault } from "../config/remoteLimits.ts"
+import { type RemoteLimits, sizeError } from "../config/remoteLimits.ts"
 import type { ReceivedConnack } from "../mqtt/decodeConnack.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../mqtt/Packet.ts"
@@ -81,13 +81,13 @@ export class BridgeTranslation implements Translation {
       tally.drop("too_old", topic, "it has waited longer than max_age allows")
       return undefined
     }
-    const oversize = sizeFault(limits, message, version === 5, this.sendsRetain)
+    const oversize = sizeError(limits, message, version === 5, this.sendsRetain)
     if (oversize !== undefined) {
       tally.drop("too_large", topic, oversize)
       return undefined
     }
-    if (mapped.fault !== undefined) {
-      tally.drop("refused", topic, `its topic ${mapped.topic} ${mapped.fault}`)
+    if (mapped.error !== undefined) {
+      tally.drop("refused", topic, `its topic ${mapped.topic} ${mapped.error}`)
       return undefined
     }
     if (!loops.goes(message, mapped.entry, scheduler.now)) {
@@ -111,8 +111,8 @@ export class BridgeTranslation implements Translation {
       tally.drop("no_mapping", topic, "the remote broker sent it, but no topic of the bridge's settings matches it")
       return undefined
     }
-    if (mapped.fault !== undefined) {
-      tally.drop("refused", topic, `the remote broker sent it, but its topic here ${mapped.fault}`)
+    if (mapped.error !== undefined) {
+      tally.drop("refused", topic, `the remote broker sent it, but its topic here ${mapped.error}`)
       return undefined
     }
     if (this.isTooFar(message)) return undefined

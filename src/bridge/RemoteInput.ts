@@ -63,11 +63,11 @@ export class RemoteInput {
    */
   private onOversized(topic: string, bytes: number): void {
     const { habits, login: { maximumPacketSize, version }, tally } = this.parts
-    const fault =
+    const error =
       `the remote broker sent a packet of ${bytes} bytes, and connection.max_packet_size is ${maximumPacketSize}`
-    tally.drop("too_large", topic, fault)
+    tally.drop("too_large", topic, error)
     if (version !== 5 || habits.ignoresPacketSize) return
     habits.ignoresPacketSize = true
-    this.breach = fault
+    this.breach = error
   }
 }

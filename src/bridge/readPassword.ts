@@ -60,12 +60,12 @@ const runCommand = ({ connectTimeoutMillis, name, passwordCommand }: BridgeSetti
     child.stderr.on("data", (chunk: Buffer) => messages.add(chunk))
     child.once("error", (error) => {
       clearTimeout(timer)
-      failed(startFault(error))
+      failed(startError(error))
     })
     child.once("close", (code, signal) => {
       isClosed = true
       clearTimeout(timer)
-      if (code !== 0) return failed(endFault(code, signal, messages.text, secretsOf(args, output.text)))
+      if (code !== 0) return failed(endError(code, signal, messages.text, secretsOf(args, output.text)))
       const password = output.text?.replace(/\r?\n$/, "")
       if (password === undefined) failed("printed text that is not UTF-8")
       else if (password === "") failed("printed nothing")
@@ -101,15 +101,15 @@ class Output {
   }
 }
 
-const startFaults: ReadonlyMap<string, string> = new Map([
+const startErrors: ReadonlyMap<string, string> = new Map([
   ["ENOENT", "does not exist. Write the whole path of the program"],
   ["EACCES", "cannot be run: permission denied"]
 ])
 
 /** The message of the error would repeat the command. */
-const startFault = (error: Error): string => {
+const startError = (error: Error): string => {
   const code = "code" in error ? String(error.code) : error.name
-  return startFaults.get(code) ?? `cannot be run: ${code}`
+  return startErrors.get(code) ?? `cannot be run: ${code}`
 }
 
 /** The texts that an error must not quote: the output, the value of each argument, and tokens within a script. */
@@ -120,7 +120,7 @@ const secretsOf = (args: ReadonlyArray<string>, output = ""): ReadonlyArray<stri
 ]
 
 /** The last line that the program wrote to stderr usually has the reason. */
-const endFault = (
+const endError = (
   code: number | null,
   signal: string | null,
   messages: string | undefined,

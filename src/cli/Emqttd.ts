@@ -126,11 +126,11 @@ const badUsage = (lines: ReadonlyArray<string>) =>
   exitWith(ExitCode.Usage, [...lines.map((line) => `emqttd: ${line}`), tryHelp])
 
 /**
- * Prints each fault on a line of stderr. If all faults come from flags, the exit code says wrong usage, not wrong
+ * Prints each error on a line of stderr. If all errors come from flags, the exit code says wrong usage, not wrong
  * configuration.
  */
-const tellFaults = ({ exitCode, faults }: SettingsInvalid) =>
-  faults.every((fault) => fault.startsWith("--")) ? badUsage(faults) : exitWith(exitCode, faults)
+const tellErrors = ({ exitCode, errors }: SettingsInvalid) =>
+  errors.every((error) => error.startsWith("--")) ? badUsage(errors) : exitWith(exitCode, errors)
 
 const settingsOf = Effect.fnUntraced(function* (flags: Flags, atStart?: LoadedSettings) {
   const options = { file: flags.config, flags: yield* assignmentsOf(flags), membership: atStart?.membership }
@@ -141,7 +141,7 @@ const settingsOf = Effect.fnUntraced(function* (flags: Flags, atStart?: LoadedSe
     }))
 })
 
-const settings = (flags: Flags) => Effect.catchTag(settingsOf(flags), "SettingsInvalid", tellFaults)
+const settings = (flags: Flags) => Effect.catchTag(settingsOf(flags), "SettingsInvalid", tellErrors)
 
 const allSettings = Effect.gen(function* () {
   const loaded = yield* settings(yield* base)
@@ -156,7 +156,7 @@ const check = Command.make("check", {}, () =>
     yield* check(loaded)
   })).pipe(
     Command.withDescription(
-      "Check the settings without starting the broker. Exit code 0 if they are valid; else 78, with each fault and its line."
+      "Check the settings without starting the broker. Exit code 0 if they are valid; else 78, with each error and its line."
     ),
     Command.withShortDescription("Check the settings without starting the broker"),
     Command.withExamples([{ command: "emqttd check --config /etc/emqttd/emqttd.toml" }])
@@ -186,18 +186,18 @@ const config = Command.make("config").pipe(
 )
 
 /**
- * Reads the settings for `ctl`, which needs only the path of the node's socket. Faults in other settings cause one
+ * Reads the settings for `ctl`, which needs only the path of the node's socket. Errors in other settings cause one
  * warning on stderr.
  */
 const locationOfNode = Effect.fnUntraced(function* (flags: Flags) {
   return yield* Effect.catchTag(settingsOf(flags), "SettingsInvalid", (invalid) =>
     Effect.gen(function* () {
-      if (invalid.faults.every((fault) => fault.startsWith("--"))) return yield* tellFaults(invalid)
+      if (invalid.errors.every((error) => error.startsWith("--"))) return yield* tellErrors(invalid)
       const { locateNode } = yield* Effect.promise(() => import("./ctl/locateNode.ts"))
       const settings = yield* locateNode(flags.config, yield* assignmentsOf(flags))
-      if (settings === undefined) return yield* tellFaults(invalid)
+      if (settings === undefined) return yield* tellErrors(invalid)
       yield* Console.error(
-        "emqttd: the settings have faults (run emqttd check to see them). The running node is asked nevertheless."
+        "emqttd: the settings have errors (run emqttd check to see them). The running node is asked nevertheless."
       )
       return withoutSources(settings)
     }))
@@ -244,7 +244,7 @@ const aclTest = Command.make("test", {
       address: question.address ?? "127.0.0.1",
       listener: question.listener ?? "tcp",
       qos: Number(question.qos)
-    }).pipe(Effect.catchTag("QuestionInvalid", ({ fault }) => badUsage([fault])))
+    }).pipe(Effect.catchTag("QuestionInvalid", ({ error }) => badUsage([error])))
   })).pipe(
     Command.withDescription(
       "Show the access rule that decides about a request, with file and line. Exit code 0 if it allows the request, 1 if it denies it."

@@ -15,7 +15,7 @@ export const ExitCode = {
   Unavailable: 69,
   /** A file cannot be read or written, or the disk is full. */
   InputOutput: 74,
-  /** The configuration has faults. */
+  /** The configuration has errors. */
   Configuration: 78,
   /** A second SIGINT ended the process at once, or a signal ended a command before its work was complete. */
   Interrupted: 130

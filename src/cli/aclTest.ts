@@ -25,9 +25,9 @@ export interface Question {
 }
 
 /** No client could send this request, for example because the topic is invalid. */
-export class QuestionInvalid extends Data.TaggedError("QuestionInvalid")<{ readonly fault: string }> {}
+export class QuestionInvalid extends Data.TaggedError("QuestionInvalid")<{ readonly error: string }> {}
 
-const faultOf = ({ action, address, topic }: Question): string | undefined => {
+const errorOf = ({ action, address, topic }: Question): string | undefined => {
   if (AddressRange.parse(address) === undefined || address.includes("/")) {
     return `--address: expected an IP address, got ${address}`
   }
@@ -41,11 +41,11 @@ const faultOf = ({ action, address, topic }: Question): string | undefined => {
 }
 
 export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings, question: Question) {
-  const fault = faultOf(question)
-  if (fault !== undefined) return yield* new QuestionInvalid({ fault })
+  const error = errorOf(question)
+  if (error !== undefined) return yield* new QuestionInvalid({ error })
   const readRules = yield* makeRulesReaderAlone
   const authorization = yield* readRules(settings).pipe(
-    Effect.catchTag("RulesInvalid", ({ exitCode, faults }) => exitWith(exitCode, faults))
+    Effect.catchTag("RulesInvalid", ({ exitCode, errors }) => exitWith(exitCode, errors))
   )
   const kept = yield* Effect.catch(
     readBuiltInRules(settings),

@@ -1,11 +1,11 @@
 // Adds the stored settings for commands that work without a broker, such as `check`, `config dump` and `bridge test`.
-// Invariant: a fault of the store or of stored settings is only a warning. So `emqttd check && emqttd` still starts a
+// Invariant: an error of the store or of stored settings is only a warning. So `emqttd check && emqttd` still starts a
 // broker that can be repaired.
 import { Console, Effect } from "effect"
 import { usableOnDisk } from "../app/settings/storedOnDisk.ts"
 import { insteadOfLatest } from "../app/settings/usableSettings.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
-import { faultLine } from "../config/stored/withStored.ts"
+import { errorLine } from "../config/stored/withStored.ts"
 
 const warn = (line: string) => Console.error(`warning: ${line}`)
 
@@ -13,8 +13,8 @@ export const addStoredSettings = (base: LoadedSettings): Effect.Effect<LoadedSet
   Effect.matchEffect(usableOnDisk(base), {
     onFailure: ({ message }) => Effect.as(warn(`the stored settings are left out: ${message}`), base),
     onSuccess: Effect.fnUntraced(function* (usable) {
-      for (const fault of usable.faults) yield* warn(`stored settings: ${faultLine(fault)}`)
-      if (usable.faults.length > 0) yield* warn(`the broker starts nevertheless. ${insteadOfLatest(usable)}`)
+      for (const error of usable.errors) yield* warn(`stored settings: ${errorLine(error)}`)
+      if (usable.errors.length > 0) yield* warn(`the broker starts nevertheless. ${insteadOfLatest(usable)}`)
       return usable.loaded
     })
   })

@@ -1,32 +1,32 @@
 // `emqttd check`: checks the settings and the files that they name, without starting anything.
 // It prints the same messages as a start of the broker with these settings.
 import { Console, Effect } from "effect"
-import { clusterFileFaults } from "../app/cluster/readClusterFiles.ts"
+import { clusterFileErrors } from "../app/cluster/readClusterFiles.ts"
 import { loadKeysFile } from "../app/http/loadKeysFile.ts"
-import { accessFaults, certificateFaults, fileWarnings, messageRuleFaults } from "../app/settings/fileFaults.ts"
+import { accessErrors, certificateErrors, fileWarnings, messageRuleErrors } from "../app/settings/fileErrors.ts"
 import { spaceWarnings } from "../app/store/spaceWarnings.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
 
 /**
- * Checks the files of rules, authentication, certificates, API keys, cluster, message rules and bridges. Faults of the
+ * Checks the files of rules, authentication, certificates, API keys, cluster, message rules and bridges. Errors of the
  * settings themselves are printed before, when they are loaded.
  */
 export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
   const { file, settings, warnings } = loaded
   const ofRules: Array<string> = []
-  const faults = [
-    ...(yield* accessFaults(settings, (warning) => ofRules.push(warning))).map(({ message }) => message),
-    ...(yield* certificateFaults(settings)).map(({ message }) => `emqttd: ${message}`),
+  const errors = [
+    ...(yield* accessErrors(settings, (warning) => ofRules.push(warning))).map(({ message }) => message),
+    ...(yield* certificateErrors(settings)).map(({ message }) => `emqttd: ${message}`),
     ...yield* Effect.match(loadKeysFile(settings), {
       onFailure: ({ message }) => [`emqttd: ${message}`],
       onSuccess: () => []
     }),
-    ...yield* clusterFileFaults(settings.cluster),
-    ...(yield* messageRuleFaults(settings)).map((fault) => `emqttd: ${fault}`)
+    ...yield* clusterFileErrors(settings.cluster),
+    ...(yield* messageRuleErrors(settings)).map((error) => `emqttd: ${error}`)
   ]
-  if (faults.length > 0) return yield* exitWith(ExitCode.Configuration, faults)
+  if (errors.length > 0) return yield* exitWith(ExitCode.Configuration, errors)
   const ofFiles = [...yield* fileWarnings(settings), ...yield* pluginWarnings(settings), ...spaceWarnings(settings)]
   for (const warning of [...warnings, ...webSocketWarnings(loaded), ...ofRules, ...ofFiles]) {
     yield* Console.error(`warning: ${warning}`)

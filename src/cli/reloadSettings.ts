@@ -36,7 +36,7 @@ export const reloadSettings = <R>(
     inForce = next
     return reloaded
   }).pipe(
-    Effect.catchTag("SettingsInvalid", ({ faults }) => notChanged(faults)),
+    Effect.catchTag("SettingsInvalid", ({ errors }) => notChanged(errors)),
     Effect.catchCause((cause) =>
       Cause.hasInterruptsOnly(cause)
         ? Effect.failCause(cause)
@@ -58,16 +58,16 @@ export const previewReload = <R>(
 ): Effect.Effect<ReloadPreview, never, R> =>
   Effect.catch(
     Effect.flatMap(readAfter(inForce, again), preview),
-    ({ faults }) => Effect.succeed({ effects: [], closes: [], disconnects: 0, need_restart: [], faults })
+    ({ errors }) => Effect.succeed({ effects: [], closes: [], disconnects: 0, need_restart: [], faults: errors })
   )
 
 const readAfter = <R>(inForce: LoadedSettings, again: Effect.Effect<LoadedSettings, SettingsInvalid, R>) =>
   Effect.tap(again, (next) => {
     const lost = lostSettings(inForce, next)
-    return lost === undefined ? Effect.void : new SettingsInvalid({ faults: [lost] })
+    return lost === undefined ? Effect.void : new SettingsInvalid({ errors: [lost] })
   })
 
-const notChanged = (faults: ReadonlyArray<string>): Effect.Effect<Reloaded> => {
-  const lines = faults.map((fault) => `settings not changed: ${fault}`)
+const notChanged = (errors: ReadonlyArray<string>): Effect.Effect<Reloaded> => {
+  const lines = errors.map((error) => `settings not changed: ${error}`)
   return Effect.as(Effect.forEach(lines, (line) => Effect.logError(line)), { faults: lines, need_restart: [] })
 }

@@ -39,16 +39,16 @@ export const discovering = (
 ): Effect.Effect<never> =>
   Effect.suspend(() => {
     let known = new Map<string, NodeAddress>()
-    let lastFault = ""
+    let lastError = ""
     const once = Effect.matchEffect(Effect.suspend(() => ask(name)), {
-      onFailure: (fault) =>
+      onFailure: (error) =>
         Effect.sync(() => {
-          if (fault !== lastFault) log.warning("cluster: discovery failed, trying again", { name, reason: fault })
-          lastFault = fault
+          if (error !== lastError) log.warning("cluster: discovery failed, trying again", { name, reason: error })
+          lastError = error
         }),
       onSuccess: (addresses) =>
         Effect.sync(() => {
-          lastFault = ""
+          lastError = ""
           const found = new Map(addresses.map((address) => [keyOf(address), address]))
           const added = [...found].filter(([key]) => !known.has(key)).map(([, address]) => address)
           const gone = [...known].filter(([key]) => !found.has(key)).map(([, address]) => address)

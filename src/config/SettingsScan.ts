@@ -13,7 +13,7 @@ export const maxDepth = 32
 const longestPath = 1_024
 
 /** The reason to reject a text before it is parsed, or an error of the parser. */
-export interface SyntaxFault {
+export interface ParseError {
   readonly line: number | undefined
   readonly message: string
 }
@@ -26,7 +26,7 @@ export class SettingsScan {
   /** Key path (joined by dots; list items by their index) → line. The first line is 1. */
   readonly positions = new Map<string, number>()
   /** The first limit that the text exceeds. The scan ends there. */
-  refusal: SyntaxFault | undefined
+  refusal: ParseError | undefined
 
   constructor(text: string) {
     this.text = text

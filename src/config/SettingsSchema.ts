@@ -1,5 +1,5 @@
 // The schema between a tree of settings and `Settings`. A tree has tables with snake_case keys, from TOML, YAML, the
-// environment or flags. Decoding adds the defaults and finds all faults. Encoding returns the tree, for
+// environment or flags. Decoding adds the defaults and finds all errors. Encoding returns the tree, for
 // `emqttd config dump`.
 import { Record, Schema } from "effect"
 import { sections, type Settings } from "./Settings.ts"

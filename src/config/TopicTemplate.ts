@@ -8,8 +8,8 @@ export interface ClientNames {
 }
 
 /** Says why there is no topic. The text follows a colon in the log. */
-export interface TopicFault {
-  readonly fault: string
+export interface TopicError {
+  readonly error: string
 }
 
 const clientId = { field: "clientId", noun: "client id" } as const
@@ -48,7 +48,7 @@ export class TopicTemplate {
     return this.parts.map((part, index) => index % 2 === 0 ? part : "x").join("")
   }
 
-  fill(client: ClientNames, groups: ReadonlyArray<string> = []): string | TopicFault {
+  fill(client: ClientNames, groups: ReadonlyArray<string> = []): string | TopicError {
     let topic = ""
     for (const [index, part] of this.parts.entries()) {
       const name = names.get(part)
@@ -56,9 +56,9 @@ export class TopicTemplate {
       else if (name === undefined) topic += groups[groupOf(part)] ?? ""
       else {
         const value = client[name.field] ?? ""
-        if (value === "") return { fault: `the client has no ${name.noun}` }
-        if (/[/+#\0]/.test(value)) return { fault: `the ${name.noun} has /, + or #` }
-        if (topic === "" && value.startsWith("$")) return { fault: `the ${name.noun} begins with $` }
+        if (value === "") return { error: `the client has no ${name.noun}` }
+        if (/[/+#\0]/.test(value)) return { error: `the ${name.noun} has /, + or #` }
+        if (topic === "" && value.startsWith("$")) return { error: `the ${name.noun} begins with $` }
         topic += value
       }
     }

@@ -1,4 +1,4 @@
-// Finds topic mappings of bridges that would send messages in a loop. Pure; used only by bridgeFaults.
+// Finds topic mappings of bridges that would send messages in a loop. Pure; used only by bridgeErrors.
 import { intersection, overlaps } from "../mqtt/topicRelations.ts"
 import type { BridgeTopic } from "./sections/bridges.ts"
 

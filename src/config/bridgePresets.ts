@@ -31,7 +31,7 @@ export const azureTopics = (clientId: string): { readonly events: string; readon
 
 const azureUserName = (host: string, device: string): string => `${host}/${device}/?api-version=2021-04-12`
 
-/** In the environment and in flags, topics are JSON. Any other text stays unchanged and is reported as a fault. */
+/** In the environment and in flags, topics are JSON. Any other text stays unchanged and is reported as an error. */
 const readTopics = (topics: unknown): unknown => {
   if (typeof topics !== "string") return topics
   try {

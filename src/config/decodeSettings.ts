@@ -1,25 +1,25 @@
-// Decodes the sources into `Settings`, or into a list of all faults with their locations. Pure.
-// Invariant: no fault hides another. Faulty values are removed and the rest is decoded again, including the checks
+// Decodes the sources into `Settings`, or into a list of all errors with their locations. Pure.
+// Invariant: no error hides another. Invalid values are removed and the rest is decoded again, including the checks
 // across tables.
 import { Record, Result, Schema, SchemaIssue } from "effect"
-import { bridgeFaults } from "./bridgeFaults.ts"
+import { bridgeErrors } from "./bridgeErrors.ts"
 import { withBridgePresets } from "./bridgePresets.ts"
-import { clusterFaults, fitPacketSize } from "./clusterFaults.ts"
+import { clusterErrors, fitPacketSize } from "./clusterErrors.ts"
 import { databaseErrors } from "./database/databasesIn.ts"
+import { httpErrors } from "./httpErrors.ts"
 import { namesListeners, withListenerDefaults } from "./listenerDefaults.ts"
-import { httpFaults } from "./httpFaults.ts"
-import { type FaultAcross, listenerFaults } from "./listenerFaults.ts"
+import { type CrossError, listenerErrors } from "./listenerErrors.ts"
+import { quotaErrors } from "./quotaErrors.ts"
 import { describeValue } from "./settingCodecs.ts"
 import { defaultListener, defaultSettings, sections, type Settings } from "./Settings.ts"
 import { knownKeys, SettingsSchema } from "./SettingsSchema.ts"
 import { mergeTrees, type Path, type SettingsSource, type Tree, valueAt, withoutPaths } from "./SettingsSource.ts"
-import { quotaFaults } from "./quotaFaults.ts"
-import { streamFaults } from "./streamFaults.ts"
+import { streamErrors } from "./streamErrors.ts"
 import { nearest } from "./suggest.ts"
-import { topicFaults } from "./topicFaults.ts"
+import { topicErrors } from "./topicErrors.ts"
 import { zonedSettings } from "./zonedSettings.ts"
 
-export interface SettingFault {
+export interface SettingError {
   /** Where the value is set: "emqttd.toml:12", "EMQTTD_NODE__NAME" or "--port". Undefined if no source sets it. */
   readonly origin: string | undefined
   readonly path: string
@@ -27,7 +27,7 @@ export interface SettingFault {
 }
 
 /** One line, such as `emqttd.toml:12: listeners.tcp.port: expected …`. */
-export const formatFault = ({ message, origin, path }: SettingFault): string =>
+export const formatError = ({ message, origin, path }: SettingError): string =>
   [origin, path, message].filter((part) => part !== undefined && part !== "").join(": ")
 
 const decode = Schema.decodeUnknownResult(SettingsSchema, {
@@ -68,18 +68,18 @@ export const suggestionFor = (path: Path): string | undefined => {
   return other === undefined ? undefined : `${other}.${key}`
 }
 
-interface FoundFault {
+interface FoundError {
   readonly path: Path
   readonly message: string
 }
 
 /**
- * Limit of suggestions, because each one compares the key with all known ones. A text with more faults is not a
+ * Limit of suggestions, because each one compares the key with all known ones. A text with more errors is not a
  * settings file.
  */
 const mostSuggestions = 100
 
-const faultsOf = (error: Schema.SchemaError, tree: Tree): ReadonlyArray<FoundFault> =>
+const errorsOf = (error: Schema.SchemaError, tree: Tree): ReadonlyArray<FoundError> =>
   issuesOf(error.issue).issues.map((issue, index) => {
     const path = (issue.path ?? []).map(keyText)
     // Any other issue means that there is a value where the schema expects a table.
@@ -92,7 +92,7 @@ const faultsOf = (error: Schema.SchemaError, tree: Tree): ReadonlyArray<FoundFau
   })
 
 /** Finds the required settings that a named table lacks. */
-const missingKeys = (tree: Tree): ReadonlyArray<FaultAcross> =>
+const missingKeys = (tree: Tree): ReadonlyArray<CrossError> =>
   Record.toEntries(sections).flatMap(([table, { fields }]) =>
     Object.values(fields).filter(({ marks }) => marks.includes("required")).flatMap(({ key }) =>
       Object.keys(tree[table] ?? {})
@@ -102,23 +102,23 @@ const missingKeys = (tree: Tree): ReadonlyArray<FaultAcross> =>
   )
 
 /** Leaves out stored URLs (databasesIn.ts), and sinks whose type is missing. */
-const urlErrors = (settings: Settings, tree: Tree, storedKeys: ReadonlyArray<string>): ReadonlyArray<FaultAcross> =>
+const urlErrors = (settings: Settings, tree: Tree, storedKeys: ReadonlyArray<string>): ReadonlyArray<CrossError> =>
   databaseErrors(settings).flatMap(({ key, message }) => {
     const path = key.split(".")
     const lacksType = path[0] === "sinks" && valueAt(tree, path.with(2, "type")) === undefined
     return lacksType || storedKeys.includes(key) ? [] : [{ paths: [path], message }]
   })
 
-/** Faults that depend on several settings. */
-const faultsAcross = (settings: Settings): ReadonlyArray<FaultAcross> => {
+/** Errors that depend on several settings. */
+const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
   const found = [
-    ...listenerFaults(settings),
-    ...httpFaults(settings),
-    ...clusterFaults(settings),
-    ...streamFaults(settings),
-    ...topicFaults(settings),
-    ...quotaFaults(settings),
-    ...bridgeFaults(settings)
+    ...listenerErrors(settings),
+    ...httpErrors(settings),
+    ...clusterErrors(settings),
+    ...streamErrors(settings),
+    ...topicErrors(settings),
+    ...quotaErrors(settings),
+    ...bridgeErrors(settings)
   ]
   for (const zone of ["", ...settings.zones.map(({ name }) => name)]) {
     const { receiveMaximum } = zonedSettings(settings, zone).connection
@@ -136,13 +136,13 @@ const faultsAcross = (settings: Settings): ReadonlyArray<FaultAcross> => {
 }
 
 /**
- * Values of later sources take precedence. Fails with all faults, first those of the file in the order of their lines.
+ * Values of later sources take precedence. Fails with all errors, first those of the file in the order of their lines.
  * If the sources are only a part of the settings, it checks each value by itself.
  */
 export const decodeSettings = (
   sources: ReadonlyArray<SettingsSource>,
   { isPart = false, storedKeys = [] }: { readonly isPart?: boolean; readonly storedKeys?: ReadonlyArray<string> } = {}
-): Result.Result<Settings, ReadonlyArray<SettingFault>> => {
+): Result.Result<Settings, ReadonlyArray<SettingError>> => {
   const lastFirst = sources.toReversed()
   const originOf = (path: Path): string | undefined => {
     for (const source of lastFirst) {
@@ -162,47 +162,47 @@ export const decodeSettings = (
   const given = sources.reduce((under, { tree }) => mergeTrees(under, tree), {} as Tree)
   const completed = (incomplete: Tree): Tree => withListenerDefaults(withBridgePresets(incomplete))
   let tree = completed(given)
-  const faults: Array<SettingFault> = []
-  const faulty = new Set<string>()
+  const errors: Array<SettingError> = []
+  const invalid = new Set<string>()
   for (;;) {
     const hasPacketSize = valueAt(given, ["connection", "max_packet_size"]) !== undefined
     const decoded = hasPacketSize ? decode(tree) : Result.map(decode(tree), fitPacketSize)
     if (Result.isFailure(decoded)) {
-      const found = faultsOf(decoded.failure, tree).filter(({ path }) => path.length > 0)
+      const found = errorsOf(decoded.failure, tree).filter(({ path }) => path.length > 0)
       if (found.length === 0) return Result.fail([{ origin: undefined, path: "", message: decoded.failure.message }])
       for (const { message, path } of found) {
-        faults.push({ origin: nearestOrigin(path), path: path.join("."), message })
-        faulty.add(path.join("."))
+        errors.push({ origin: nearestOrigin(path), path: path.join("."), message })
+        invalid.add(path.join("."))
       }
-      // Removing faulty values may leave a listener without type or port. The defaults are added again, so that this is
-      // not reported as a further fault.
+      // Removing invalid values may leave a listener without type or port. The defaults are added again, so that this
+      // is not reported as a further error.
       tree = completed(withoutPaths(tree, found.map(({ path }) => path)))
       continue
     }
     const across = isPart
       ? []
-      : [...missingKeys(tree), ...faultsAcross(decoded.success), ...urlErrors(decoded.success, tree, storedKeys)]
+      : [...missingKeys(tree), ...crossKeyErrors(decoded.success), ...urlErrors(decoded.success, tree, storedKeys)]
     for (const { message, paths } of across) {
-      if (paths.some((path) => faulty.has(path.join("."))) || isMisspelt(paths[0] ?? [], faulty)) continue
+      if (paths.some((path) => invalid.has(path.join("."))) || isMisspelt(paths[0] ?? [], invalid)) continue
       const blamed = paths.find((path) => originOf(path) !== undefined) ?? paths[0] ?? []
-      faults.push({ origin: originOf(blamed), path: (paths[0] ?? []).join("."), message })
+      errors.push({ origin: originOf(blamed), path: (paths[0] ?? []).join("."), message })
     }
-    if (faults.length === 0) {
+    if (errors.length === 0) {
       // Returns the same objects as `defaultSettings`. Listeners.ts then knows that the user did not configure these
       // listeners.
       return Result.succeed(
         namesListeners(given) ? decoded.success : { ...decoded.success, listeners: defaultSettings.listeners }
       )
     }
-    return Result.fail(faults.toSorted(byOrigin))
+    return Result.fail(errors.toSorted(byOrigin))
   }
 }
 
 /** Says whether the key is missing only because the user has misspelt it. */
-const isMisspelt = (path: Path, faulty: ReadonlySet<string>): boolean => {
+const isMisspelt = (path: Path, invalid: ReadonlySet<string>): boolean => {
   const table = path.slice(0, -1).map((level) => `${level}.`).join("")
   const wanted = path.at(-1) ?? ""
-  for (const other of faulty) {
+  for (const other of invalid) {
     if (!other.startsWith(table)) continue
     const key = other.slice(table.length)
     if (!key.includes(".") && nearest(key, [wanted]) !== undefined) return true
@@ -210,9 +210,9 @@ const isMisspelt = (path: Path, faulty: ReadonlySet<string>): boolean => {
   return false
 }
 
-/** Sorts faults of the file by line. The others follow in the order in which they were found. */
-const byOrigin = (a: SettingFault, b: SettingFault): number => {
+/** Sorts errors of the file by line. The others follow in the order in which they were found. */
+const byOrigin = (a: SettingError, b: SettingError): number => {
   const [left, right] = [lineOf(a), lineOf(b)]
   return left === right ? 0 : left - right
 }
-const lineOf = ({ origin }: SettingFault): number => Number(/:(\d+)$/.exec(origin ?? "")?.[1] ?? Infinity)
+const lineOf = ({ origin }: SettingError): number => Number(/:(\d+)$/.exec(origin ?? "")?.[1] ?? Infinity)

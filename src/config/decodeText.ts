@@ -3,7 +3,7 @@
 // Invariant: a text is decoded correctly or not at all. A misread name in a deny rule would admit its client.
 import { Result } from "effect"
 
-export interface EncodingFault {
+export interface CharsetError {
   readonly line: number
   readonly message: string
 }
@@ -11,7 +11,7 @@ export interface EncodingFault {
 const unmarkedUtf16 = "not text in UTF-8. It is probably UTF-16 without a byte-order mark; save it as UTF-8."
 
 /** In the result every line ends in "\n". */
-export const decodeText = (bytes: Uint8Array): Result.Result<string, EncodingFault> => {
+export const decodeText = (bytes: Uint8Array): Result.Result<string, CharsetError> => {
   const form = binaryForm(bytes)
   if (form !== undefined) return Result.fail({ line: 1, message: form })
   const text = isUtf16(bytes) ? decodeUtf16(bytes) : decodeUtf8(bytes)
@@ -29,10 +29,10 @@ export const decodeText = (bytes: Uint8Array): Result.Result<string, EncodingFau
  * For certificates and keys. The text outside of PEM blocks is a comment in any encoding, and the blocks themselves are
  * ASCII.
  */
-export const decodePem = (bytes: Uint8Array): Result.Result<string, EncodingFault> =>
-  Result.orElse(decodeText(bytes), (fault) => {
+export const decodePem = (bytes: Uint8Array): Result.Result<string, CharsetError> =>
+  Result.orElse(decodeText(bytes), (error) => {
     const text = Buffer.from(bytes).toString("latin1")
-    return text.includes("-----BEGIN ") ? Result.succeed(text.replace(/\r\n?/g, "\n")) : Result.fail(fault)
+    return text.includes("-----BEGIN ") ? Result.succeed(text.replace(/\r\n?/g, "\n")) : Result.fail(error)
   })
 
 const startsWith = (bytes: Uint8Array, ...begin: ReadonlyArray<number>): boolean =>
@@ -56,7 +56,7 @@ const binaryForm = (bytes: Uint8Array): string | undefined =>
 
 const strict = { fatal: true }
 
-const decodeUtf16 = (bytes: Uint8Array): Result.Result<string, EncodingFault> => {
+const decodeUtf16 = (bytes: Uint8Array): Result.Result<string, CharsetError> => {
   const units = Buffer.from(bytes.subarray(2)) // a copy
   if (units.length % 2 === 1) {
     return Result.fail({ line: 1, message: "UTF-16, but half a character is missing at the end." })
@@ -68,16 +68,16 @@ const decodeUtf16 = (bytes: Uint8Array): Result.Result<string, EncodingFault> =>
   })
 }
 
-const decodeUtf8 = (bytes: Uint8Array): Result.Result<string, EncodingFault> => {
+const decodeUtf8 = (bytes: Uint8Array): Result.Result<string, CharsetError> => {
   const decoder = new TextDecoder("utf-8", strict)
-  return Result.try({ try: () => decoder.decode(bytes), catch: () => faultIn(bytes, decoder) })
+  return Result.try({ try: () => decoder.decode(bytes), catch: () => errorIn(bytes, decoder) })
 }
 
 /**
  * In UTF-8 a line end is never part of a longer character. So the first line that cannot be decoded alone has the
- * fault.
+ * error.
  */
-const faultIn = (bytes: Uint8Array, decoder: TextDecoder): EncodingFault => {
+const errorIn = (bytes: Uint8Array, decoder: TextDecoder): CharsetError => {
   let start = 0
   for (let line = 1;; line++) {
     let end = start

@@ -1,10 +1,10 @@
-// Finds the configuration file, applies environment and flags, and returns the settings or all faults. Used by cli/.
+// Finds the configuration file, applies environment and flags, and returns the settings or all errors. Used by cli/.
 // Invariant: flags take precedence over the environment, the environment over the file, and the file over the defaults,
 // for each key separately.
 import { Data, Effect, FileSystem, Result } from "effect"
 import { isWindows } from "../platform/windows/isWindows.ts"
 import { settingsWarnings } from "./settingsWarnings.ts"
-import { decodeSettings, formatFault } from "./decodeSettings.ts"
+import { decodeSettings, formatError } from "./decodeSettings.ts"
 import { doubtfulVariables } from "./doubtfulVariables.ts"
 import { type Environment, environmentFile, environmentSource, processEnvironment } from "./environment.ts"
 import { allSources, findMembership, type KeptMembership, type MembershipSources } from "./KeptMembership.ts"
@@ -43,12 +43,12 @@ export const withoutSources = (settings: Settings): LoadedSettings => ({
   warnings: []
 })
 
-/** Each fault is one line for stderr. */
-export class SettingsInvalid extends Data.TaggedError("SettingsInvalid")<{ readonly faults: ReadonlyArray<string> }> {
+/** Each error is one line for stderr. */
+export class SettingsInvalid extends Data.TaggedError("SettingsInvalid")<{ readonly errors: ReadonlyArray<string> }> {
   /** The code EX_CONFIG of sysexits.h. */
   readonly exitCode = 78
   override get message(): string {
-    return this.faults.join("\n")
+    return this.errors.join("\n")
   }
 }
 
@@ -80,9 +80,9 @@ export const loadSettings = Effect.fn("loadSettings")(
     const environment = options.environment ?? processEnvironment()
     const file = yield* settingsFile(options.file, environment)
     const parsed = file === undefined ? undefined : parseSettings(file.name, file.text)
-    // Without the keys of the file, environment and flags cannot be checked. So only this fault is reported.
+    // Without the keys of the file, environment and flags cannot be checked. So only this error is reported.
     if (parsed !== undefined && Result.isFailure(parsed)) {
-      return yield* new SettingsInvalid({ faults: [foreignFault(file) ?? formatFault(parsed.failure)] })
+      return yield* new SettingsInvalid({ errors: [foreignError(file) ?? formatError(parsed.failure)] })
     }
     // Later ones take precedence.
     const given = [
@@ -93,15 +93,15 @@ export const loadSettings = Effect.fn("loadSettings")(
     const membership = options.membership === undefined
       ? yield* Effect.mapError(
         Effect.fromResult(findMembership(given)),
-        (line) => new SettingsInvalid({ faults: [line] })
+        (line) => new SettingsInvalid({ errors: [line] })
       )
       : { ...options.membership, given }
     const sources = allSources(membership)
     const decoded = decode(sources)
     if (Result.isFailure(decoded)) {
-      const foreign = foreignFault(file)
+      const foreign = foreignError(file)
       return yield* new SettingsInvalid({
-        faults: foreign === undefined ? decoded.failure.map(formatFault) : [foreign]
+        errors: foreign === undefined ? decoded.failure.map(formatError) : [foreign]
       })
     }
     const loaded: LoadedSettings = {
@@ -126,7 +126,7 @@ export const withSources = (
   sources: ReadonlyArray<SettingsSource>
 ): Effect.Effect<LoadedSettings, SettingsInvalid> =>
   Effect.mapBoth(Effect.fromResult(decodeSettings(sources, { isPart: loaded.needsStored === true })), {
-    onFailure: (faults) => new SettingsInvalid({ faults: faults.map(formatFault) }),
+    onFailure: (errors) => new SettingsInvalid({ errors: errors.map(formatError) }),
     onSuccess: ({ cluster, connection, node }) => ({
       ...loaded,
       settings: { ...loaded.settings, cluster, connection, node },
@@ -144,8 +144,8 @@ export const withMembership = (loaded: LoadedSettings, kept: KeptMembership) => 
 export const isJoining = ({ membership, settings: { cluster, node } }: LoadedSettings): boolean =>
   node.worker === 0 && (hasToken(cluster) || membership?.kept?.state === "new")
 
-/** If a faulty file belongs to another broker, returns the command that converts it. */
-const foreignFault = (file: { readonly name: string; readonly text: string } | undefined): string | undefined => {
+/** If an invalid file belongs to another broker, returns the command that converts it. */
+const foreignError = (file: { readonly name: string; readonly text: string } | undefined): string | undefined => {
   const kind = file === undefined ? undefined : otherBroker(file.text)
   if (file === undefined || kind === undefined) return undefined
   const { name } = file
@@ -170,11 +170,11 @@ export const lostSettings = (inForce: LoadedSettings, next: LoadedSettings): str
 const readFile = (name: string) =>
   readTextFile(name).pipe(
     Effect.map((text) => ({ name, text })),
-    Effect.mapError(({ message }) => new SettingsInvalid({ faults: [message] }))
+    Effect.mapError(({ message }) => new SettingsInvalid({ errors: [message] }))
   )
 
 /**
- * Skips missing files. A file that exists but cannot be read is a fault, because otherwise the node would start with
+ * Skips missing files. A file that exists but cannot be read is an error, because otherwise the node would start with
  * other settings.
  */
 const firstUsualFile = Effect.gen(function* () {

@@ -29,7 +29,7 @@ export interface OpenTelemetrySettings {
     readonly everyMillis: number
   }
   /** One line for each value that is not valid. The default counts instead. */
-  readonly faults: ReadonlyArray<string>
+  readonly errors: ReadonlyArray<string>
 }
 
 const defaults: Readonly<Record<string, string>> = {
@@ -58,17 +58,17 @@ export const openTelemetrySettings = (environment: Environment = process.env): O
   if (given["OTEL_SDK_DISABLED"]?.toLowerCase() === "true") return undefined
   if (endpoints.every((name) => given[name] === undefined)) return undefined
   const variables: Record<string, string> = { ...defaults, ...given }
-  const faults: Array<string> = []
+  const errors: Array<string> = []
   const valid = <A>(name: string, expected: string, read: (value: string) => A | undefined): A => {
     const found = read(variables[name] ?? "")
     if (found !== undefined) return found
-    faults.push(`${name}: expected ${expected}`)
+    errors.push(`${name}: expected ${expected}`)
     variables[name] = defaults[name] ?? ""
     return read(variables[name]) as A
   }
   for (const name of endpoints) {
     if (given[name] === undefined || /^https?:$/.test(URL.parse(given[name])?.protocol ?? "")) continue
-    faults.push(`${name}: expected a URL such as http://localhost:4318`)
+    errors.push(`${name}: expected a URL such as http://localhost:4318`)
     delete variables[name]
   }
   if (
@@ -86,7 +86,7 @@ export const openTelemetrySettings = (environment: Environment = process.env): O
       const value = variables[name]
       if (value === undefined) continue
       if (value === "0" || count(value) !== undefined) return count(value) ?? longestTimer
-      faults.push(`${name}: expected milliseconds`)
+      errors.push(`${name}: expected milliseconds`)
       delete variables[name]
     }
     return 10_000
@@ -110,7 +110,7 @@ export const openTelemetrySettings = (environment: Environment = process.env): O
       everyMillis: valid("OTEL_BSP_SCHEDULE_DELAY", "milliseconds", count)
     }
   }
-  return { ...settings, variables, faults }
+  return { ...settings, variables, errors }
 }
 
 const formats: ReadonlyMap<string, "protobuf" | "json"> = new Map([["http/protobuf", "protobuf"], [

@@ -1,8 +1,8 @@
 // Parses a TOML text into a tree with the line of each key. Used for settings and access rules. Pure.
-// Invariant: a fault names its line but never repeats its content, which may be a secret.
+// Invariant: an error names its line but never repeats its content, which may be a secret.
 import { Result } from "effect"
 import * as Toml from "effect/encoding/Toml"
-import type { SyntaxFault } from "./SettingsScan.ts"
+import type { ParseError } from "./SettingsScan.ts"
 import type { Tree } from "./SettingsSource.ts"
 import { adviceForLine, backslashAdvice } from "./syntaxAdvice.ts"
 import { scanToml } from "./tomlPositions.ts"
@@ -12,16 +12,16 @@ export interface ParsedText {
   readonly positions: ReadonlyMap<string, number>
 }
 
-export const parseToml = (text: string): Result.Result<ParsedText, SyntaxFault> => {
+export const parseToml = (text: string): Result.Result<ParsedText, ParseError> => {
   const { positions, refusal } = scanToml(text)
   if (refusal !== undefined) return Result.fail(refusal)
   return Toml.parse(text).pipe(
     Result.map((tree) => ({ tree, positions })),
     Result.mapError(({ message }) => {
-      const [, fault = message, line, column] = /^(.*) at line (\d+), column (\d+)$/s.exec(message) ?? []
-      return line === undefined ? { line: undefined, message: fault } : {
+      const [, reason = message, line, column] = /^(.*) at line (\d+), column (\d+)$/s.exec(message) ?? []
+      return line === undefined ? { line: undefined, message: reason } : {
         line: Number(line),
-        message: `${withoutValue(fault)} (column ${column})${adviceForLine(text, Number(line))}`
+        message: `${withoutValue(reason)} (column ${column})${adviceForLine(text, Number(line))}`
       }
     })
   )

@@ -1,8 +1,8 @@
 // Parses a YAML text into a value with the line of each key. Pure.
-// Invariant: a fault names its line but never repeats its content, which may be a secret.
+// Invariant: an error names its line but never repeats its content, which may be a secret.
 import { Predicate, Result } from "effect"
 import * as Yaml from "effect/encoding/Yaml"
-import { joinPath, type SyntaxFault } from "./SettingsScan.ts"
+import { joinPath, type ParseError } from "./SettingsScan.ts"
 import { adviceForLine } from "./syntaxAdvice.ts"
 import { scanYaml } from "./yamlPositions.ts"
 
@@ -14,12 +14,12 @@ export interface ParsedYaml {
 /** Limit of values in a text with aliases. Each alias counts as all values that it stands for. */
 const maxValues = 20_000
 
-export const parseYaml = (text: string): Result.Result<ParsedYaml, SyntaxFault> => {
+export const parseYaml = (text: string): Result.Result<ParsedYaml, ParseError> => {
   const { aliases, entries, joined, positions, refusal } = scanYaml(text)
   if (refusal !== undefined) return Result.fail(refusal)
   const parsed = tryYaml(joined)
   if (Result.isFailure(parsed)) {
-    const { line, message } = faultOf(joined, entries, parsed.failure)
+    const { line, message } = errorOf(joined, entries, parsed.failure)
     return Result.fail({ line, message: message + adviceForLine(text, line) })
   }
   const value = parsed.success
@@ -37,12 +37,12 @@ const tryYaml = (text: string): Result.Result<unknown, string> =>
   })
 
 /**
- * Some messages of the parser have no line. Such a fault is within one value. This function finds the first entry with
- * the unknown alias. For other faults, it parses each entry alone until one gives the same message.
+ * Some messages of the parser have no line. Such an error is within one value. This function finds the first entry with
+ * the unknown alias. For other errors, it parses each entry alone until one gives the same message.
  */
-const faultOf = (text: string, entries: ReadonlyArray<number>, message: string): SyntaxFault => {
-  const [, fault, line] = /^(.*) at (?:YAML )?line (\d+)$/s.exec(message) ?? []
-  if (fault !== undefined) return { line: Number(line), message: fault }
+const errorOf = (text: string, entries: ReadonlyArray<number>, message: string): ParseError => {
+  const [, reason, line] = /^(.*) at (?:YAML )?line (\d+)$/s.exec(message) ?? []
+  if (reason !== undefined) return { line: Number(line), message: reason }
   const lines = text.split("\n")
   const alias = /^Unknown (?:YAML )?alias '(\*.*)'/s.exec(message)?.[1]
   const found = entries.find((entry, index) => {

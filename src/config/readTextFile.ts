@@ -1,7 +1,7 @@
 // Reads a text file that a person wrote: settings, access rules, lists of users and clients.
 // Invariant: an error is one line with the file, the line number if there is one, and the cause.
 import { Data, Effect, FileSystem, type PlatformError, Result } from "effect"
-import { decodeText, type EncodingFault } from "./decodeText.ts"
+import { type CharsetError, decodeText } from "./decodeText.ts"
 
 export class TextFileUnreadable extends Data.TaggedError("TextFileUnreadable")<{
   readonly message: string
@@ -11,7 +11,7 @@ export class TextFileUnreadable extends Data.TaggedError("TextFileUnreadable")<{
 /** In the result every line ends in "\n". */
 export const readTextFile = Effect.fnUntraced(function* (
   file: string,
-  decode: (bytes: Uint8Array) => Result.Result<string, EncodingFault> = decodeText
+  decode: (bytes: Uint8Array) => Result.Result<string, CharsetError> = decodeText
 ): Effect.fn.Return<string, TextFileUnreadable, FileSystem.FileSystem> {
   const fs = yield* FileSystem.FileSystem
   const bytes = yield* fs.readFile(file).pipe(

@@ -153,7 +153,7 @@ const limits: { readonly [Remote in BridgePreset]: RemoteLimits } = {
 export const remoteLimits = (preset: BridgePreset): RemoteLimits => limits[preset]
 
 /** Returns why the remote broker will never accept this topic or filter, such as "more than 8 levels". */
-export const topicFault = (
+export const topicError = (
   { maxTopicBytes, maxTopicLevels, uncountedLevels }: RemoteLimits,
   topic: string
 ): string | undefined => {
@@ -166,7 +166,7 @@ export const topicFault = (
 }
 
 /** Returns what is too large for the remote broker, such as "its payload has 9 bytes, and AWS IoT Core takes 8". */
-export const sizeFault = (
+export const sizeError = (
   limits: RemoteLimits,
   message: Message,
   hasProperties: boolean,

@@ -73,11 +73,11 @@ export const describeValue = (value: unknown): string => {
 const adviceFor = (value: unknown): string =>
   typeof value === "string" && /[\b\f\n\r\t]/.test(value) ? ` (${backslashAdvice})` : ""
 
-/** `expected` is the text for errors, unless `faultOf` has a better one, which also begins with "expected". */
+/** `expected` is the text for errors, unless `errorOf` has a better one, which also begins with "expected". */
 export const codec = <A, Written>(
   expected: string,
   parts: Omit<ValueCodec<A, Written>, "schema" | "isSecret"> & { readonly isSecret?: boolean },
-  faultOf?: (input: unknown) => string | undefined
+  errorOf?: (input: unknown) => string | undefined
 ): ValueCodec<A, Written> => {
   const { isSecret = false, read, write } = parts
   const schema = () =>
@@ -88,7 +88,7 @@ export const codec = <A, Written>(
           const value = read(input)
           if (value !== undefined) return Effect.succeed(value)
           const got = isSecret ? "something else" : describeValue(input) + adviceFor(input)
-          const message = faultOf?.(input) ?? `expected ${expected}, got ${got}`
+          const message = errorOf?.(input) ?? `expected ${expected}, got ${got}`
           return Effect.fail(new SchemaIssue.InvalidValue({ message }))
         },
         encode: (value: A) => Effect.succeed<unknown>(write(value))
@@ -266,7 +266,7 @@ export const addressText = (expected: string, accepts = hasNoNul): ValueCodec<st
   use: { kind: "dial" }
 })
 
-const passwordFault = (input: unknown): string | undefined =>
+const passwordError = (input: unknown): string | undefined =>
   typeof input === "string" && /^[^/]*\/\/[^/@:]*:.*@/s.test(input)
     ? `expected an address without a password. Take the password out, and put it into the setting "password"`
     : undefined
@@ -280,7 +280,7 @@ export const addressWithoutPassword = (example: string, accepts = (_url: URL) =>
       URL.parse(value.replace(/^(postgres(?:ql)?:\/\/(?:[^/?#]*@)?)(?:[^/?#@,]*,[^/?#@]*|:\d+)?(?=[/?]|$)/, "$1host"))
     return value === "" || (url?.password === "" && accepts(url))
   }
-  return codec(expected, addressText(expected, isValid), passwordFault)
+  return codec(expected, addressText(expected, isValid), passwordError)
 }
 
 export const addressList = (expected: string): ValueCodec<ReadonlyArray<string>> => ({

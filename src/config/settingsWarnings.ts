@@ -1,6 +1,6 @@
 // The warnings that follow from the values of the settings, wherever these come from.
 import { bridgeWarnings } from "./bridgeWarnings.ts"
-import { clusterWarnings } from "./clusterFaults.ts"
+import { clusterWarnings } from "./clusterErrors.ts"
 import { databaseWarnings } from "./database/databasesIn.ts"
 import type { Settings } from "./Settings.ts"
 

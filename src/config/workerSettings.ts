@@ -68,7 +68,7 @@ const advertiseOf = ({ advertise }: ClusterSettings, worker: number): string => 
 }
 
 /** Returns why the node cannot have workers, or undefined if it can. */
-export const workersFault = ({ cluster, listeners, node }: Settings): string | undefined => {
+export const workersError = ({ cluster, listeners, node }: Settings): string | undefined => {
   if (isWindows) return "node.workers: on Windows, processes cannot share the clients of a port; use one worker"
   const anyPort = listeners.find(({ address, enabled, port }) => enabled && port === 0 && !address.startsWith("unix:"))
   if (anyPort !== undefined) {

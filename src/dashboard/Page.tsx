@@ -25,7 +25,7 @@ import { TestClient } from "./testClient/TestClient.tsx"
 import { texts } from "./texts.ts"
 import { Topics } from "./topics/Topics.tsx"
 import { Dialog } from "./widgets/Dialog.tsx"
-import { Fault, Toast } from "./widgets/notices.tsx"
+import { Alert, Toast } from "./widgets/notices.tsx"
 
 const parts: Readonly<Record<PartName, FunctionComponent>> = {
   overview: Overview,
@@ -71,5 +71,5 @@ export const Page = () => {
 /** A defect in one part leaves the others usable. */
 const Guarded = ({ children }: { readonly children: ComponentChildren }) => {
   const [defect] = useErrorBoundary(reportError)
-  return <div class="part">{defect === undefined ? children : <Fault of={texts.page.defect(String(defect))} />}</div>
+  return <div class="part">{defect === undefined ? children : <Alert of={texts.page.defect(String(defect))} />}</div>
 }

@@ -10,11 +10,11 @@ import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import type { RecordRow, StoreFailure } from "../store/Engine.ts"
 
-/** Each fault is one line for the operator. The parts without a fault have taken the settings. */
-export class ExtensionFailed extends Data.TaggedError("ExtensionFailed")<{ readonly faults: ReadonlyArray<string> }> {}
+/** Each error is one line for the operator. The parts without an error have taken the settings. */
+export class ExtensionFailed extends Data.TaggedError("ExtensionFailed")<{ readonly errors: ReadonlyArray<string> }> {}
 
-export const failIfAny = (faults: ReadonlyArray<string>): Effect.Effect<void, ExtensionFailed> =>
-  faults.length === 0 ? Effect.void : Effect.fail(new ExtensionFailed({ faults }))
+export const failIfAny = (errors: ReadonlyArray<string>): Effect.Effect<void, ExtensionFailed> =>
+  errors.length === 0 ? Effect.void : Effect.fail(new ExtensionFailed({ errors }))
 
 export interface Extension {
   /** Takes the settings of the start or of a reload. */
@@ -38,7 +38,7 @@ export interface ExtensionDefinition<A extends Extension> {
   /** The log calls one of its parts so, as in "plugin not changed". */
   readonly noun: string
   readonly isNeeded: (settings: Settings) => boolean
-  /** True if the broker starts in spite of a fault. By default a fault ends the start. */
+  /** True if the broker starts in spite of an error. By default an error ends the start. */
   readonly isOptional?: (settings: Settings) => boolean
   /** Loads the code. The extension ends with the scope. */
   readonly prepare: Effect.Effect<A, StoreFailure, Scope.Scope>
@@ -69,7 +69,7 @@ export class LazyExtension<A extends Extension = Extension> {
     return this.turn.withPermit(Effect.suspend(() => this.take(this.settings = settings)))
   }
 
-  /** Applies the last settings again, as after an operator has made a bridge. A fault is a defect here. */
+  /** Applies the last settings again, as after an operator has made a bridge. An error is a defect here. */
   get renew(): Effect.Effect<void> {
     const again = Effect.suspend(() => this.settings === undefined ? Effect.void : this.take(this.settings))
     return Effect.orDie(this.turn.withPermit(again))

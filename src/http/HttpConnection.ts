@@ -3,14 +3,14 @@
 // Invariant: the next request is not read before the answer to the present one is written. So a client that does not
 // read its answers fills only the kernel's buffers.
 import { GrowingBytes } from "../platform/GrowingBytes.ts"
-import type { TcpSocket } from "../platform/Tcp.ts"
-import { RequestBodyReader } from "./RequestBodyReader.ts"
-import type { HttpLimits } from "./HttpLimits.ts"
 import { endOfHead } from "../platform/httpHead.ts"
+import type { TcpSocket } from "../platform/Tcp.ts"
+import type { HttpError } from "./HttpError.ts"
+import type { HttpLimits } from "./HttpLimits.ts"
 import { type HttpRequest, parseRequest } from "./parseRequest.ts"
-import type { RequestFault } from "./RequestFault.ts"
+import { RequestBodyReader } from "./RequestBodyReader.ts"
 import { type Upgraded, upgradeOf } from "./Upgrade.ts"
-import { answerHead, faultAnswer } from "./writeAnswer.ts"
+import { answerHead, errorAnswer } from "./writeAnswer.ts"
 
 /** The server as a connection sees it. */
 export interface ConnectionHost {
@@ -25,13 +25,13 @@ export interface ConnectionHost {
   ) => Promise<Response>
   /** True if the connection stays open after the answer. */
   readonly keeps: (request: HttpRequest, connection: HttpConnection) => boolean
-  /** The head of a request is there. Returns a fault if there is no room for the request. */
-  readonly begin: (request: HttpRequest, connection: HttpConnection) => RequestFault | undefined
-  /** Counts bytes of its body. Returns a fault if there is no room for them. */
-  readonly hold: (connection: HttpConnection, bytes: number) => RequestFault | undefined
+  /** The head of a request is there. Returns an error if there is no room for the request. */
+  readonly begin: (request: HttpRequest, connection: HttpConnection) => HttpError | undefined
+  /** Counts bytes of its body. Returns an error if there is no room for them. */
+  readonly hold: (connection: HttpConnection, bytes: number) => HttpError | undefined
   /** The request is answered or given up. */
   readonly end: (connection: HttpConnection) => void
-  readonly onRefused: (fault: RequestFault, socket: TcpSocket) => void
+  readonly onRefused: (error: HttpError, socket: TcpSocket) => void
 }
 
 /** A connection waits for a request, or for the answer to one. While it ends, it ignores all input. */
@@ -125,17 +125,17 @@ export class HttpConnection {
   }
 
   /** Answers with an error and closes the connection, because the start of the next request is not known. */
-  refuse(fault: RequestFault): void {
-    this.server.onRefused(fault, this.socket)
-    const answer = faultAnswer(this.server.limits.isFixed === true ? { ...fault, limit: undefined } : fault)
+  refuse(error: HttpError): void {
+    this.server.onRefused(error, this.socket)
+    const answer = errorAnswer(this.server.limits.isFixed === true ? { ...error, limit: undefined } : error)
     this.socket.write(answer, 0, answer.length)
     this.close()
   }
 
   /** Closes the connection, because another client needs the memory of its body. */
-  evict(fault: RequestFault): void {
-    if (this.state === "waiting") return this.refuse(fault)
-    this.server.onRefused(fault, this.socket)
+  evict(error: HttpError): void {
+    if (this.state === "waiting") return this.refuse(error)
+    this.server.onRefused(error, this.socket)
     this.server.end(this)
     this.socket.destroy()
   }
@@ -175,8 +175,8 @@ export class HttpConnection {
     }
     const body = RequestBodyReader.of(request, maxBodyBytes)
     if (body !== undefined && !(body instanceof RequestBodyReader)) return this.refused(body)
-    const fault = this.server.begin(request, this)
-    if (fault !== undefined) return this.refused(fault)
+    const error = this.server.begin(request, this)
+    if (error !== undefined) return this.refused(error)
     this.skip(bytes, end)
     this.request = request
     this.body = body
@@ -186,8 +186,8 @@ export class HttpConnection {
     return true
   }
 
-  private refused(fault: RequestFault): false {
-    this.refuse(fault)
+  private refused(error: HttpError): false {
+    this.refuse(error)
     return false
   }
 
@@ -205,8 +205,8 @@ export class HttpConnection {
     const before = body.length
     const taken = body.take(bytes)
     if (typeof taken !== "number") return this.refused(taken)
-    const fault = this.server.hold(this, body.length - before)
-    if (fault !== undefined) return this.refused(fault)
+    const error = this.server.hold(this, body.length - before)
+    if (error !== undefined) return this.refused(error)
     this.skip(bytes, taken)
     return body.isComplete
   }

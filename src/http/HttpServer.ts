@@ -6,10 +6,10 @@ import { isLoopback } from "../platform/addresses.ts"
 import { type TcpHandlers, type TcpSocket, unknownAddress } from "../platform/Tcp.ts"
 import { comesFromElsewhere, forwardedFor } from "./forwardedClient.ts"
 import { type ConnectionHost, HttpConnection } from "./HttpConnection.ts"
+import type { HttpError } from "./HttpError.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
 import type { HttpRequest } from "./parseRequest.ts"
 import type { Holder } from "./principalLimits.ts"
-import type { RequestFault } from "./RequestFault.ts"
 import { Slots, tooManyConnections } from "./Slots.ts"
 
 /** The client of a request. */
@@ -51,7 +51,7 @@ export interface HttpServerOptions {
   /** Replaces the timers of the runtime. The returned function cancels the call of `onTimer`. */
   readonly after?: (millis: number, timed: { onTimer(): void }) => () => void
   /** Called when a request got an error before it reached the handler. */
-  readonly onRefused?: (fault: RequestFault, remoteAddress: string) => void
+  readonly onRefused?: (error: HttpError, remoteAddress: string) => void
   /** Called when a waiting connection was closed because there were too many. */
   readonly onCrowded?: (remoteAddress: string) => void
   /** Called when the handler failed. The client gets status 500. */
@@ -157,11 +157,11 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     return () => clearTimeout(timer)
   }
 
-  onRefused(fault: RequestFault, { remoteAddress }: TcpSocket): void {
-    this.options.onRefused?.(fault, remoteAddress)
+  onRefused(error: HttpError, { remoteAddress }: TcpSocket): void {
+    this.options.onRefused?.(error, remoteAddress)
   }
 
-  begin(head: HttpRequest, connection: HttpConnection): RequestFault | undefined {
+  begin(head: HttpRequest, connection: HttpConnection): HttpError | undefined {
     const { address } = this.remoteOf(head, connection.socket)
     const principal = this.options.recognize(head, address)
     const stopTimer = this.extras.get(connection)
@@ -170,7 +170,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     return this.slots.begin(connection, principal, address)
   }
 
-  hold(connection: HttpConnection, bytes: number): RequestFault | undefined {
+  hold(connection: HttpConnection, bytes: number): HttpError | undefined {
     return this.slots.hold(connection, bytes)
   }
 

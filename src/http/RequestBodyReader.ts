@@ -3,11 +3,11 @@
 // Invariant: it holds at most `maximum` bytes, and reads no byte of the next request. Extensions of chunks and trailers
 // are not kept, and their size is limited too.
 import { GrowingBytes } from "../platform/GrowingBytes.ts"
+import type { HttpError } from "./HttpError.ts"
 import type { HttpRequest } from "./parseRequest.ts"
-import type { RequestFault } from "./RequestFault.ts"
 
-const invalid = (reason: string): RequestFault => ({ status: 400, reason })
-const tooLarge = (maximum: number): RequestFault => ({
+const invalid = (reason: string): HttpError => ({ status: 400, reason })
+const tooLarge = (maximum: number): HttpError => ({
   status: 413,
   reason: `the body has more than ${maximum} bytes`,
   limit: "http.max_body"
@@ -37,7 +37,7 @@ export class RequestBodyReader {
   }
 
   /** Returns undefined for a request without a body. */
-  static of(request: HttpRequest, maximum: number): RequestBodyReader | RequestFault | undefined {
+  static of(request: HttpRequest, maximum: number): RequestBodyReader | HttpError | undefined {
     const lengths = request.headers.get("content-length")
     const codings = request.header("transfer-encoding")
     if (codings !== undefined) {
@@ -54,8 +54,8 @@ export class RequestBodyReader {
     return Number(length) > maximum ? tooLarge(maximum) : new RequestBodyReader(maximum, Number(length))
   }
 
-  /** Returns how many bytes belong to the body, or a fault. Call it again with the remaining bytes and new ones. */
-  take(input: Buffer): number | RequestFault {
+  /** Returns how many bytes belong to the body, or an error. Call it again with the remaining bytes and new ones. */
+  take(input: Buffer): number | HttpError {
     if (!this.isChunked) return this.takeData(input, 0)
     let at = 0
     while (!this.isComplete) {
@@ -68,8 +68,8 @@ export class RequestBodyReader {
       const end = input.indexOf("\r\n", at, "latin1")
       if (end < 0) return input.length - at > maximumLine ? invalid("a line in the chunked body is too long") : at
       const line = input.toString("latin1", at, end)
-      const fault = this.takeLine(line)
-      if (fault !== undefined) return fault
+      const error = this.takeLine(line)
+      if (error !== undefined) return error
       at = end + 2
     }
     return at
@@ -96,7 +96,7 @@ export class RequestBodyReader {
     return taken
   }
 
-  private takeLine(line: string): RequestFault | undefined {
+  private takeLine(line: string): HttpError | undefined {
     if (line.length > maximumLine) return invalid("a line in the chunked body is too long")
     if (this.phase === "end") {
       if (line !== "") return invalid("a chunk is longer than its size")

@@ -4,9 +4,9 @@
 // Invariant: a stranger never ends a request of a known principal.
 import { Tally } from "../ledger/Tally.ts"
 import { networkKey } from "../platform/addresses.ts"
+import type { HttpError } from "./HttpError.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
 import { admitsStrangers, admitsWithin, type Holder, type Wanted } from "./principalLimits.ts"
-import type { RequestFault } from "./RequestFault.ts"
 import { Strangers } from "./Strangers.ts"
 
 /** A connection, as far as it matters here. */
@@ -14,7 +14,7 @@ export interface Occupant {
   /** False while the broker works for it. */
   readonly waitsForClient: boolean
   /** Closes the connection, and calls `end`. */
-  evict(fault: RequestFault): void
+  evict(error: HttpError): void
 }
 
 /** A request, from its head to the end of its answer. */
@@ -36,7 +36,7 @@ const take = (tally: Tally<string>, holder: Holder | string, wanted: Wanted): bo
   return fits
 }
 
-const tooMuch = (what: string, limit: string, principal?: Holder): RequestFault => ({
+const tooMuch = (what: string, limit: string, principal?: Holder): HttpError => ({
   status: 503,
   reason: principal === undefined
     ? `too many ${what} at the same time`
@@ -93,8 +93,8 @@ export class Slots<A extends Occupant> {
     return this.unknown.size * 4 >= this.limits().maxConnections ? stranger() ?? idle : idle ?? stranger()
   }
 
-  /** Called when the head of a request is there. Returns a fault if its principal has too many connections. */
-  begin(connection: A, principal: Holder | undefined, address: string): RequestFault | undefined {
+  /** Called when the head of a request is there. Returns an error if its principal has too many connections. */
+  begin(connection: A, principal: Holder | undefined, address: string): HttpError | undefined {
     if (principal !== undefined && !take(this.connections, principal, { limit: this.limits().maxConnections })) {
       return tooMuch("connections", "http.max_connections", principal)
     }
@@ -110,8 +110,8 @@ export class Slots<A extends Occupant> {
     return this.visits.get(connection)?.principal !== undefined
   }
 
-  /** Counts further bytes of a body. Returns a fault if there is no room for them. */
-  hold(connection: A, bytes: number): RequestFault | undefined {
+  /** Counts further bytes of a body. Returns an error if there is no room for them. */
+  hold(connection: A, bytes: number): HttpError | undefined {
     const visit = this.visits.get(connection)
     if (visit === undefined || bytes === 0) return undefined
     const { principal, network } = visit
@@ -129,10 +129,10 @@ export class Slots<A extends Occupant> {
   }
 
   /**
-   * Counts a request while its handler works. Returns the function that ends this, or a fault. `mayHavePassword` is true
-   * if the request has credentials or a body.
+   * Counts a request while its handler works. Returns the function that ends this, or an error. `mayHavePassword` is
+   * true if the request has credentials or a body.
    */
-  work(connection: A, mayHavePassword: boolean): (() => void) | RequestFault {
+  work(connection: A, mayHavePassword: boolean): (() => void) | HttpError {
     const { principal, network = "" } = this.visits.get(connection) ?? {}
     const { maxRequests } = this.limits()
     const name = principal?.name ?? (mayHavePassword ? unchecked : strangers)

@@ -1,7 +1,7 @@
 // Writes the head of an HTTP answer, and whole answers to requests that cannot be read. Pure.
 // Invariant: an answer contains nothing that the client sent.
 import { STATUS_CODES } from "node:http"
-import type { RequestFault } from "./RequestFault.ts"
+import type { HttpError } from "./HttpError.ts"
 
 /** How the client finds the end of the body: after this number of bytes, by chunks, or when the connection closes. */
 export type BodyLength = number | "chunked" | "until closed" | "none"
@@ -23,7 +23,7 @@ export const answerHead = (response: Response, length: BodyLength, isKept: boole
   return Buffer.from(head, "latin1")
 }
 
-export const faultAnswer = ({ limit, reason, status }: RequestFault): Buffer => {
+export const errorAnswer = ({ limit, reason, status }: HttpError): Buffer => {
   const message = limit === undefined ? reason : `${reason} (${limit})`
   const body = `${JSON.stringify({ _tag: "HttpFault", message })}\n`
   return Buffer.from(

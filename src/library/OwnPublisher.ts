@@ -8,7 +8,7 @@ import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import type { Task } from "../otp/Scheduler.ts"
-import { isFields, isQoS, payloadOf, propertyFault, shown, topicFault } from "../plugin/readOutcome.ts"
+import { isFields, isQoS, payloadOf, propertyError, shown, topicError } from "../plugin/readOutcome.ts"
 import { messageLimitsOf, sizeExcess, topicExcess } from "../publish/messageLimits.ts"
 import { publishAcknowledged } from "../publish/publishAcknowledged.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
@@ -99,8 +99,8 @@ export class OwnPublisher implements Task {
 
   private messageOf(topic: string, given: unknown, options: PublishOptions): Message {
     if (typeof topic !== "string") throw new TypeError("publish: expected the arguments (topic, payload, options)")
-    const fault = topicFault(topic) ?? optionFault(options)
-    if (fault !== undefined) throw new TypeError(`publish: ${fault}`)
+    const error = topicError(topic) ?? optionError(options)
+    if (error !== undefined) throw new TypeError(`publish: ${error}`)
     const payload = bytesOf(given)
     const { scheduler, topics } = this.services
     const { properties = null, qos = 0, retain = false } = options
@@ -130,12 +130,12 @@ const bytesOf = (payload: unknown): Uint8Array => {
   throw new TypeError(`publish: the payload ${shown(payload)} is neither text, bytes nor a value that JSON can hold`)
 }
 
-const optionFault = (options: unknown): string | undefined => {
+const optionError = (options: unknown): string | undefined => {
   if (!isFields(options)) return `the options are ${shown(options)}`
   const { properties = {}, qos = 0, retain = false, ...others } = options
   const [unknown] = Object.keys(others)
   if (unknown !== undefined) return `there is no option ${shown(unknown)}, only qos, retain and properties`
   if (!isQoS(qos)) return `qos is ${shown(qos)}, but must be 0, 1 or 2`
   if (typeof retain !== "boolean") return `retain is ${shown(retain)}, but must be true or false`
-  return isFields(properties) ? propertyFault(properties) : `properties is ${shown(properties)}`
+  return isFields(properties) ? propertyError(properties) : `properties is ${shown(properties)}`
 }

@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { settingsWarnings } from "../config/settingsWarnings.ts"
-import { decodeSettings, formatFault, type SettingFault } from "../config/decodeSettings.ts"
+import { decodeSettings, formatError, type SettingError } from "../config/decodeSettings.ts"
 import { allSources, findMembership } from "../config/KeptMembership.ts"
 import { type LoadedSettings, originIn } from "../config/loadSettings.ts"
 import { hasToken } from "../config/nodeAddresses.ts"
@@ -29,7 +29,7 @@ export interface ReadOptions {
   readonly wantsLog: boolean
 }
 
-/** Throws a BrokerError with all faults. */
+/** Throws a BrokerError with all errors. */
 export const readOptions = (options: BrokerOptions): ReadOptions => {
   if (!isTree(options)) throw invalid([{ origin, path: "", message: "expected an object with settings" }])
   const { authenticate, authorize, onError, onLog, onMessage, ...tables }: BrokerOptions = options
@@ -40,11 +40,11 @@ export const readOptions = (options: BrokerOptions): ReadOptions => {
   const membership = Result.getOrThrowWith(findMembership([source]), (line) => brokerError("settings_invalid", line))
   const sources = allSources(membership)
   const decoded = decodeSettings(sources)
-  const ofTables = Result.merge(Result.map(decoded, (settings) => unsupported(settings, isTemporary))).map((fault) =>
-    withFunctionName(fault, given, functions)
+  const ofTables = Result.merge(Result.map(decoded, (settings) => unsupported(settings, isTemporary))).map((error) =>
+    withFunctionName(error, given, functions)
   )
-  const faults = [...functionFaults(functions), ...ofTables]
-  if (Result.isFailure(decoded) || faults.length > 0) throw invalid(faults)
+  const errors = [...functionErrors(functions), ...ofTables]
+  if (Result.isFailure(decoded) || errors.length > 0) throw invalid(errors)
   const loaded = {
     settings: decoded.success,
     sources,
@@ -57,8 +57,8 @@ export const readOptions = (options: BrokerOptions): ReadOptions => {
   return { loaded, functions, isTemporary, wantsLog: "log" in given }
 }
 
-const invalid = (faults: ReadonlyArray<SettingFault>) =>
-  brokerError("settings_invalid", faults.map(formatFault).join("\n"))
+const invalid = (errors: ReadonlyArray<SettingError>) =>
+  brokerError("settings_invalid", errors.map(formatError).join("\n"))
 
 /** A program writes undefined where a file leaves a key out. */
 const withoutUndefined = (tree: object): Tree =>
@@ -96,30 +96,30 @@ const defaultsFor = (given: Tree, { authenticate }: BrokerFunctions, isTemporary
   access: authenticate === undefined ? {} : { anonymous: "nowhere" }
 })
 
-const functionFaults = (functions: BrokerFunctions): ReadonlyArray<SettingFault> =>
+const functionErrors = (functions: BrokerFunctions): ReadonlyArray<SettingError> =>
   Object.entries(functions)
     .filter(([, value]) => value !== undefined && typeof value !== "function")
     .map(([path]) => ({ origin, path, message: "expected a function" }))
 
 /** The decoder knows only the names of tables, and would suggest `authorization` for `authorise`. */
-const withFunctionName = (fault: SettingFault, given: Tree, functions: BrokerFunctions): SettingFault => {
-  const near = typeof given[fault.path] === "function" && !(fault.path in sections)
-    ? nearest(fault.path, Object.keys(functions))
+const withFunctionName = (error: SettingError, given: Tree, functions: BrokerFunctions): SettingError => {
+  const near = typeof given[error.path] === "function" && !(error.path in sections)
+    ? nearest(error.path, Object.keys(functions))
     : undefined
-  return near === undefined ? fault : { ...fault, message: `unknown key; did you mean ${near}?` }
+  return near === undefined ? error : { ...error, message: `unknown key; did you mean ${near}?` }
 }
 
 /** Finds the settings that only the command `emqttd` can follow. */
-const unsupported = ({ cluster, listeners, node }: Settings, isTemporary: boolean): ReadonlyArray<SettingFault> => {
-  const faults: Array<SettingFault> = []
-  const fault = (path: string, message: string) => faults.push({ origin, path, message })
-  if (node.workers > 1 || node.worker > 0) fault("node.workers", "expected 1: the library starts no processes")
+const unsupported = ({ cluster, listeners, node }: Settings, isTemporary: boolean): ReadonlyArray<SettingError> => {
+  const errors: Array<SettingError> = []
+  const error = (path: string, message: string) => errors.push({ origin, path, message })
+  if (node.workers > 1 || node.worker > 0) error("node.workers", "expected 1: the library starts no processes")
   if (isTemporary && hasToken(cluster)) {
-    fault("node.data_dir", "missing: a token works once, so the node has to keep the secret")
+    error("node.data_dir", "missing: a token works once, so the node has to keep the secret")
   }
-  if (node.watchdogMillis !== Infinity) fault("node.watchdog", `expected "never": the library never ends the process`)
+  if (node.watchdogMillis !== Infinity) error("node.watchdog", `expected "never": the library never ends the process`)
   if (listeners.some(({ name, type }) => name === handleListener && type !== "tcp")) {
-    fault(`listeners.${handleListener}.type`, `expected "tcp": your own server speaks TLS and WebSocket for it`)
+    error(`listeners.${handleListener}.type`, `expected "tcp": your own server speaks TLS and WebSocket for it`)
   }
-  return faults
+  return errors
 }

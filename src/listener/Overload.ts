@@ -212,9 +212,9 @@ export class Overload {
    */
   private redirected(setting: string, reasonCode: number): number {
     const { connection, overload } = this.settings
-    const isOwnFault = setting === "overload.max_handshakes_per_address" ||
+    const isOwnLimit = setting === "overload.max_handshakes_per_address" ||
       reasonCode === ReasonCode.ConnectionRateExceeded
-    if (isOwnFault || connection.serverReference === "" || overload.redirect === "none") return reasonCode
+    if (isOwnLimit || connection.serverReference === "" || overload.redirect === "none") return reasonCode
     return overload.redirect === "server_moved" ? ReasonCode.ServerMoved : ReasonCode.UseAnotherServer
   }
 }

@@ -17,7 +17,7 @@ const beginsAs = (bytes: Buffer, beginning: Buffer): boolean => {
 
 /**
  * `bytes` has everything received so far; the first `seen` bytes were there in the last call. Returns the header, a
- * text with its fault, or undefined if it is incomplete.
+ * text with its error, or undefined if it is incomplete.
  */
 export const readProxyHeader = (bytes: Buffer, seen = 0): PrefaceRead | string | undefined => {
   if (bytes.length === 0) return undefined

@@ -42,7 +42,7 @@ const optionsOf = (
         remedy: `set listeners.${settings.name}.trust_forwarded_for = true if only the proxy reaches this listener`
       })
     },
-    onFault: (code, reason, socket) => {
+    onError: (code, reason, socket) => {
       counters.websocket_errors_total++
       const limit = code === CloseCode.MessageTooBig ? `listeners.${settings.name}.ws_max_frame_size` : undefined
       log.warning("websocket error", { listener: settings.name, peer: addressOf(socket), code, reason, limit })

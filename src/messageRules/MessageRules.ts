@@ -1,5 +1,5 @@
 // Makes the message rules of this node from the settings, changes them after a reload, and brings their results to the
-// sinks. Invariants: the session of each rule exists before clients can publish. A rule with a fault does not affect
+// sinks. Invariants: the session of each rule exists before clients can publish. An invalid rule does not affect
 // the others.
 import { Effect, Exit, Redacted, Scope } from "effect"
 import { isDeepStrictEqual } from "node:util"
@@ -80,7 +80,7 @@ const comparable = (sink: SinkSettings | undefined) =>
 
 /** A sink with TLS files is opened again, because the files may have changed. */
 const isSame = (active: Active, one: MessageRuleSettings, sink: SinkSettings | undefined): boolean =>
-  active.fault === undefined && hasNoFiles(sink) && isDeepStrictEqual(active.rule.settings, one) &&
+  active.error === undefined && hasNoFiles(sink) && isDeepStrictEqual(active.rule.settings, one) &&
   isDeepStrictEqual(comparable(active.sink), comparable(sink))
 
 const reportDamaged = ({ log, zoneDrops }: ConnectionServices, rule: string, bytes: number): void => {
@@ -152,7 +152,7 @@ export class MessageRules implements Extension {
     const { followers, services: { scheduler, settings }, sessions } = this.parts
     const byEvent = new Map<EventName, Array<Active>>()
     for (const active of this.active.values()) {
-      if (!active.rule.settings.enabled || active.fault !== undefined) continue
+      if (!active.rule.settings.enabled || active.error !== undefined) continue
       for (const source of active.rule.rule.sources) {
         const event = isEventSource(source) ? eventOf(source) : undefined
         if (event !== undefined) byEvent.set(event, [...byEvent.get(event) ?? [], active])
@@ -211,10 +211,10 @@ export class MessageRules implements Extension {
         yield* this.end(active)
       }
       yield* this.retireSessions(settings)
-      const [, faults] = yield* Effect.partition(settings.message_rules, (one) => this.applyRule(one, settings))
+      const [, errors] = yield* Effect.partition(settings.message_rules, (one) => this.applyRule(one, settings))
       this.followEvents()
       this.followBirths()
-      yield* failIfAny(faults.map((fault) => fault.withWholeKey))
+      yield* failIfAny(errors.map((error) => error.withWholeKey))
     })
   }
 
@@ -238,12 +238,12 @@ export class MessageRules implements Extension {
         writer: undefined,
         scope: undefined,
         trouble: undefined,
-        fault: undefined
+        error: undefined
       }
       const writer = yield* Effect.tapError(this.writerOf(active, one), ({ message }) => {
-        active.fault = message
+        active.error = message
         // A running rule continues unchanged.
-        if (present === undefined || present.fault !== undefined) this.active.set(one.name, active)
+        if (present === undefined || present.error !== undefined) this.active.set(one.name, active)
         return this.endWriter(active)
       })
       rule.change(definition)

@@ -26,8 +26,8 @@ const around = 100
 
 const escaped = (character: string): string => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`
 
-/** Control characters and bytes above 127 are written as \x00, because they are often the fault. */
-export const excerptOf = ({ fault: { at }, source }: Unreadable): string => {
+/** Control characters and bytes above 127 are written as \x00, because they are often the cause. */
+export const excerptOf = ({ error: { at }, source }: Unreadable): string => {
   const [from, to] = [Math.max(0, at - around), at + around]
   const part = typeof source === "string"
     ? source.slice(from, to).toWellFormed().replace(/\p{Cc}/gu, escaped)
@@ -35,7 +35,7 @@ export const excerptOf = ({ fault: { at }, source }: Unreadable): string => {
   return `${from > 0 ? "…" : ""}${part}${to < source.length ? "…" : ""}`
 }
 
-const faultOf = ({ fault: { at, reason } }: Unreadable) => ({ reason, position: at + 1 })
+const errorOf = ({ error: { at, reason } }: Unreadable) => ({ reason, position: at + 1 })
 
 export class RuleNotices {
   /** The number of messages that the rule could not read as JSON. */
@@ -54,13 +54,13 @@ export class RuleNotices {
   get lastUnreadable(): UnreadableExample | undefined {
     if (this.last === undefined) return undefined
     const { at, label, unreadable } = this.last
-    return { ...label, at, ...faultOf(unreadable), excerpt: excerptOf(unreadable) }
+    return { ...label, at, ...errorOf(unreadable), excerpt: excerptOf(unreadable) }
   }
 
   notJson(unreadable: Unreadable, label: MessageLabel): void {
     this.unreadable++
     this.last = { unreadable, label, at: Date.now() }
-    this.warn("message rule: a payload is not JSON, so its parts are null", label, () => faultOf(unreadable))
+    this.warn("message rule: a payload is not JSON, so its parts are null", label, () => errorOf(unreadable))
   }
 
   notSparkplug(reason: string, label: MessageLabel): void {

@@ -17,13 +17,13 @@ export interface RuleHealth {
   answer?: string | undefined
   /** The end of the pause after a failure, as a time of `performance.now()`. */
   retryAt?: number
-  fault: string | undefined
+  error: string | undefined
 }
 
 const storePatienceMillis = 1_000
 
-const stateOf = ({ fault, rule, trouble }: RuleHealth): RuleState => {
-  if (fault !== undefined) return "faulty"
+const stateOf = ({ error, rule, trouble }: RuleHealth): RuleState => {
+  if (error !== undefined) return "faulty"
   if (!rule.settings.enabled) return "disabled"
   return trouble === undefined ? "running" : "troubled"
 }
@@ -56,7 +56,7 @@ export class RuleStatuses {
   }
 
   of(health: RuleHealth): RuleStatus {
-    const { answer, fault, rule: { notices, settings: { name, sink }, tally, warnings }, trouble } = health
+    const { answer, error, rule: { notices, settings: { name, sink }, tally, warnings }, trouble } = health
     const waiting = this.sessions.all().filter(({ ruleName }) => ruleName === name)
       .map((session) => this.waitingIn(session).look(session))
     const ages = waiting.flatMap(({ oldestMillis }) => oldestMillis ?? [])
@@ -65,7 +65,7 @@ export class RuleStatuses {
     return {
       name,
       state: stateOf(health),
-      reason: fault ?? trouble ?? "",
+      reason: error ?? trouble ?? "",
       sink,
       sinkAnswer: answer,
       retryMillis: retryMillis > 0 ? retryMillis : undefined,

@@ -27,7 +27,7 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
   readonly retryAfterMillis?: number | undefined
   /**
    * The reasons for permanently refused results, by their position in the batch. If this is undefined with "data",
-   * nothing was written and the faulty result is unknown.
+   * nothing was written and the invalid result is unknown.
    */
   readonly refused?: ReadonlyMap<number, Refusal>
   /**

@@ -1,15 +1,15 @@
-// Finds the faults of message rules and their sinks without a broker: in the SQL, in the templates, and in the files that
-// the sinks name. It opens no connection. `emqttd check` and `emqttd import` call it, and so does the broker when it
-// starts a rule.
+// Finds the errors of message rules and their sinks without a broker: in the SQL, in the templates, and in the files
+// that the sinks name. It opens no connection. `emqttd check` and `emqttd import` call it, and so does the broker when
+// it starts a rule.
 import { Data, Effect } from "effect"
 import type { MessageRuleSettings, Settings, SinkSettings } from "../config/Settings.ts"
-import { eventFault } from "./eventSources.ts"
+import { eventError } from "./eventSources.ts"
 import { openSink } from "./openSink.ts"
 import { ruleWarnings } from "./ruleWarnings.ts"
 import type { SinkHost } from "./Sink.ts"
 import { parseRule } from "./sql/parseRule.ts"
 import { type Parsed, parseTemplate, type Template } from "./template.ts"
-import { bridgeFault } from "./topicSources.ts"
+import { bridgeError } from "./topicSources.ts"
 
 /** The rule cannot start. `message` begins with the key of the setting. */
 export class MessageRuleInvalid extends Data.TaggedError("MessageRuleInvalid")<{
@@ -29,7 +29,7 @@ const inSetting = <A>(rule: MessageRuleSettings, key: string, parsed: Parsed<A>)
 export const readRule = Effect.fnUntraced(function* (rule: MessageRuleSettings, { bridges, sinks }: Settings) {
   const parsed = parseRule(rule.sql)
   if ("message" in parsed) return yield* invalid(rule, `sql:${parsed.line}:${parsed.column}: ${parsed.message}`)
-  const unknown = eventFault(parsed.sources) ?? bridgeFault(parsed.sources, bridges)
+  const unknown = eventError(parsed.sources) ?? bridgeError(parsed.sources, bridges)
   if (unknown !== undefined) return yield* invalid(rule, `sql: ${unknown}`)
   const sink = sinks.find(({ name }) => name === rule.sink)
   if (rule.sink === "" || sink !== undefined) return { parsed, sink }
@@ -57,16 +57,16 @@ export const readTemplates = (rule: MessageRuleSettings): Effect.Effect<Republis
   })
 }
 
-/** Returns one line for each fault. */
+/** Returns one line for each error. */
 export const checkRules = Effect.fnUntraced(function* (settings: Settings, host: SinkHost) {
-  const [, faults] = yield* Effect.partition(
+  const [, errors] = yield* Effect.partition(
     settings.message_rules,
     Effect.fnUntraced(function* (rule) {
       const { sink } = yield* readRule(rule, settings)
       yield* sink === undefined ? readTemplates(rule) : Effect.scoped(openWriter(rule, sink, host))
     })
   )
-  return faults.map((fault) => fault.withWholeKey)
+  return errors.map((error) => error.withWholeKey)
 })
 
 /** Returns one line for each mistake that does not keep its rule from starting. */

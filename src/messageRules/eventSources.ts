@@ -17,8 +17,8 @@ const prefix = "$events/"
 
 export const isEventSource = (source: string): boolean => source.startsWith(prefix)
 
-/** Returns a text with the fault if one of the sources is an event that does not exist. */
-export const eventFault = (sources: ReadonlyArray<string>): string | undefined => {
+/** Returns an error message if one of the sources is an event that does not exist. */
+export const eventError = (sources: ReadonlyArray<string>): string | undefined => {
   const unknown = sources.find((source) => isEventSource(source) && eventOf(source) === undefined)
   if (unknown === undefined) return undefined
   return `there is no event ${unknown}, only ${eventNames.map((name) => `${prefix}${name}`).join(", ")}`

@@ -30,7 +30,7 @@ export interface RepublishParts extends AcknowledgedParts {
 }
 
 /** Returns a text if a value cannot stand in a topic. */
-const topicFault = ({ paths }: Template, fields: ValueMap): string | undefined => {
+const topicError = ({ paths }: Template, fields: ValueMap): string | undefined => {
   const values = paths.map((path) => valueAt(fields, path))
   if (values.includes(null)) return "a part of its topic is missing"
   return values.some(hasBytes) ? "a part of its topic is not UTF-8" : undefined
@@ -78,8 +78,8 @@ export const republishing = (
     const retain = retainOfText.get(filled(templates.retain, fields, inFlag))
     if (qos === undefined) return "its QoS is not 0, 1 or 2"
     if (retain === undefined) return "its RETAIN is not true or false"
-    const fault = topicFault(topic, fields)
-    if (fault !== undefined) return `it cannot be published: ${fault}`
+    const error = topicError(topic, fields)
+    if (error !== undefined) return `it cannot be published: ${error}`
     if (hasBrokenText(topic, fields) || (!isJsonTemplate(payload) && hasBrokenText(payload, fields))) {
       return "a text has half of a surrogate pair, which UTF-8 cannot hold"
     }

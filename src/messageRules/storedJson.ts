@@ -1,7 +1,7 @@
 // The JSON in which results are stored. Most have only values that the runtime's own JSON keeps, which is fastest. The
 // others begin with a mark. Invariant: a broker that does not know the mark still reads them as JSON.
 import { isUtf8 } from "node:buffer"
-import { JsonFault, readJson, readLazily } from "../platform/json/readJson.ts"
+import { JsonError, readJson, readLazily } from "../platform/json/readJson.ts"
 import { isOrdinary, writeJson } from "../platform/json/writeJson.ts"
 import { bytesOf, isMap, type Value, type ValueMap } from "./sql/Value.ts"
 
@@ -15,7 +15,7 @@ const longestEager = 400
 export const storedJson = (record: ValueMap): string =>
   isOrdinary(record) ? JSON.stringify(record) : writeJson({ exact: true, ...record })
 
-const parsed = (text: string): Value | JsonFault => {
+const parsed = (text: string): Value | JsonError => {
   if (text.startsWith(mark)) return (text.length > longestEager ? readLazily : readJson)(text, deepest)
   try {
     return JSON.parse(text) as Value
@@ -29,5 +29,5 @@ export const storedRecord = (bytes: Uint8Array, start = 0, end = bytes.length): 
   const text = bytesOf(bytes).toString("utf8", start, end)
   // A view of a small buffer is expensive, and bytes that are not UTF-8 always leave this character.
   const value = !text.includes("\ufffd") || isUtf8(bytes.subarray(start, end)) ? parsed(text) : null
-  return !(value instanceof JsonFault) && isMap(value) ? value : undefined
+  return !(value instanceof JsonError) && isMap(value) ? value : undefined
 }

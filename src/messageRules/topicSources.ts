@@ -22,8 +22,8 @@ export const topicFiltersOf = (
   bridges: ReadonlyArray<BridgeSettings>
 ): ReadonlyArray<string> => [...new Set(sources.flatMap((source) => filtersOf(source, bridges)))]
 
-/** Returns a text with the fault if a source names a bridge that brings no messages in. */
-export const bridgeFault = (
+/** Returns an error message if a source names a bridge that brings no messages in. */
+export const bridgeError = (
   sources: ReadonlyArray<string>,
   bridges: ReadonlyArray<BridgeSettings>
 ): string | undefined => {

@@ -29,7 +29,7 @@ export function* tryRule(rule: ParsedRule, columns: Columns): Work<TriedRule> {
       ...badMetric === undefined ? [] : [`a metric cannot be decoded: ${badMetric}`],
       ...unreadable === undefined
         ? []
-        : [`this is not JSON, so its parts are null: ${unreadable.fault.message}\n${excerptOf(unreadable)}`]
+        : [`this is not JSON, so its parts are null: ${unreadable.error.message}\n${excerptOf(unreadable)}`]
     ]
   }
   try {

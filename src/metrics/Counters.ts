@@ -278,7 +278,7 @@ export class Counters {
   cluster_timestamps_rejected_total = 0
   /** Wills that were dropped because their client had connected again, or another node had published them. */
   wills_outdated_total = 0
-  /** Dropped because of a fault of this node. The log names them. */
+  /** Dropped because of a failure of this node. The log names them. */
   forward_failed_total = 0
   /** Messages for a shared group that has no members any more. */
   forward_nobody_total = 0

@@ -111,7 +111,7 @@ export class EventLog {
     this.limited("warning", message, fields)
   }
 
-  /** Never suppressed: an error is a fault of the broker. */
+  /** Never suppressed: an error is a failure of the broker. */
   error(message: string, fields: LogFields): void {
     this.sink("error", message, made(fields))
   }

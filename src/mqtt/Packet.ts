@@ -79,7 +79,7 @@ export interface SubscriptionRequest {
   /** Set by the connection if the client reads a stream. `topicFilter` is then the inner filter. */
   readonly stream?: StreamRequest
   /** Set by the connection if the filter should read a stream and cannot. It says why. */
-  readonly streamFault?: string
+  readonly streamError?: string
 }
 
 export interface StreamRequest {

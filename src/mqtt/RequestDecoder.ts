@@ -65,8 +65,8 @@ export class RequestDecoder {
     const filter = this.bytes.string()
     // [MQTT-4.7.3-1]
     if (filter === "") throw protocolError("MQTT-4.7.3-1", "an empty topic filter")
-    const fault = faultOf(filter, this.version)
-    if (fault !== undefined) throw protocolError(...fault)
+    const error = errorOf(filter, this.version)
+    if (error !== undefined) throw protocolError(...error)
     return filter
   }
 
@@ -98,7 +98,7 @@ export class RequestDecoder {
 }
 
 /** 0x8F in a SUBACK is only for well-formed filters. An ill-formed filter closes the connection. */
-const faultOf = (filter: string, version: ProtocolVersion): readonly [clause: string, message: string] | undefined => {
+const errorOf = (filter: string, version: ProtocolVersion): readonly [clause: string, message: string] | undefined => {
   // [MQTT-4.7.1-2] [MQTT-4.7.1-3] [MQTT5-4.7.1-1] [MQTT5-4.7.1-2]
   if (!validateTopicFilter(filter)) return ["MQTT-4.7.1-2", "a wildcard that is not a whole level, or # before the end"]
   // [MQTT5-4.8.2-1] [MQTT5-4.8.2-2] Older versions have no shared subscriptions: the session rejects such a filter.

@@ -66,8 +66,8 @@ const connack = (
   }
   // Sections 3.2.2.3.3 and 3.2.2.3.6. With such a limit the client could never send a message.
   if (numberOf(Property.ReceiveMaximum) === 0 || numberOf(Property.MaximumPacketSize) === 0) {
-    const fault = "a CONNACK with 0 as Receive Maximum or Maximum Packet Size"
-    throw protocolError("MQTT5-3.2.2.3", fault)
+    const reason = "a CONNACK with 0 as Receive Maximum or Maximum Packet Size"
+    throw protocolError("MQTT5-3.2.2.3", reason)
   }
   const maximumQoS = numberOf(Property.MaximumQoS)
   return {

@@ -67,7 +67,7 @@ export class PrefaceReader {
     this.timer = setTimeout(late, preface.timeoutMillis)
   }
 
-  /** Returns the preface, a text with its fault, or undefined if it is incomplete. */
+  /** Returns the preface, an error message, or undefined if it is incomplete. */
   push(chunk: Buffer): PrefaceEnd | string | undefined {
     const seen = this.collected.length
     this.collected.append(chunk)

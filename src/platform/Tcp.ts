@@ -59,7 +59,7 @@ export interface TcpSocket {
 export interface Preface {
   /**
    * Gets all bytes so far; the first `seen` bytes were there in the last call. Returns undefined if the header is
-   * incomplete, or a text with its fault.
+   * incomplete, or an error message.
    */
   readonly read: (bytes: Buffer, seen: number) => PrefaceRead | string | undefined
   readonly timeoutMillis: number

@@ -170,7 +170,7 @@ const farewellMillis = 1_000
 let farewells = 0
 
 /**
- * Closes with a TLS alert if the runtime can. Without an alert, the rejection would look like a network fault to the
+ * Closes with a TLS alert if the runtime can. Without an alert, the rejection would look like a network failure to the
  * client. For a missing certificate the runtime has already sent a fatal alert, which must not be lost. For a rejected
  * certificate there is only close_notify.
  */

@@ -1,5 +1,5 @@
 /**
- * Checks certificates and keys and turns them into contexts for node:tls. Both runtimes report some faults only during
+ * Checks certificates and keys and turns them into contexts for node:tls. Both runtimes report some errors only during
  * a handshake, so this file looks for them first.
  * Invariant: certificates that were accepted here work for every handshake.
  */

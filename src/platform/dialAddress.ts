@@ -26,7 +26,7 @@ const schemes: ReadonlyMap<string, Scheme> = new Map([
 /** The usual path of MQTT over WebSocket, for an address without one. */
 const usualPath = "/mqtt"
 
-/** Returns a text with the fault if the address is invalid. */
+/** Returns an error message if the address is invalid. */
 export const dialAddress = (address: string): DialAddress | string => {
   const parts = /^([a-z]+):\/\/(\[[\da-f:.]+\]|[^\s/:@?#[\]]+)(?::(\d{1,5}))?(\/[\x21-\x7e]*)?$/i.exec(address)
   const scheme = schemes.get(parts?.[1]?.toLowerCase() ?? "")

@@ -37,7 +37,7 @@ export interface SeenCertificate {
 /** Reading a few hundred CAs takes several milliseconds, so each set of settings has one context. */
 const contexts = new WeakMap<DialTls, tls.SecureContext>()
 
-/** Returns a text instead if the certificates of the settings have a fault. */
+/** Returns a text instead if the certificates of the settings have an error. */
 const contextOf = (options: DialTls): tls.SecureContext | string => {
   const known = contexts.get(options)
   if (known !== undefined) return known
@@ -64,13 +64,13 @@ const contextOf = (options: DialTls): tls.SecureContext | string => {
   }
 }
 
-/** Returns a text with the fault if the certificates of the settings cannot be used. */
-export const tlsFault = (options: DialTls): string | undefined => {
+/** Returns an error message if the certificates of the settings cannot be used. */
+export const tlsError = (options: DialTls): string | undefined => {
   const context = contextOf(options)
   return typeof context === "string" ? context : undefined
 }
 
-/** Returns a socket that connects, or a text with the fault of the settings. Await `secureConnect`, then `untrusted`. */
+/** Returns a socket that connects, or an error message about the settings. Await `secureConnect`, then `untrusted`. */
 export const connectTls = (
   to: TcpNetConnectOpts & { readonly host: string },
   options: DialTls
@@ -151,7 +151,7 @@ const certificateReason = (
 }
 
 /** Deno reports an expired certificate with the same code as an unknown CA. So the dates are checked first. */
-const faultCode = (error: unknown, { validFrom, validTo }: SeenCertificate): string => {
+const verifyCode = (error: unknown, { validFrom, validTo }: SeenCertificate): string => {
   const now = Date.now()
   if (validTo.getTime() < now) return "CERT_HAS_EXPIRED"
   if (validFrom.getTime() > now) return "CERT_NOT_YET_VALID"
@@ -164,6 +164,6 @@ export const untrusted = (socket: tls.TLSSocket, name: string): DialFailure | un
   const seen = seenCertificate(socket)
   if (seen === undefined) return { step: "tls", code: "", reason: "the remote broker has no certificate" }
   // The types declare an Error, but the value is the error code.
-  const code = faultCode(socket.authorizationError, seen)
+  const code = verifyCode(socket.authorizationError, seen)
   return { step: "tls", code, reason: certificateReason(code, seen, name) }
 }

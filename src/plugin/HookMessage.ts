@@ -2,7 +2,7 @@
 import { Buffer } from "node:buffer"
 import { shownId } from "../config/sessionIds.ts"
 import type { Message as Published } from "../mqtt/Message.ts"
-import { JsonFault } from "../platform/json/readJson.ts"
+import { JsonError } from "../platform/json/readJson.ts"
 import { readRoundedJson } from "../platform/json/readRoundedJson.ts"
 import type { MessageInput } from "./calls.ts"
 import type { Message, Properties } from "./PluginApi.ts"
@@ -44,7 +44,7 @@ export class HookMessage implements Message {
 
   json<A>(): A | undefined {
     const value = readRoundedJson(this.text(), deepestPayload)
-    if (!(value instanceof JsonFault)) return value as A
+    if (!(value instanceof JsonError)) return value as A
     if (value.isTooDeep) {
       this.#warn(`json() returns undefined for ${shown(this.topic)}: more than ${deepestPayload} levels`)
     }

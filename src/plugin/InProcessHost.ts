@@ -5,25 +5,25 @@ import { copyFile, readFile, rm } from "node:fs/promises"
 import { basename, dirname, extname, join } from "node:path"
 import { withOwnBytes } from "./batch.ts"
 import { failed, type Outcome, type PluginInfo, type PluginStart, type Question } from "./calls.ts"
-import { PluginFault } from "./loadPlugin.ts"
+import { PluginError } from "./loadPlugin.ts"
 import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import { PluginRunner } from "./PluginRunner.ts"
 
 /** The version of each file that this process loaded last, and the name under which the runtime knows it. */
 const loaded = new Map<string, { readonly text: string; readonly path: string }>()
-/** Files that the runtime has seen, even if they had a fault. */
+/** Files that the runtime has seen, even if they had an error. */
 const seen = new Set<string>()
 let copies = 0
 
 const loadAgain = Effect.fnUntraced(function* (start: PluginStart, deed: HostEvents["deed"]) {
   const { file } = start
-  const text = yield* Effect.tryPromise({ try: () => readFile(file, "utf8"), catch: PluginFault.of })
+  const text = yield* Effect.tryPromise({ try: () => readFile(file, "utf8"), catch: PluginError.of })
   const before = loaded.get(file)
   const path = before?.text === text ? before.path : seen.has(file) ? yield* copyOf(file) : file
   seen.add(file)
   const runner = yield* Effect.tryPromise({
     try: () => PluginRunner.load({ ...start, file: path }, deed),
-    catch: PluginFault.of
+    catch: PluginError.of
   })
   loaded.set(file, { text, path })
   return runner
@@ -36,7 +36,7 @@ const copyOf = (file: string) => {
   const write = Effect.tryPromise({
     try: () => copyFile(file, copy),
     catch: (error) =>
-      new PluginFault(`the new version needs a restart, because the broker cannot write a copy beside it: ${error}`)
+      new PluginError(`the new version needs a restart, because the broker cannot write a copy beside it: ${error}`)
   })
   return Effect.as(Effect.acquireRelease(write, () => Effect.promise(() => rm(copy, { force: true }))), copy)
 }

@@ -7,7 +7,7 @@ import { type Deed, failed, late, type MessageInput, type Outcome, type PluginSt
 import { HookMessage } from "./HookMessage.ts"
 import { type LoadedPlugin, loadPlugin, reasonOf } from "./loadPlugin.ts"
 import type { Context, NewMessage } from "./PluginApi.ts"
-import { isPromise, isQoS, payloadOf, readOutcome, shown, topicFault } from "./readOutcome.ts"
+import { isPromise, isQoS, payloadOf, readOutcome, shown, topicError } from "./readOutcome.ts"
 import { TimeLimit } from "./TimeLimit.ts"
 
 interface Call {
@@ -33,7 +33,7 @@ export class PluginRunner {
     this.timeLimit = new TimeLimit(timeLimitMillis)
   }
 
-  /** Rejects with PluginFault. `file` is an absolute path. */
+  /** Rejects with PluginError. `file` is an absolute path. */
   static async load(start: PluginStart, deed: (deed: Deed) => void): Promise<PluginRunner> {
     return new PluginRunner(await loadPlugin(start.file, start.name), contextOf(start, deed), start.timeLimitMillis)
   }
@@ -102,9 +102,9 @@ const contextOf = ({ maxStateBytes, node, settings, state }: PluginStart, deed: 
 }
 
 const publication = ({ payload, qos = 0, retain = false, topic }: NewMessage): Deed => {
-  const fault = topicFault(topic)
+  const error = topicError(topic)
   const bytes = payloadOf(payload)
-  if (fault !== undefined) throw new TypeError(`publish: ${fault}`)
+  if (error !== undefined) throw new TypeError(`publish: ${error}`)
   if (bytes === undefined) throw new TypeError("publish: payload is neither text, bytes nor JSON")
   if (!isQoS(qos)) throw new TypeError(`publish: qos is ${shown(qos)}`)
   return { _tag: "Publish", topic, payload: bytes, qos, retain: retain === true }

@@ -1,5 +1,5 @@
 // Loads all plugins of this node from their directory, at the start and after a reload. An administrator can also load
-// single plugins. Invariants: a new version is ready before the old one ends. A plugin with a fault changes nothing for
+// single plugins. Invariants: a new version is ready before the old one ends. An invalid plugin changes nothing for
 // the others.
 import { Effect, Exit, Fiber, FiberSet, Scope, Semaphore } from "effect"
 import type { Settings } from "../config/Settings.ts"
@@ -14,7 +14,7 @@ import { type Deed, startOf } from "./calls.ts"
 import { openGuardWarning } from "./checkPlugins.ts"
 import { HostedPlugin } from "./HostedPlugin.ts"
 import { InProcessHost } from "./InProcessHost.ts"
-import type { PluginFault } from "./loadPlugin.ts"
+import type { PluginError } from "./loadPlugin.ts"
 import { MessagePipeline } from "./MessagePipeline.ts"
 import { findPlugins } from "./pluginFiles.ts"
 import type { HostEvents, PluginHost } from "./PluginHost.ts"
@@ -30,8 +30,8 @@ interface Entry {
   current: HostedPlugin | undefined
   /** Ends `current` after its last answer. */
   retire: Effect.Effect<void>
-  /** Why its file cannot be loaded. It is "" if there is no fault. */
-  fault: string
+  /** Why its file cannot be loaded. It is "" if there is no error. */
+  error: string
 }
 
 const publishCapacity = 10_000
@@ -86,7 +86,7 @@ export class Plugins implements Extension {
     return Effect.gen({ self: this }, function* () {
       this.settings = settings
       this.limits = messageLimitsOf(settings)
-      const { faults, files } = yield* findPlugins(settings.plugins.directory)
+      const { errors, files } = yield* findPlugins(settings.plugins.directory)
       for (const [name, entry] of this.entries) {
         if (files.has(name)) continue
         this.entries.delete(name)
@@ -95,16 +95,16 @@ export class Plugins implements Extension {
       const [, ofFiles] = yield* Effect.partition(files, ([name, file]) => this.renew(name, file), {
         concurrency: "unbounded"
       })
-      return [...faults, ...ofFiles]
+      return [...errors, ...ofFiles]
     }).pipe(
       Effect.catch((unreadable) => Effect.succeed([unreadable])),
-      Effect.flatMap((faults) => failIfAny(faults.map(({ message }) => message))),
+      Effect.flatMap((errors) => failIfAny(errors.map(({ message }) => message))),
       this.inTurn
     )
   }
 
   /** Loads a plugin, or reloads it if it is running. Returns false if there is no such file. */
-  load(name: string): Effect.Effect<boolean, PluginFault> {
+  load(name: string): Effect.Effect<boolean, PluginError> {
     return Effect.gen({ self: this }, function* () {
       const file = (yield* findPlugins(this.settings.plugins.directory)).files.get(name)
       if (file === undefined) return false
@@ -138,8 +138,8 @@ export class Plugins implements Extension {
     })
   }
 
-  private statusOf({ current, fault, inProcess, name, tally }: Entry): PluginStatus {
-    const ofFile = fault === "" || current === undefined ? fault : `the new version has a fault: ${fault}`
+  private statusOf({ current, error, inProcess, name, tally }: Entry): PluginStatus {
+    const ofFile = error === "" || current === undefined ? error : `the new version has an error: ${error}`
     return {
       name,
       version: current?.info.version ?? "",
@@ -157,20 +157,20 @@ export class Plugins implements Extension {
     }
   }
 
-  /** If the file has a fault, the former version keeps running. */
-  private renew(name: string, file: string): Effect.Effect<void, PluginFault> {
+  /** If the file is invalid, the former version keeps running. */
+  private renew(name: string, file: string): Effect.Effect<void, PluginError> {
     return Effect.gen({ self: this }, function* () {
       const entry = this.entries.get(name) ??
-        { name, tally: newTally(), inProcess: false, current: undefined, retire: Effect.void, fault: "" }
+        { name, tally: newTally(), inProcess: false, current: undefined, retire: Effect.void, error: "" }
       this.entries.set(name, entry)
       if (this.states.isUnloaded(name)) return
       const scope = yield* Scope.fork(this.scope)
       const plugin = yield* this.open(entry, file).pipe(
         Scope.provide(scope),
         Effect.onError(() => Scope.close(scope, Exit.void)),
-        Effect.mapError((fault) => {
-          entry.fault = fault.message
-          return fault.about(name, file)
+        Effect.mapError((error) => {
+          entry.error = error.message
+          return error.about(name, file)
         })
       )
       yield* this.replace(entry, plugin, Effect.andThen(plugin.host.drained, Scope.close(scope, Exit.void)))
@@ -183,7 +183,7 @@ export class Plugins implements Extension {
     })
   }
 
-  private open(entry: Entry, file: string): Effect.Effect<HostedPlugin, PluginFault, Scope.Scope> {
+  private open(entry: Entry, file: string): Effect.Effect<HostedPlugin, PluginError, Scope.Scope> {
     return Effect.gen({ self: this }, function* () {
       const { name, tally } = entry
       const { services: { log }, settings } = this
@@ -210,7 +210,7 @@ export class Plugins implements Extension {
     if (entry.current !== undefined) entry.current.successor = next
     entry.current = next
     entry.retire = retire
-    entry.fault = ""
+    entry.error = ""
     this.arrange()
     return Effect.forkIn(before, this.scope, { startImmediately: true })
   }

@@ -20,7 +20,7 @@ import {
   type Question
 } from "./calls.ts"
 import { pauseMillis } from "./HookFailures.ts"
-import { PluginFault } from "./loadPlugin.ts"
+import { PluginError } from "./loadPlugin.ts"
 import { OpenCalls } from "./OpenCalls.ts"
 import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import type { FromThread, ThreadData } from "./pluginThread.ts"
@@ -64,7 +64,7 @@ interface Loss {
 }
 
 const withinLoadTime = (reason: string) =>
-  Effect.timeoutOrElse({ duration: loadMillis, orElse: () => Effect.fail(new PluginFault(reason)) })
+  Effect.timeoutOrElse({ duration: loadMillis, orElse: () => Effect.fail(new PluginError(reason)) })
 
 export class ThreadHost implements PluginHost {
   info: PluginInfo = { version: "", description: "", topics: [], hooks: [] }
@@ -158,16 +158,16 @@ export class ThreadHost implements PluginHost {
   }
 
   /** Finishes when the thread has loaded the plugin. */
-  private startThread(): Effect.Effect<void, PluginFault> {
+  private startThread(): Effect.Effect<void, PluginError> {
     const workerData: ThreadData = { start: this.start(), progress: this.progress }
     const start = () => threads.start(import.meta.url, "./pluginThread.ts", workerData)
-    return Effect.try({ try: start, catch: PluginFault.of }).pipe(
-      Effect.flatMap((thread) => Effect.callback<void, PluginFault>((resume) => this.follow(thread, resume))),
+    return Effect.try({ try: start, catch: PluginError.of }).pipe(
+      Effect.flatMap((thread) => Effect.callback<void, PluginError>((resume) => this.follow(thread, resume))),
       withinLoadTime(`it was not loaded within ${loadMillis / 1_000} seconds`)
     )
   }
 
-  private follow(thread: Worker, loaded: (result: Effect.Effect<void, PluginFault>) => void): void {
+  private follow(thread: Worker, loaded: (result: Effect.Effect<void, PluginError>) => void): void {
     this.thread = thread
     this.threadEnded = Deferred.makeUnsafe()
     thread.unref()
@@ -176,7 +176,7 @@ export class ThreadHost implements PluginHost {
       this.received++
       this.movedAt = performance.now()
       if (message._tag === "Done") return this.take(message)
-      if (message._tag === "Fault") return loaded(Effect.fail(new PluginFault(message.reason)))
+      if (message._tag === "Error") return loaded(Effect.fail(new PluginError(message.reason)))
       this.info = message.info
       this.isReady = true
       for (const { id } of this.calls.threadReady()) this.calls.answer(id, tooMany)
@@ -188,12 +188,12 @@ export class ThreadHost implements PluginHost {
       // This thread is over, so it needs no dismissal.
       this.thread = undefined
       void thread.terminate()
-      if (!this.isReady) return loaded(Effect.fail(new PluginFault(reason)))
+      if (!this.isReady) return loaded(Effect.fail(new PluginError(reason)))
       this.isReady = false
       const running = Atomics.load(this.progress, 0)
       Deferred.doneUnsafe(this.threadEnded, Effect.succeed({ outcome: failed(reason), running }))
     }
-    thread.on("error", (error: unknown) => ended(`its thread has failed: ${PluginFault.of(error).message}`))
+    thread.on("error", (error: unknown) => ended(`its thread has failed: ${PluginError.of(error).message}`))
     thread.on("exit", () => ended("it has ended its thread"))
   }
 

@@ -18,17 +18,17 @@ export const openGuardWarning = (
     `if it fails. To keep clients out, set plugins.on_failure and plugins.on_timeout to "refuse".`
 }
 
-/** A fault is only a warning here, because a plugin may need something that only the broker's machine or user has. */
+/** An error is only a warning here, because a plugin may need something that only the broker's machine or user has. */
 export const checkPlugins = Effect.fn("checkPlugins")(function* (settings: Settings) {
-  const { faults, files } = yield* findPlugins(settings.plugins.directory)
+  const { errors, files } = yield* findPlugins(settings.plugins.directory)
   const warnings = yield* Effect.forEach(
     files,
     ([name, file]) =>
       Effect.match(Effect.scoped(ThreadHost.open(() => startOf(settings, name, file, new Map()))), {
         onSuccess: ({ info }) => openGuardWarning(name, info, settings.plugins) ?? [],
-        onFailure: (fault) => fault.about(name, file).message
+        onFailure: (error) => error.about(name, file).message
       }),
     { concurrency: "unbounded" }
   )
-  return [...faults.map(({ message }) => message), ...warnings.flat()]
+  return [...errors.map(({ message }) => message), ...warnings.flat()]
 }, Effect.catch(({ message }) => Effect.succeed([message])))

@@ -15,16 +15,16 @@ export interface LoadedPlugin {
 }
 
 /** The message is for the author of the plugin. This is no class of Effect, so a thread starts without that library. */
-export class PluginFault extends Error {
-  readonly _tag = "PluginFault"
+export class PluginError extends Error {
+  readonly _tag = "PluginError"
 
-  static of(error: unknown): PluginFault {
-    return new PluginFault(error instanceof Error ? error.message : String(error))
+  static of(error: unknown): PluginError {
+    return new PluginError(error instanceof Error ? error.message : String(error))
   }
 
   /** Names the plugin, for the operator. */
-  about(name: string, file: string): PluginFault {
-    return new PluginFault(`plugin ${name}: ${file}: ${this.message}`)
+  about(name: string, file: string): PluginError {
+    return new PluginError(`plugin ${name}: ${file}: ${this.message}`)
   }
 }
 
@@ -50,48 +50,48 @@ export const reasonOf = (error: unknown): string => {
   }`
 }
 
-/** Rejects with PluginFault. */
+/** Rejects with PluginError. */
 export const loadPlugin = async (file: string, name: string): Promise<LoadedPlugin> => {
   let module: unknown
   try {
     await access(file)
   } catch {
-    throw new PluginFault("the file cannot be read")
+    throw new PluginError("the file cannot be read")
   }
   try {
     module = await import(pathToFileURL(file).href)
   } catch (error) {
     const lacksTypeScript = isObject(error) && error["code"] === "ERR_UNKNOWN_FILE_EXTENSION"
-    throw new PluginFault(lacksTypeScript ? typeScriptAdvice : reasonOf(error))
+    throw new PluginError(lacksTypeScript ? typeScriptAdvice : reasonOf(error))
   }
   return checkPlugin(isObject(module) ? module["default"] : undefined, name)
 }
 
 const checkPlugin = (plugin: unknown, name: string): LoadedPlugin => {
-  if (!isObject(plugin)) throw new PluginFault("it has no `export default { api: 1, hooks: { … } }`")
+  if (!isObject(plugin)) throw new PluginError("it has no `export default { api: 1, hooks: { … } }`")
   if (plugin["api"] !== knownApi) {
-    throw new PluginFault(`its api is ${shown(plugin["api"])}, but this broker has api ${knownApi}`)
+    throw new PluginError(`its api is ${shown(plugin["api"])}, but this broker has api ${knownApi}`)
   }
   const { description, hooks, name: ownName, topics = [], version } = plugin
   if (ownName !== undefined && ownName !== name) {
-    throw new PluginFault(`its name is ${shown(ownName)}, but its file has the name ${shown(name)}`)
+    throw new PluginError(`its name is ${shown(ownName)}, but its file has the name ${shown(name)}`)
   }
-  if (!isObject(hooks)) throw new PluginFault("it has no hooks")
+  if (!isObject(hooks)) throw new PluginError("it has no hooks")
   const found = new Map<Hook, HookFunction>()
   for (const [key, value] of Object.entries(hooks)) {
     const hook = allHooks.find((one) => one === key)
-    if (hook === undefined) throw new PluginFault(`there is no hook ${shown(key)}, only ${allHooks.join(", ")}`)
+    if (hook === undefined) throw new PluginError(`there is no hook ${shown(key)}, only ${allHooks.join(", ")}`)
     if (value === undefined) continue
-    if (!isFunction(value)) throw new PluginFault(`${hook} is not a function`)
+    if (!isFunction(value)) throw new PluginError(`${hook} is not a function`)
     found.set(hook, value.bind(hooks))
   }
-  if (!Array.isArray(topics)) throw new PluginFault("topics is not a list")
+  if (!Array.isArray(topics)) throw new PluginError("topics is not a list")
   const filters = topics.map((topic: unknown) => {
     if (typeof topic === "string" && validateTopicFilter(topic)) return topic
-    throw new PluginFault(`topics: ${shown(topic)} is not a topic filter`)
+    throw new PluginError(`topics: ${shown(topic)} is not a topic filter`)
   })
   if (found.has("onMessage") && filters.length === 0) {
-    throw new PluginFault('onMessage needs topics, such as topics: ["sensors/#"]')
+    throw new PluginError('onMessage needs topics, such as topics: ["sensors/#"]')
   }
   const info = {
     version: typeof version === "string" ? version : "",

@@ -4,7 +4,7 @@ import { parentPort, workerData } from "node:worker_threads"
 import { canInterruptThreads, runInterruptibly } from "../platform/busyThreads.ts"
 import { type Batch, unpackCalls } from "./batch.ts"
 import { type Deed, type Outcome, ownBytes, type PluginInfo, type PluginStart } from "./calls.ts"
-import { PluginFault, reasonOf } from "./loadPlugin.ts"
+import { PluginError, reasonOf } from "./loadPlugin.ts"
 import { PluginRunner } from "./PluginRunner.ts"
 
 export interface Reply {
@@ -23,7 +23,7 @@ export interface ThreadData {
 
 export type FromThread =
   | { readonly _tag: "Ready"; readonly info: PluginInfo }
-  | { readonly _tag: "Fault"; readonly reason: string }
+  | { readonly _tag: "Error"; readonly reason: string }
   | {
     readonly _tag: "Done"
     /** The ids of the calls that change nothing. Most are of this kind, and numbers are cheap to send. */
@@ -82,7 +82,7 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
       flushSoon()
     })
   } catch (error) {
-    return send({ _tag: "Fault", reason: PluginFault.of(error).message })
+    return send({ _tag: "Error", reason: PluginError.of(error).message })
   }
   runner.onRunning = (id) => Atomics.store(progress, 0, id)
   runner.timeLimit.onTick = () => Atomics.add(progress, 2, 1)

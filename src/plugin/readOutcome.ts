@@ -36,7 +36,7 @@ export const payloadOf = (value: unknown): Uint8Array | undefined => {
   }
 }
 
-export const topicFault = (topic: unknown): string | undefined => {
+export const topicError = (topic: unknown): string | undefined => {
   if (typeof topic !== "string" || !validateTopicName(topic)) return `${shown(topic)} is not a topic name`
   return isSystemTopic(topic) ? `${shown(topic)} belongs to the broker` : undefined
 }
@@ -79,14 +79,14 @@ const readChange = (result: Fields, message: MessageInput | undefined): Outcome 
   const unknown = Object.keys(result).find((name) => !changeable.has(name) && !isSame(name))
   if (unknown !== undefined) return invalid(`a message has no field ${shown(unknown)} that can change`)
   const { payload, properties, qos, retain, topic } = result
-  const fault = topic === undefined || topic === message?.topic ? undefined : topicFault(topic)
-  if (fault !== undefined) return invalid(fault)
+  const error = topic === undefined || topic === message?.topic ? undefined : topicError(topic)
+  if (error !== undefined) return invalid(error)
   if (qos !== undefined && !isQoS(qos)) return invalid(`qos is ${shown(qos)}`)
   if (retain !== undefined && typeof retain !== "boolean") return invalid(`retain is ${shown(retain)}`)
   const bytes = payload === undefined ? undefined : payloadOf(payload)
   if (payload !== undefined && bytes === undefined) return invalid("payload is neither text, bytes nor JSON")
   if (properties !== undefined && !isFields(properties)) return invalid(`properties is ${shown(properties)}`)
-  const wrongProperty = properties && propertyFault(properties)
+  const wrongProperty = properties && propertyError(properties)
   if (wrongProperty !== undefined) return invalid(wrongProperty)
   const change = {
     ...(typeof topic === "string" ? { topic } : {}),
@@ -129,7 +129,7 @@ const propertyChecks: { readonly [Name in keyof Properties]-?: PropertyCheck } =
   }
 }
 
-export const propertyFault = (properties: Fields): string | undefined => {
+export const propertyError = (properties: Fields): string | undefined => {
   const checks = new Map<string, PropertyCheck>(Object.entries(propertyChecks))
   for (const [name, value] of Object.entries(properties)) {
     const check = checks.get(name)

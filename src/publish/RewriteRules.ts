@@ -3,8 +3,8 @@
 // Invariants: a topic is rewritten once. Its rules take a limited number of steps, however long it is.
 import { Buffer, isUtf8 } from "node:buffer"
 import type { RewriteRule } from "../config/sections/rewrite.ts"
-import { regexOf } from "../config/topicFaults.ts"
-import { type ClientNames, type TopicFault, TopicTemplate } from "../config/TopicTemplate.ts"
+import { regexOf } from "../config/topicErrors.ts"
+import { type ClientNames, type TopicError, TopicTemplate } from "../config/TopicTemplate.ts"
 import { matchesName } from "../mqtt/topicRelations.ts"
 import type { Regex } from "../platform/regex/compileRegex.ts"
 import { RegexSearch } from "../platform/regex/RegexSearch.ts"
@@ -48,7 +48,7 @@ export class RewriteRules {
   }
 
   /** Returns the same topic if no rule applies. The caller checks that the result is a valid name or filter. */
-  apply(topic: string, client: ClientNames): string | TopicFault {
+  apply(topic: string, client: ClientNames): string | TopicError {
     const section = this.sectionOf(topic)
     if (section === undefined) return topic
     const bytes = Buffer.from(topic)
@@ -59,11 +59,11 @@ export class RewriteRules {
         if (!search.next()) continue
         const groups = groupsOf(bytes, search.edges)
         return groups === undefined
-          ? { fault: "a group of the pattern ends within a character" }
+          ? { error: "a group of the pattern ends within a character" }
           : to.fill(client, groups)
       }
     } catch (error) {
-      if (error instanceof OutOfSteps) return { fault: "the topic is too long for the pattern" }
+      if (error instanceof OutOfSteps) return { error: "the topic is too long for the pattern" }
       throw error
     }
     return topic

@@ -7,7 +7,7 @@ import { brokersOwn } from "../access/rules/Authorization.ts"
 import { afterRewrite, unmountedTopic } from "../access/rules/Rule.ts"
 import { shownId } from "../config/sessionIds.ts"
 import type { Settings } from "../config/Settings.ts"
-import type { ClientNames, TopicFault } from "../config/TopicTemplate.ts"
+import type { ClientNames, TopicError } from "../config/TopicTemplate.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { controlCharacter, hasControl } from "../mqtt/controlCharacters.ts"
@@ -54,7 +54,7 @@ interface Rules {
 
 const dollar = 0x24
 
-const notRewritten = (reason: string): TopicFault => ({ fault: `it cannot be rewritten: ${reason}` })
+const notRewritten = (reason: string): TopicError => ({ error: `it cannot be rewritten: ${reason}` })
 
 const rulesOf = (settings: Settings): Rules => ({
   ofMessages: new RewriteRules(settings.rewrite.rules, "publish"),
@@ -107,23 +107,23 @@ export class TopicRewriter {
    * Takes a topic without its mount point. A rewrite rule sees it without `$delayed/SECONDS/`, and may add that. The
    * delay counts from `receivedAt`, so all messages for one Unix time are due at the same moment.
    */
-  destinationOf(topic: string, client: ClientNames, receivedAt: number): Destination | TopicFault {
+  destinationOf(topic: string, client: ClientNames, receivedAt: number): Destination | TopicError {
     const written = this.split({ topic, delayMillis: undefined }, receivedAt)
-    if ("fault" in written) return written
+    if ("error" in written) return written
     const rewritten = this.rules.ofMessages.apply(written.topic, client)
     if (rewritten === written.topic) return { ...written, replaced: undefined }
     const real = typeof rewritten === "string" ? this.split({ ...written, topic: rewritten }, receivedAt) : rewritten
-    if ("fault" in real) return notRewritten(real.fault)
-    const fault = this.faultOf(real.topic)
-    return fault === undefined ? { ...real, replaced: written.topic } : notRewritten(fault)
+    if ("error" in real) return notRewritten(real.error)
+    const error = this.errorOf(real.topic)
+    return error === undefined ? { ...real, replaced: written.topic } : notRewritten(error)
   }
 
-  private split(given: DelayedTopic, receivedAt: number): DelayedTopic | TopicFault {
+  private split(given: DelayedTopic, receivedAt: number): DelayedTopic | TopicError {
     const { clock, delayed } = this.parts
     return delayed.settings.enabled ? splitDelay(given, clock.toSystemTime(receivedAt)) : given
   }
 
-  private faultOf(topic: string): string | undefined {
+  private errorOf(topic: string): string | undefined {
     const { maxTopicLength, maxTopicLevels, refusesControl } = this.rules.limits
     if (topic === "") return "the new topic is empty"
     if (refusesControl && hasControl(topic)) return `the new topic has ${controlCharacter}`
@@ -133,7 +133,7 @@ export class TopicRewriter {
 
   private lead(written: Message, source: Source): PublishResult {
     const rewrite = this.waiting.get(written) ?? this.rewriteOf(written, source)
-    if ("fault" in rewrite) return this.refuse(written, rewrite)
+    if ("error" in rewrite) return this.refuse(written, rewrite)
     // Message rules and plugins pass no access rules, and their own checks have seen only the written topic.
     if (rewrite.message !== written && rewrite.message.topicName.isSystem) {
       return refusedWith(ReasonCode.NotAuthorized, brokersOwn)
@@ -144,11 +144,11 @@ export class TopicRewriter {
     return result
   }
 
-  private rewriteOf(written: Message, { mountpoint }: Source): Rewrite | TopicFault {
+  private rewriteOf(written: Message, { mountpoint }: Source): Rewrite | TopicError {
     const { address, publisher, receivedAt, userName } = written
     const client = { clientId: shownId(publisher), userName, address }
     const destination = this.destinationOf(unmountedTopic(mountpoint, written.topic), client, receivedAt)
-    if ("fault" in destination) return destination
+    if ("error" in destination) return destination
     const topic = mountpoint + destination.topic
     if (topic === written.topic && destination.delayMillis === undefined) return { ...destination, message: written }
     return validateTopicName(topic)
@@ -172,11 +172,11 @@ export class TopicRewriter {
     return { ...result, denied: afterRewrite(result.denied, topic) }
   }
 
-  private refuse({ publisher, topic }: Message, { fault }: TopicFault): PublishResult {
+  private refuse({ publisher, topic }: Message, { error }: TopicError): PublishResult {
     const { counters, log } = this.parts
     counters.messages_refused_total++
-    log.about(publisher, "warning", "message refused for its topic", { client_id: publisher, topic, reason: fault })
-    log.history.droppedFrom(publisher, topic, fault)
+    log.about(publisher, "warning", "message refused for its topic", { client_id: publisher, topic, reason: error })
+    log.history.droppedFrom(publisher, topic, error)
     return refusedWith(ReasonCode.TopicNameInvalid)
   }
 }

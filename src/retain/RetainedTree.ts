@@ -126,7 +126,7 @@ export class RetainedTree {
     this.tallies.clear()
     const tree = new RetainedTree(this.clock, this.tallies, this.sequence)
     const walk = new RetainedWalk(this.root, undefined)
-    for (let faults = 0; !walk.done && faults < 100;) {
+    for (let failures = 0; !walk.done && failures < 100;) {
       try {
         const node = walk.step()
         const message = node?.message
@@ -134,7 +134,7 @@ export class RetainedTree {
         // The payload is read first, because an unreadable message may have caused the damage.
         if (message.payloadLength > 0) tree.put(tree.grow(message.topic), message, node.expiresAt, node.owner)
       } catch {
-        faults++
+        failures++
       }
     }
     return tree

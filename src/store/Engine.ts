@@ -185,7 +185,7 @@ export const pageOf = (rows: Array<StoredDelivery>, more: boolean): DeliveryPage
 export const hasMore = (page: DeliveryPage, limit: number): boolean => page.more ?? page.length >= limit
 
 /**
- * "failing": any other fault of the disk, the file system or the database server. "other": an invalid change, or a
+ * "failing": any other failure of the disk, the file system or the database server. "other": an invalid change, or a
  * defect.
  */
 export type StoreFailureKind =

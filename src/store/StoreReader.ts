@@ -22,8 +22,8 @@ export interface StoreReader extends ReadableStore {
   readonly damaged: ReadonlySet<string>
   /** The losses of these rows. The store has no records of them yet, so a copy of it has to add them. */
   readonly newLosses: ReadonlyArray<Loss>
-  /** Faults that the engine itself finds in its file, one line each. */
-  readonly faults: Effect.Effect<ReadonlyArray<string>, StoreFailure>
+  /** Errors that the engine itself finds in its file, one line each. */
+  readonly errors: Effect.Effect<ReadonlyArray<string>, StoreFailure>
 }
 
 export type OpenReader = Effect.Effect<StoreReader, StoreFailure, Scope.Scope>

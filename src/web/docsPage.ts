@@ -97,8 +97,8 @@ const answerRow = (
   schemas: Schemas
 ): Html => {
   const [type, media] = Object.entries(content ?? {})[0] ?? []
-  const isFault = Number(status) >= 400
-  const example = type === "application/json" && media !== undefined && !isFault
+  const isError = Number(status) >= 400
+  const example = type === "application/json" && media !== undefined && !isError
     ? html`
       <details>
         <summary>Example</summary>

@@ -5,7 +5,7 @@ import { errorAnswer, textAnswer } from "./answers.ts"
 export interface HealthCheck {
   readonly name: string
   /** Undefined means that all is well. */
-  readonly fault: string | undefined
+  readonly error: string | undefined
 }
 
 export interface HealthChecks {
@@ -16,7 +16,7 @@ export interface HealthChecks {
 }
 
 /** If this code runs, the event loop is alive. */
-const alive: ReadonlyArray<HealthCheck> = [{ name: "event_loop", fault: undefined }]
+const alive: ReadonlyArray<HealthCheck> = [{ name: "event_loop", error: undefined }]
 
 /** Returns undefined for other paths. */
 export const answerHealth = (request: Request, health: HealthChecks): Response | undefined => {
@@ -34,9 +34,9 @@ export const answerHealth = (request: Request, health: HealthChecks): Response |
   }
   const excluded = searchParams.getAll("exclude")
   const counted = checks.filter(({ name }) => !excluded.includes(name))
-  const failed = counted.filter(({ fault }) => fault !== undefined)
+  const failed = counted.filter(({ error }) => error !== undefined)
   const shown = searchParams.has("verbose") ? counted : failed
-  const lines = shown.map(({ fault, name }) => fault === undefined ? `[+] ${name} ok` : `[-] ${name}: ${fault}`)
+  const lines = shown.map(({ error, name }) => error === undefined ? `[+] ${name} ok` : `[-] ${name}: ${error}`)
   const headers = { "cache-control": "no-store" }
   return failed.length === 0
     ? textAnswer(200, [...lines, "ok", ""].join("\n"), headers)

@@ -86,7 +86,7 @@ const securitySchemes = {
   }
 }
 
-const fault = (description: string, tag: string) => ({
+const failure = (description: string, tag: string) => ({
   description,
   content: {
     "application/json": {
@@ -158,7 +158,7 @@ const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operati
       ...(keyRoles.length > 0 ? [{ api_key: [] }] : []),
       ...(roles.includes("user") ? [{ mqtt_user: [] }] : [])
     ],
-    responses: { ...operation.responses, 401: fault("The credentials are missing or wrong", "Unauthorized") },
+    responses: { ...operation.responses, 401: failure("The credentials are missing or wrong", "Unauthorized") },
     "x-emqttd-roles": roles
   }
 }

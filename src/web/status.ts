@@ -25,7 +25,7 @@ export const answerStatus = (
     return errorAnswer(405, "MethodNotAllowed", "The status is a GET request.", { allow: "GET, HEAD" })
   }
   const name = (node.worker === 0 ? undefined : nodeOfWorker(node.name)) ?? node.name
-  const isRunning = health.ready().every(({ fault }) => fault === undefined)
+  const isRunning = health.ready().every(({ error }) => error === undefined)
   const code = isRunning ? 200 : 503
   const headers = { "cache-control": "no-store", ...(isRunning ? {} : { "retry-after": "1" }) }
   const broker = isRunning ? "started" : "stopped"

@@ -5,7 +5,7 @@ import * as net from "node:net"
 import { openLdap } from "../../src/access/backends/openLdap.ts"
 import { verdictOf } from "../../src/access/http/httpAnswer.ts"
 import { rulesFromJson } from "../../src/access/rules/rulesFromJson.ts"
-import { deepestJson, JsonFault } from "../../src/platform/json/readJson.ts"
+import { deepestJson, JsonError } from "../../src/platform/json/readJson.ts"
 import { readRoundedJson } from "../../src/platform/json/readRoundedJson.ts"
 import { withoutTls } from "./backends/backendLog.ts"
 import { ask, bySecret, forge, secret, told } from "./authentication/tokens.ts"
@@ -16,14 +16,14 @@ describe("JSON from elsewhere", () => {
   it("is read down to its limit; brackets within strings are text", () => {
     assert.deepStrictEqual(readRoundedJson(nested(2)), [[]])
     assert.isArray(readRoundedJson(nested(deepestJson)))
-    assert.instanceOf(readRoundedJson(nested(deepestJson + 1)), JsonFault)
+    assert.instanceOf(readRoundedJson(nested(deepestJson + 1)), JsonError)
     const text = JSON.stringify([`${"[".repeat(99)}"\\`, nested(99)])
     assert.deepStrictEqual(readRoundedJson(text), JSON.parse(text))
-    assert.instanceOf(readRoundedJson("{"), JsonFault)
+    assert.instanceOf(readRoundedJson("{"), JsonError)
     assert.deepStrictEqual(readRoundedJson("[9007199254740993,0.10000000000000001]"), [2 ** 53, 0.1])
   })
 
-  it("an answer of an HTTP service that is deep or has thousands of keys is a fault, in a few words", () => {
+  it("an answer of an HTTP service that is deep or has thousands of keys is an error, in a few words", () => {
     const body = `{"result":"allow","acl":${nested(32_000)}}`
     assert.strictEqual(
       verdictOf({ status: 200, isJson: true, body }),

@@ -1,12 +1,12 @@
 import { assert, describe, it } from "@effect/vitest"
-import { remoteLimits, topicFault } from "../../src/config/remoteLimits.ts"
+import { remoteLimits, topicError } from "../../src/config/remoteLimits.ts"
 import { presetNames } from "../../src/config/sections/bridges.ts"
 
 describe("what a remote broker accepts", () => {
   it("any broker has no limit but those of MQTT", () => {
     const limits = remoteLimits("")
-    assert.strictEqual(topicFault(limits, "a/".repeat(32_767)), undefined)
-    assert.strictEqual(topicFault(limits, "a".repeat(65_536)), "longer than 65535 bytes")
+    assert.strictEqual(topicError(limits, "a/".repeat(32_767)), undefined)
+    assert.strictEqual(topicError(limits, "a".repeat(65_536)), "longer than 65535 bytes")
     assert.strictEqual(limits.maximumQoS, 2)
   })
 
@@ -19,11 +19,11 @@ describe("what a remote broker accepts", () => {
 
   it("a topic has at most eight levels and 256 bytes for AWS", () => {
     const limits = remoteLimits("aws")
-    assert.strictEqual(topicFault(limits, "1/2/3/4/5/6/7/8"), undefined)
-    assert.strictEqual(topicFault(limits, "1/2/3/4/5/6/7/8/9"), "more than 8 levels")
-    assert.strictEqual(topicFault(limits, "$aws/rules/store/1/2/3/4/5/6/7/8"), undefined)
-    assert.strictEqual(topicFault(limits, "$aws/rules/store/1/2/3/4/5/6/7/8/9"), "more than 8 levels")
-    assert.strictEqual(topicFault(limits, "é".repeat(128)), undefined)
-    assert.strictEqual(topicFault(limits, "é".repeat(129)), "longer than 256 bytes")
+    assert.strictEqual(topicError(limits, "1/2/3/4/5/6/7/8"), undefined)
+    assert.strictEqual(topicError(limits, "1/2/3/4/5/6/7/8/9"), "more than 8 levels")
+    assert.strictEqual(topicError(limits, "$aws/rules/store/1/2/3/4/5/6/7/8"), undefined)
+    assert.strictEqual(topicError(limits, "$aws/rules/store/1/2/3/4/5/6/7/8/9"), "more than 8 levels")
+    assert.strictEqual(topicError(limits, "é".repeat(128)), undefined)
+    assert.strictEqual(topicError(limits, "é".repeat(129)), "longer than 256 bytes")
   })
 })

@@ -211,7 +211,7 @@ describe('authorization.deny_action = "disconnect"', () => {
 })
 
 describe("Broker.reloadRules", () => {
-  it("the new rules hold from the next packet on, for remembered topics too; with a fault the old ones stay", async () => {
+  it("the new rules hold from the next packet on, for remembered topics too; with an error the old ones stay", async () => {
     const broker = await startWith(`{allow, all}.\n`)
     const client = await broker.connect(5)
     await client.publish("a", "x", { qos: 0 })
@@ -223,13 +223,13 @@ describe("Broker.reloadRules", () => {
     await client.receive("puback", { reasonCode: 0x87 })
     fs.writeFileSync(file, `{allow, al}.\n`)
     const failure = await Effect.runPromise(Effect.flip(broker.broker.reloadRules()))
-    expect(failure.faults).toHaveLength(1)
+    expect(failure.errors).toHaveLength(1)
     client.send({ cmd: "publish", topic: "a", payload: "x", qos: 1, messageId: 3, dup: false, retain: false })
     await client.receive("puback", { reasonCode: 0x87 })
     await broker.stop()
   })
 
-  it("Broker.reload takes them from where the new settings say; a fault is told and changes nothing", async () => {
+  it("Broker.reload takes them from where the new settings say; an error is told and changes nothing", async () => {
     const broker = await startWith(`{deny, all, publish, ["a"]}.\n`)
     const client = await broker.connect(5)
     const published = async (reasonCode: number) => {
@@ -274,7 +274,7 @@ describe("Broker.reloadRules", () => {
     await broker.stop()
   })
 
-  it("a broker whose rules have faults does not start", async () => {
+  it("a broker whose rules have errors does not start", async () => {
     await expect(startWith("{allow, al}.\n{deny}.\n")).rejects.toThrow(`${file}:1: expected`)
     expect(defaultSettings.authorization.sources).toEqual([{ type: "default", path: "" }])
   })

@@ -98,7 +98,7 @@ describe("authentication by listener", () => {
     assert.isUndefined(broker.connection("again").subject.userName)
   })
 
-  it("a new listener whose authenticators have a fault lets nobody in; the others go on as before", async () => {
+  it("a new listener whose authenticators have an error lets nobody in; the others go on as before", async () => {
     const broker = await start()
     const { settings } = broker.broker.services
     const listeners = [...settings.listeners, door("new", ["client_id_file"])]
@@ -113,7 +113,7 @@ describe("authentication by listener", () => {
     assert.strictEqual((await connects(broker, "new", password("public"))).code, 0)
   })
 
-  it("a new listener that follows authentication.links does not open with the former links after a fault", async () => {
+  it("a new listener that follows authentication.links does not open with the former links after an error", async () => {
     const broker = await start()
     const { settings } = broker.broker.services
     const authentication = { ...settings.authentication, links: ["client_id_file"] } as const

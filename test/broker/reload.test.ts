@@ -128,7 +128,7 @@ describe("a reload of the rules", () => {
     assert.deepStrictEqual(filters(broker, "c"), ["open/a"])
   })
 
-  it("with a fault in them changes nothing for anybody", async () => {
+  it("with an error in them changes nothing for anybody", async () => {
     const broker = await start(all)
     const client = await broker.connect(5, { clientId: "c" })
     await client.subscribe("secret/a")

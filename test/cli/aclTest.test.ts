@@ -69,7 +69,7 @@ describe("emqttd acl test", () => {
     assert.deepStrictEqual([stdout, stderr, code], [`${answer}\n`, "", answer.startsWith("allow") ? 0 : 1])
   })
 
-  it("files with faults: every one of them, exit 78; `emqttd check` says the same", async () => {
+  it("files with errors: every one of them, exit 78; `emqttd check` says the same", async () => {
     const sources = ["--set", "authorization.sources=acl_config:bad.config,toml:none.toml"]
     const [asked, checked] = await Promise.all([
       ask(...sources, "publish", "a"),

@@ -135,7 +135,7 @@ describe("emqttd check", () => {
     ])
   })
 
-  it("tells the faults of rules, password files and certificates together", async () => {
+  it("tells the errors of rules, password files and certificates together", async () => {
     write("acl.config", "{allow, all}.\n{allow, al}.\n")
     write("passwords", "nobody\n")
     const file = write(
@@ -153,7 +153,7 @@ describe("emqttd check", () => {
     assert.match(lines[2] ?? "", /listener s: /)
   })
 
-  it("tells every fault on a line of its own with its location, exit 78", async () => {
+  it("tells every error on a line of its own with its location, exit 78", async () => {
     const file = write("bad.toml", "[listeners.tcp]\nport = 70000\nprot = 1\n\n[log]\nlevel = 5\n")
     const { code, stderr, stdout } = await run(["check", "--config", file, "--port", "x"], {
       cwd: directory,

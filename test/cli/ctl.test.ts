@@ -77,7 +77,7 @@ describe("emqttd ctl", () => {
     assert.match(broker?.stderr ?? "", /"client disconnected by the administrator" client_id=/)
   })
 
-  it("events, trace, settings, log level and diagnostics help to find a fault", async () => {
+  it("events, trace, settings, log level and diagnostics help to find a problem", async () => {
     await (await connected("lost")).disconnect()
     const node = ["--data", "node"]
     const [events, nobody, trace, settings, level, diagnostics] = await Promise.all([
@@ -132,7 +132,7 @@ describe("emqttd ctl", () => {
     })
   })
 
-  it("acl reload: the files are read again; with a fault it says no, with all of them", async () => {
+  it("acl reload: the files are read again; with an error it says no, with all of them", async () => {
     const again = await ctl("acl", "reload", "--data", "node")
     assert.deepStrictEqual(again, { code: 0, stdout: "access rules read again\n", stderr: "" })
     assert.include(broker?.stderr, "access rules read again")
@@ -266,11 +266,11 @@ describe("emqttd ctl", () => {
     ["a bad value", '[node]\ndata_dir = "node"\n[listeners.tcp]\nport = "many"\n'],
     ["a line that is no TOML", '[node]\ndata_dir = "node"\n[log]\nlevel = debug\nformat = "json\n']
   ])("a running node is asked although its settings file has %s", async (_, text) => {
-    fs.writeFileSync(path.join(directory, "faulty.toml"), text)
-    const { code, stderr, stdout } = await ctl("status", "--config", "faulty.toml")
+    fs.writeFileSync(path.join(directory, "invalid.toml"), text)
+    const { code, stderr, stdout } = await ctl("status", "--config", "invalid.toml")
     assert.strictEqual(code, 0, stderr)
     assert.match(stdout, /^health +ok$/m)
-    assert.match(stderr, /^emqttd: the settings have faults .*\n$/)
+    assert.match(stderr, /^emqttd: the settings have errors .*\n$/)
   })
 
   it("settings that name the node's address wrongly end with 78, flags with 2", async () => {

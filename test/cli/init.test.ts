@@ -46,7 +46,7 @@ describe("a broker with two workers after emqttd init", () => {
   }
   const connect = (url: string, password: string) =>
     mqtt.connectAsync(url, { username: "ann", password, ca: read(cwd, "emqttd-ca.crt"), reconnectPeriod: 0 }, false)
-      .then((client) => client.endAsync().then(() => "connected"), (fault: Error) => fault.message)
+      .then((client) => client.endAsync().then(() => "connected"), (error: Error) => error.message)
 
   beforeAll(async () => {
     port = await freePort(3)

@@ -113,7 +113,7 @@ describe.skipIf(opensslMissing !== undefined)("SIGHUP", () => {
       socket.once("error", reject)
     })
 
-  it("reads settings and certificates again; faults are told and change nothing", async () => {
+  it("reads settings and certificates again; errors are told and change nothing", async () => {
     const files = certificates()
     const live = { certificate: join(folder, "live.crt"), key: join(folder, "live.key") }
     const put = (name: string) => {

@@ -19,8 +19,8 @@ const passwd = (args: ReadonlyArray<string>, input?: string | Buffer) =>
 const isRoot = process.getuid?.() === 0
 const at = (name: string): string => path.join(directory, name)
 const usersOf = (name: string) => {
-  const { faults, users } = parsePasswordFile(fs.readFileSync(at(name), "utf8"))
-  assert.deepStrictEqual(faults, [])
+  const { errors, users } = parsePasswordFile(fs.readFileSync(at(name), "utf8"))
+  assert.deepStrictEqual(errors, [])
   return users
 }
 const fits = async (file: string, user: string, password: string): Promise<boolean> => {

@@ -47,7 +47,7 @@ describe("emqttd ctl reload", () => {
     assert.deepStrictEqual(json, { faults: [], need_restart: ["router.topic_cache"] })
   })
 
-  it("faults are printed with their location, exit 1, and all of it is in the log as well", async () => {
+  it("errors are printed with their location, exit 1, and all of it is in the log as well", async () => {
     settings("[session]", "max_inflight = 70000")
     const broken = await reload()
     assert.deepInclude(broken, { code: 1, stdout: "" })
@@ -91,11 +91,11 @@ describe("SIGHUP", () => {
     ["is empty", () => fs.writeFileSync(file(), ""), /settings not changed: emqttd\.toml: empty, or only comments/],
     ["has only comments", () => write("emqttd.toml", "# [node]"), /emqttd\.toml: empty, or only comments/],
     ["is gone", () => fs.rmSync(file()), /settings not changed: emqttd\.toml: no such file any more/]
-  ])("changes nothing when the settings file %s: the listeners stay", async (_, spoil, fault) => {
+  ])("changes nothing when the settings file %s: the listeners stay", async (_, spoil, error) => {
     settings()
     await hangUp(readAgain)
     spoil()
-    await hangUp(fault)
+    await hangUp(error)
     assert.isTrue(await connects(Number(/listening: tcp:\/\/127\.0\.0\.1:(\d+)/.exec(broker?.stderr ?? "")?.[1])))
   })
 

@@ -1,4 +1,4 @@
-// `emqttd rule test`: the results of a rule on one message, and its faults.
+// `emqttd rule test`: the results of a rule on one message, and its errors.
 import { assert, describe, it } from "@effect/vitest"
 import { spawnSync } from "node:child_process"
 import { brokerProgram } from "../support/brokerCommand.ts"

@@ -20,9 +20,9 @@ const execute = async (args: ReadonlyArray<string>): Promise<Ended> => {
   process.argv = argv
   Object.assign(console, { error, log })
   if (Exit.isSuccess(exit)) return { code: 0, ...printed }
-  const fault = Cause.squash(exit.cause)
-  if (fault instanceof ExitWith) return { code: fault.code, ...printed }
-  throw fault
+  const thrown = Cause.squash(exit.cause)
+  if (thrown instanceof ExitWith) return { code: thrown.code, ...printed }
+  throw thrown
 }
 
 export const runInProcess = (args: ReadonlyArray<string>): Promise<Ended> => {

@@ -152,7 +152,7 @@ describe("no start", () => {
     assert.strictEqual(stderr, "emqttd: the disk is full\n")
   })
 
-  it("faults: exit 78, and nothing is made", async () => {
+  it("errors: exit 78, and nothing is made", async () => {
     const cwd = fs.mkdtempSync(path.join(directory, "clean-"))
     const { code, stderr } = await run([], { cwd, environment: { EMQTTD_LISTENERS__TCP__PORT: "no" } })
     assert.strictEqual(code, 78)

@@ -6,7 +6,7 @@ import * as os from "node:os"
 import * as path from "node:path"
 import { once } from "node:events"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
-import { nodeOfWorker, workerSettings, workersFault } from "../../src/config/workerSettings.ts"
+import { nodeOfWorker, workersError, workerSettings } from "../../src/config/workerSettings.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
@@ -64,17 +64,17 @@ describe("the settings of a worker", () => {
 
   it("a port that the system chooses cannot be shared", () => {
     const listeners = defaultSettings.listeners.map((one) => ({ ...one, port: 0 }))
-    expect(workersFault({ ...defaultSettings, listeners })).toMatch(/listeners\.tcp\.port = 0/)
-    expect(workersFault(defaultSettings)).toBeUndefined()
-    const fault = (listen: string) =>
-      workersFault({
+    expect(workersError({ ...defaultSettings, listeners })).toMatch(/listeners\.tcp\.port = 0/)
+    expect(workersError(defaultSettings)).toBeUndefined()
+    const error = (listen: string) =>
+      workersError({
         ...defaultSettings,
         node: { ...defaultSettings.node, workers: 4 },
         cluster: { ...defaultSettings.cluster, listen }
       })
-    expect(fault("127.0.0.1:0")).toMatch(/cluster\.listen port 0/)
-    expect(fault("127.0.0.1:65533")).toMatch(/cluster\.listen port 65533/)
-    expect(fault("127.0.0.1:65532")).toBeUndefined()
+    expect(error("127.0.0.1:0")).toMatch(/cluster\.listen port 0/)
+    expect(error("127.0.0.1:65533")).toMatch(/cluster\.listen port 65533/)
+    expect(error("127.0.0.1:65532")).toBeUndefined()
   })
 })
 

@@ -205,7 +205,7 @@ describe("RouteExchange", () => {
     b.routes.table.set(b.routes.numberOf("a"), "stray", 1)
     const digest = b.routes.digestOf("a") as { rows: number }
     assert.deepStrictEqual(digest, a.routes.digestOf("a") as { rows: number })
-    // Imitates a fault in the copy.
+    // Imitates an error in the copy.
     const peers: ReadonlyMap<string, { rows: number }> = Reflect.get(b.routes, "peers")
     const books = peers.get("a")
     if (books !== undefined) books.rows++

@@ -1,15 +1,15 @@
 // Mistakes that are hard to see: the message says what is wrong and what to write instead.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
-import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { doubtfulVariables } from "../../src/config/doubtfulVariables.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 
-const faultsOf = (file: string, text: string): string => {
+const errorsOf = (file: string, text: string): string => {
   const parsed = parseSettings(file, text)
-  if (Result.isFailure(parsed)) return formatFault(parsed.failure)
+  if (Result.isFailure(parsed)) return formatError(parsed.failure)
   const decoded = decodeSettings([parsed.success])
-  return Result.isFailure(decoded) ? decoded.failure.map(formatFault).join("\n") : "none"
+  return Result.isFailure(decoded) ? decoded.failure.map(formatError).join("\n") : "none"
 }
 
 const escape = /a backslash in double quotes begins an escape: \\t is a tab\. Write a path in single quotes/
@@ -22,14 +22,14 @@ describe("a Windows path in double quotes", () => {
     ["a.toml", `[node]\ndata_dir = "data\\site"`],
     ["a.yaml", `node:\n  data_dir: "C:\\temp\\new"`]
   ])("%s: %s", (file, text) => {
-    assert.match(faultsOf(file, text), escape)
-    assert.match(faultsOf(file, text), /^a\.(?:toml|yaml):2: /)
+    assert.match(errorsOf(file, text), escape)
+    assert.match(errorsOf(file, text), /^a\.(?:toml|yaml):2: /)
   })
 
   it("is correct in single quotes and with doubled backslashes", () => {
-    assert.strictEqual(faultsOf("a.toml", `[node]\ndata_dir = 'C:\\temp\\new'`), "none")
-    assert.strictEqual(faultsOf("a.toml", `[node]\ndata_dir = "C:\\\\temp\\\\new"`), "none")
-    assert.strictEqual(faultsOf("a.yaml", `node:\n  data_dir: C:\\temp\\new`), "none")
+    assert.strictEqual(errorsOf("a.toml", `[node]\ndata_dir = 'C:\\temp\\new'`), "none")
+    assert.strictEqual(errorsOf("a.toml", `[node]\ndata_dir = "C:\\\\temp\\\\new"`), "none")
+    assert.strictEqual(errorsOf("a.yaml", `node:\n  data_dir: C:\\temp\\new`), "none")
   })
 })
 
@@ -40,7 +40,7 @@ describe("text from a web page or a word processor", () => {
     ["a.toml", "[node]\nname = “a@b”", /^a\.toml:2: .*typographic quotes/],
     ["a.toml", "[node]\nname\u00a0= 'a@b'", /^a\.toml:2: .*no-break/],
     ["a.toml", "[node]\nname ＝ 'a@b'", /^a\.toml:2: .*full-width/]
-  ])("%s: %s", (file, text, message) => assert.match(faultsOf(file, text), message))
+  ])("%s: %s", (file, text, message) => assert.match(errorsOf(file, text), message))
 })
 
 describe("an environment variable with one underscore between the levels", () => {

@@ -4,7 +4,7 @@ import { Redacted, Result } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { bridgeWarnings } from "../../src/config/bridgeWarnings.ts"
-import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { type Environment, environmentSource } from "../../src/config/environment.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { formatDuration, formatSize } from "../../src/config/Quantity.ts"
@@ -19,9 +19,9 @@ const decode = (
   file = "emqttd.toml"
 ): Settings | ReadonlyArray<string> => {
   const source = parseSettings(file, text)
-  if (Result.isFailure(source)) return [formatFault(source.failure)]
+  if (Result.isFailure(source)) return [formatError(source.failure)]
   const decoded = decodeSettings([source.success, environmentSource(environment)])
-  return Result.isFailure(decoded) ? decoded.failure.map(formatFault) : decoded.success
+  return Result.isFailure(decoded) ? decoded.failure.map(formatError) : decoded.success
 }
 
 const bridgesOf = (...given: Parameters<typeof decode>) => {
@@ -30,10 +30,10 @@ const bridgesOf = (...given: Parameters<typeof decode>) => {
   throw new Error(settings.join("\n"))
 }
 
-/** The faults without file and line. */
-const faultsOf = (...lines: ReadonlyArray<string>): ReadonlyArray<string> => {
+/** The errors without file and line. */
+const errorsOf = (...lines: ReadonlyArray<string>): ReadonlyArray<string> => {
   const settings = decode(lines.join("\n"))
-  return "bridges" in settings ? [] : settings.map((fault) => fault.replace(/^emqttd\.toml:\d+: /, ""))
+  return "bridges" in settings ? [] : settings.map((error) => error.replace(/^emqttd\.toml:\d+: /, ""))
 }
 
 /** A valid bridge with further lines, and the keys of its only topic. */
@@ -158,11 +158,11 @@ local_prefix = "x"
 
   it("in names", () => {
     for (const name of ['"a.b"', '""', "a".repeat(65), '"é"']) {
-      assert.match(faultsOf(...bridge([], undefined, name))[0] ?? "", /: a bridge's name has 1 to 64 letters/)
+      assert.match(errorsOf(...bridge([], undefined, name))[0] ?? "", /: a bridge's name has 1 to 64 letters/)
     }
-    assert.deepStrictEqual(faultsOf(...bridge([], undefined, `Aa_-9${"a".repeat(59)}`)), [])
+    assert.deepStrictEqual(errorsOf(...bridge([], undefined, `Aa_-9${"a".repeat(59)}`)), [])
     assert.match(
-      faultsOf(...bridge([], `filter = "x"`, "Cloud"), ...bridge([], `filter = "y"`, "cloud")).join(),
+      errorsOf(...bridge([], `filter = "x"`, "Cloud"), ...bridge([], `filter = "y"`, "cloud")).join(),
       /^bridges\.cloud: differs from bridges\.Cloud only in capital letters/
     )
   })
@@ -170,7 +170,7 @@ local_prefix = "x"
 
 describe("refused before anything connects", () => {
   const nothing = `missing: a filter such as "sensors/#"`
-  it.each<readonly [fault: string, lines: ReadonlyArray<string>, topic?: string]>([
+  it.each<readonly [error: string, lines: ReadonlyArray<string>, topic?: string]>([
     [`bridges.b.addresses: missing: the address of the remote broker, as in ["mqtts://broker.example"]`, [
       "addresses = []"
     ]],
@@ -230,10 +230,10 @@ describe("refused before anything connects", () => {
       [],
       `filter = "$SYS/#"; direction = "in"`
     ]
-  ])("%s", (fault, lines, topic) => assert.deepStrictEqual(faultsOf(...bridge(lines, topic)), [fault]))
+  ])("%s", (error, lines, topic) => assert.deepStrictEqual(errorsOf(...bridge(lines, topic)), [error]))
 
   it("no topics at all", () => {
-    assert.deepStrictEqual(faultsOf("[bridges.b]", `addresses = ["mqtt://broker.invalid"]`), [
+    assert.deepStrictEqual(errorsOf("[bridges.b]", `addresses = ["mqtt://broker.invalid"]`), [
       "bridges.b.topics: missing: a bridge needs a table [[bridges.b.topics]]"
     ])
   })
@@ -246,7 +246,7 @@ describe("refused before anything connects", () => {
         `filter = "$SYS/#"; direction = "in"; local_prefix = "peer/"`,
         `filter = "1/#"; remote_prefix = "plant-"`
       ]
-    ) assert.deepStrictEqual(faultsOf(...bridge([], topic)), [], topic)
+    ) assert.deepStrictEqual(errorsOf(...bridge([], topic)), [], topic)
   })
 })
 
@@ -255,36 +255,36 @@ describe("messages that would go round", () => {
   const loop = /^bridges\.b\.topics\.0\.direction: .* again, in a loop\. Write protocol = "auto"/
 
   it("one bridge is safe with MQTT 5, and with 3.1.1 where the remote broker may know bridges", () => {
-    assert.deepStrictEqual(faultsOf(...bridge([], both)), [])
-    assert.deepStrictEqual(faultsOf(...bridge([`protocol = "3.1.1"`], both)), [])
-    assert.deepStrictEqual(faultsOf(...bridge([`peer = "hivemq-cloud"`], both)), [])
+    assert.deepStrictEqual(errorsOf(...bridge([], both)), [])
+    assert.deepStrictEqual(errorsOf(...bridge([`protocol = "3.1.1"`], both)), [])
+    assert.deepStrictEqual(errorsOf(...bridge([`peer = "hivemq-cloud"`], both)), [])
   })
 
   it("3.1.1 towards a cloud service, or on several connections, is refused", () => {
-    const [fault = ""] = faultsOf(...bridge([`peer = "hivemq-cloud"`, `protocol = "3.1.1"`], both))
-    assert.match(fault, loop)
-    assert.include(fault, `remote_prefix = "b/out/" and remote_prefix = "b/in/"`)
-    assert.match(faultsOf(...bridge([`connections = 2`, `protocol = "3.1.1"`], both)).join(), loop)
+    const [error = ""] = errorsOf(...bridge([`peer = "hivemq-cloud"`, `protocol = "3.1.1"`], both))
+    assert.match(error, loop)
+    assert.include(error, `remote_prefix = "b/out/" and remote_prefix = "b/in/"`)
+    assert.match(errorsOf(...bridge([`connections = 2`, `protocol = "3.1.1"`], both)).join(), loop)
   })
 
   it("what the message advises is accepted", () => {
     const lines = bridge([`peer = "hivemq-cloud"`, `protocol = "3.1.1"`], `filter = "#"; remote_prefix = "b/out/"`)
     const other = ["[[bridges.b.topics]]", `filter = "#"`, `direction = "in"`, `remote_prefix = "b/in/"`]
-    assert.deepStrictEqual(faultsOf(...lines, ...other), [])
+    assert.deepStrictEqual(errorsOf(...lines, ...other), [])
   })
 
   const pair = (incoming: string, outgoing: string, ...lines: ReadonlyArray<string>) =>
-    faultsOf(
+    errorsOf(
       ...bridge([], `${incoming}; direction = "in"`, "one"),
       ...bridge([`addresses = ["mqtts://broker.invalid:8883"]`, `protocol = "3.1.1"`, ...lines], outgoing, "two")
     )
 
   it("two bridges to one remote broker are refused with 3.1.1 if one sends back what the other brings", () => {
-    const fault =
+    const error =
       /^bridges\.one\.topics\.0\.filter: bridges\.two would send these messages back to the same remote broker, in a/
-    assert.match(pair(`filter = "a/#"`, `filter = "#"`).join(), fault)
-    assert.match(pair(`filter = "#"; local_prefix = "x/"`, `filter = "#"`).join(), fault)
-    assert.match(pair(`filter = "a/#"; local_prefix = "x/"`, `filter = "a/#"; local_prefix = "x/"`).join(), fault)
+    assert.match(pair(`filter = "a/#"`, `filter = "#"`).join(), error)
+    assert.match(pair(`filter = "#"; local_prefix = "x/"`, `filter = "#"`).join(), error)
+    assert.match(pair(`filter = "a/#"; local_prefix = "x/"`, `filter = "a/#"; local_prefix = "x/"`).join(), error)
   })
 
   it("and accepted if the messages end somewhere", () => {
@@ -305,16 +305,16 @@ describe("messages that would go round", () => {
           name
         )
       )
-    assert.deepStrictEqual(faultsOf(...both("broker.invalid", "auto")), [])
-    assert.deepStrictEqual(faultsOf(...both("other.invalid", "3.1.1")), [])
-    assert.lengthOf(faultsOf(...both("broker.invalid", "3.1.1")), 2)
+    assert.deepStrictEqual(errorsOf(...both("broker.invalid", "auto")), [])
+    assert.deepStrictEqual(errorsOf(...both("other.invalid", "3.1.1")), [])
+    assert.lengthOf(errorsOf(...both("broker.invalid", "3.1.1")), 2)
   })
 
   it("are searched for among 1,000 topics, and a bridge cannot have more", () => {
     const topics = Array.from({ length: 1000 }, (_, i) => `[[bridges.b.topics]]\nfilter = "a/${i}/#"`)
     const lines = ["[bridges.b]", `addresses = ["mqtts://broker.invalid"]`, ...topics]
-    assert.deepStrictEqual(faultsOf(...lines), [])
-    assert.deepStrictEqual(faultsOf(...lines, "[[bridges.b.topics]]", 'filter = "c"'), [
+    assert.deepStrictEqual(errorsOf(...lines), [])
+    assert.deepStrictEqual(errorsOf(...lines, "[[bridges.b.topics]]", 'filter = "c"'), [
       "bridges.b.topics: more than 1000 entries: use wildcards"
     ])
   })
@@ -344,7 +344,7 @@ describe("cloud services", () => {
     assert.deepStrictEqual(alpnOf(`addresses = ["wss://broker.invalid"]`), [])
   })
 
-  it.each<readonly [fault: string, lines: ReadonlyArray<string>, topic?: string]>([
+  it.each<readonly [error: string, lines: ReadonlyArray<string>, topic?: string]>([
     [
       "bridges.b.addresses: AWS IoT Core needs TLS: write mqtts:// or wss://",
       [...aws, `addresses = ["mqtt://broker.invalid"]`]
@@ -380,7 +380,7 @@ describe("cloud services", () => {
       [...hub, `client_id = "d"`],
       `filter = "a/#"; direction = "in"`
     ]
-  ])("%s", (fault, lines, topic) => assert.deepStrictEqual(faultsOf(...bridge(lines, topic)), [fault]))
+  ])("%s", (error, lines, topic) => assert.deepStrictEqual(errorsOf(...bridge(lines, topic)), [error]))
 
   it("a module of Azure IoT Hub receives all topics below its name, and a status needs the topic of its events", () => {
     const lines = [...hub, `client_id = "d/m"`, `remote_status_topic = "online"`]

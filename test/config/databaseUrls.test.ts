@@ -3,8 +3,8 @@ import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import * as path from "node:path"
 import { databaseErrors, databaseFiles, databasesIn, databaseWarnings } from "../../src/config/database/databasesIn.ts"
-import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
-import { changeFaults } from "../../src/config/guard/changeFaults.ts"
+import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
+import { changeErrors } from "../../src/config/guard/changeErrors.ts"
 import { filesFolder } from "../../src/config/guard/filesFolder.ts"
 import { withoutSources } from "../../src/config/loadSettings.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
@@ -17,7 +17,7 @@ const decoded = (values: Values) =>
     assignmentSource(Object.entries(values).map(([key, value]) => ({ path: key.split("."), value, origin: "" })))
   ])
 const errorOf = (values: Values) =>
-  Result.match(decoded(values), { onSuccess: () => "", onFailure: (all) => all.map(formatFault).join("\n") })
+  Result.match(decoded(values), { onSuccess: () => "", onFailure: (all) => all.map(formatError).join("\n") })
 const warningsOf = (values: Values) => databaseWarnings(Result.getOrThrow(decoded(values)))
 const databaseIn = (values: Values) => databasesIn(Result.getOrThrow(decoded(values)))[0]
 const sink = (type: string, url: string) => ({ "sinks.s.type": type, "sinks.s.url": url })
@@ -109,16 +109,16 @@ describe("a stored URL", () => {
     "obeys [outbound] with %s",
     (query) => {
       const after = confinedSettings(sink("postgres", `postgres://h/d?${query}`), { "outbound.deny": ["192.0.2.0/24"] })
-      assert.include(changeFaults(defaultSettings, after, ["sinks.s.url"])[0]?.message, "outbound.")
+      assert.include(changeErrors(defaultSettings, after, ["sinks.s.url"])[0]?.message, "outbound.")
     }
   )
 
   it("with an error cannot be set, but one of an earlier release blocks no other change", () => {
     const invalid = stored("sslmod=require")
     assert.include(databaseWarnings(invalid).join(), "the broker does not connect")
-    assert.lengthOf(changeFaults(invalid, invalid, ["sinks.s.url"]), 1)
-    assert.isEmpty(changeFaults(invalid, invalid, ["log.level"]))
-    assert.isEmpty(changeFaults(invalid, stored("sslmode=require"), ["sinks.s.url"]))
+    assert.lengthOf(changeErrors(invalid, invalid, ["sinks.s.url"]), 1)
+    assert.isEmpty(changeErrors(invalid, invalid, ["log.level"]))
+    assert.isEmpty(changeErrors(invalid, stored("sslmode=require"), ["sinks.s.url"]))
   })
 })
 

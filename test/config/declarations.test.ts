@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { changedForRestart, withLiveTables } from "../../src/config/changedSettings.ts"
-import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { paragraphsOf } from "../../src/config/explanation.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { duration } from "../../src/config/settingCodecs.ts"
@@ -12,7 +12,7 @@ import { differentSettings, uniformSettings } from "../../src/config/uniformSett
 
 const decoded = (text: string) => decodeSettings([Result.getOrThrow(parseSettings("a.toml", text))])
 const settingsOf = (text: string) => Result.getOrThrow(decoded(text))
-const faultsOf = (text: string) => Result.getOrThrow(Result.flip(decoded(text))).map(formatFault)
+const errorsOf = (text: string) => Result.getOrThrow(Result.flip(decoded(text))).map(formatError)
 
 describe("a declaration", () => {
   it("is data for a form", () => {
@@ -42,14 +42,14 @@ describe("a declaration", () => {
 
 describe("a required setting", () => {
   it("is reported if it is missing", () => {
-    assert.deepStrictEqual(faultsOf('[message_rules.a]\nsink = "b"\n[sinks.b]\nurl = ""'), [
+    assert.deepStrictEqual(errorsOf('[message_rules.a]\nsink = "b"\n[sinks.b]\nurl = ""'), [
       "a.toml:1: message_rules.a.sql: missing: this setting is required",
       "a.toml:3: sinks.b.type: missing: this setting is required"
     ])
   })
 
   it("is reported once if it is wrong or misspelt", () => {
-    assert.deepStrictEqual(faultsOf('[sinks.a]\ntype = "kafka"\n[sinks.b]\ntyp = "file"'), [
+    assert.deepStrictEqual(errorsOf('[sinks.a]\ntype = "kafka"\n[sinks.b]\ntyp = "file"'), [
       'a.toml:2: sinks.a.type: expected "postgres", "mysql", "influx", "redis", "http" or "file", got "kafka"',
       "a.toml:4: sinks.b.typ: unknown key; did you mean sinks.b.type?"
     ])

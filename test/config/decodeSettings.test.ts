@@ -1,6 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
-import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { type Environment, environmentSource } from "../../src/config/environment.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { defaultSettings, defaultWebSocketListener, type Settings } from "../../src/config/Settings.ts"
@@ -13,12 +13,12 @@ interface Layers {
   readonly flags?: ReadonlyArray<Assignment>
 }
 
-/** The settings, or the faults as they would be told. */
+/** The settings, or the errors as they would be told. */
 const decode = ({ environment = {}, flags = [], toml, yaml }: Layers): Settings | ReadonlyArray<string> => {
   const file = yaml === undefined ? parseSettings("emqttd.toml", toml ?? "") : parseSettings("emqttd.yaml", yaml)
-  if (Result.isFailure(file)) return [formatFault(file.failure)]
+  if (Result.isFailure(file)) return [formatError(file.failure)]
   const decoded = decodeSettings([file.success, environmentSource(environment), assignmentSource(flags)])
-  return Result.isFailure(decoded) ? decoded.failure.map(formatFault) : decoded.success
+  return Result.isFailure(decoded) ? decoded.failure.map(formatError) : decoded.success
 }
 
 const settings = (layers: Layers): Settings => {
@@ -27,9 +27,9 @@ const settings = (layers: Layers): Settings => {
   throw new Error(decoded.join("\n"))
 }
 
-const faults = (layers: Layers): ReadonlyArray<string> => {
+const errors = (layers: Layers): ReadonlyArray<string> => {
   const decoded = decode(layers)
-  if ("node" in decoded) throw new Error("no fault")
+  if ("node" in decoded) throw new Error("no error")
   return decoded
 }
 
@@ -156,18 +156,18 @@ describe("the order of sources", () => {
     assert.deepStrictEqual(decoded.listeners.map(({ name, port }) => [name, port]), [["tcp", 1883], ["second", 1884]])
   })
 
-  it("a fault names the source that took precedence", () => {
+  it("an error names the source that took precedence", () => {
     const environment = { EMQTTD_LISTENERS__TCP__PORT: "x" }
     const expected = "listeners.tcp.port: expected a whole number from 0 to 65,535, got"
-    assert.deepStrictEqual(faults({ toml: `[listeners.tcp]\nport = "y"` }), [`emqttd.toml:2: ${expected} "y"`])
-    assert.deepStrictEqual(faults({ toml, environment }), [`EMQTTD_LISTENERS__TCP__PORT: ${expected} "x"`])
-    assert.deepStrictEqual(faults({ toml, environment, flags: [portFlag("z")] }), [`--port: ${expected} "z"`])
+    assert.deepStrictEqual(errors({ toml: `[listeners.tcp]\nport = "y"` }), [`emqttd.toml:2: ${expected} "y"`])
+    assert.deepStrictEqual(errors({ toml, environment }), [`EMQTTD_LISTENERS__TCP__PORT: ${expected} "x"`])
+    assert.deepStrictEqual(errors({ toml, environment, flags: [portFlag("z")] }), [`--port: ${expected} "z"`])
     assert.strictEqual(settings({ toml: `[listeners.tcp]\nport = "y"`, flags: [portFlag("5")] }).listeners[0]?.port, 5)
   })
 
   it("reports an unknown variable", () => {
     assert.deepStrictEqual(
-      faults({
+      errors({
         environment: { EMQTTD_SESION__MAX_INFLIGHT: "1", EMQTTD_SESSION__MAX_INFLIHGT: "1", EMQTTD__NODE: "1" }
       }),
       [
@@ -179,17 +179,17 @@ describe("the order of sources", () => {
   })
 
   it("reports a variable that sets a table as a value, or a value as a table", () => {
-    assert.deepStrictEqual(faults({ toml, environment: { EMQTTD_SESSION__MAX_INFLIGHT__X: "1" } }), [
+    assert.deepStrictEqual(errors({ toml, environment: { EMQTTD_SESSION__MAX_INFLIGHT__X: "1" } }), [
       "EMQTTD_SESSION__MAX_INFLIGHT__X: session.max_inflight: expected a whole number from 1 to 65,535, got a table"
     ])
-    assert.deepStrictEqual(faults({ toml, environment: { EMQTTD_LISTENERS__TCP: "1883" } }), [
+    assert.deepStrictEqual(errors({ toml, environment: { EMQTTD_LISTENERS__TCP: "1883" } }), [
       `EMQTTD_LISTENERS__TCP: listeners.tcp: expected a table, got "1883"`
     ])
   })
 })
 
-describe("faults", () => {
-  it("reports all faults at once with their lines, also those of several tables", () => {
+describe("errors", () => {
+  it("reports all errors at once with their lines, also those of several tables", () => {
     const toml = `# a comment
 [node]
 name = ""
@@ -221,7 +221,7 @@ level = "loud"
 [session]
 max_awaiting_pubrel = 100
 `
-    assert.deepStrictEqual(faults({ toml }), [
+    assert.deepStrictEqual(errors({ toml }), [
       `emqttd.toml:3: node.name: expected a name like "emqttd@10.0.0.1", at most 255 characters, got ""`,
       "emqttd.toml:4: node.port: unknown key; did you mean listeners.tcp.port?",
       "emqttd.toml:6: listener: unknown key; did you mean listeners?",
@@ -254,7 +254,7 @@ log: 3
 session:
   max_inflight:
 `
-    assert.deepStrictEqual(faults({ yaml }), [
+    assert.deepStrictEqual(errors({ yaml }), [
       `emqttd.yaml:2: node.name: expected a name like "emqttd@10.0.0.1", at most 255 characters, got ""`,
       "emqttd.yaml:4: connection.max_packet_size: expected a size from 128 bytes to 268,435,460 bytes (a bare number is bytes), got -1",
       "emqttd.yaml:5: connection.unheard_of: unknown key",
@@ -267,10 +267,10 @@ session:
   })
 
   it("blames the configured value if it conflicts with a default", () => {
-    assert.deepStrictEqual(faults({ toml: "[session]\nmax_awaiting_pubrel = 50" }), [
+    assert.deepStrictEqual(errors({ toml: "[session]\nmax_awaiting_pubrel = 50" }), [
       "emqttd.toml:2: connection.receive_maximum: 100 is more than session.max_awaiting_pubrel (50): a client could respect the first limit and exceed the second"
     ])
-    assert.deepStrictEqual(faults({ toml: "[listeners.mine]\nport = 1883" }), [
+    assert.deepStrictEqual(errors({ toml: "[listeners.mine]\nport = 1883" }), [
       "emqttd.toml:2: listeners.mine.port: 0.0.0.0:1883 is in use by listeners.tcp; give one of them another port, or set listeners.tcp.enabled = false"
     ])
     const apart = "[listeners.mine]\nport = 1883\n[listeners.tcp]\nenabled = false"
@@ -282,7 +282,7 @@ session:
   it("reports listener names that the environment cannot express", () => {
     for (const name of ["Mine", "a__b", "_a", "-a", "a".repeat(65)]) {
       assert.match(
-        faults({ toml: `[listeners.${name}]\nport = 1` })[0] ?? "",
+        errors({ toml: `[listeners.${name}]\nport = 1` })[0] ?? "",
         /^emqttd\.toml:1: listeners\..*: a listener's name/
       )
     }
@@ -305,33 +305,33 @@ session:
     for (const [table, key, good, bad] of cases) {
       for (const value of good) settings({ toml: toml(table, key, value) })
       for (const value of bad) {
-        const [fault = "", ...more] = faults({ toml: toml(table, key, value) })
-        assert.isTrue(fault.startsWith(`emqttd.toml:2: ${table}.${key}: expected `), fault)
+        const [error = "", ...more] = errors({ toml: toml(table, key, value) })
+        assert.isTrue(error.startsWith(`emqttd.toml:2: ${table}.${key}: expected `), error)
         assert.deepStrictEqual(more, [])
-        assert.isBelow(fault.length, 250, "a value is never told at length")
+        assert.isBelow(error.length, 250, "a value is never told at length")
       }
     }
   })
 
   it("reports the line of a syntax error", () => {
-    assert.deepStrictEqual(faults({ toml: "[node\nname = 1" }), ["emqttd.toml:1: syntax: expected ']' (column 6)"])
-    assert.deepStrictEqual(faults({ toml: "\n\nport 1883" }), ["emqttd.toml:3: syntax: expected '=' (column 6)"])
-    assert.deepStrictEqual(faults({ toml: "[node]\n[log]\n[node]" }), [
+    assert.deepStrictEqual(errors({ toml: "[node\nname = 1" }), ["emqttd.toml:1: syntax: expected ']' (column 6)"])
+    assert.deepStrictEqual(errors({ toml: "\n\nport 1883" }), ["emqttd.toml:3: syntax: expected '=' (column 6)"])
+    assert.deepStrictEqual(errors({ toml: "[node]\n[log]\n[node]" }), [
       "emqttd.toml:3: syntax: cannot redefine table 'node' (column 7)"
     ])
-    assert.deepStrictEqual(faults({ yaml: "node:\n    name: a\n   x: 2" }), [
+    assert.deepStrictEqual(errors({ yaml: "node:\n    name: a\n   x: 2" }), [
       "emqttd.yaml:3: syntax: unexpected indentation of 3 spaces"
     ])
-    assert.deepStrictEqual(faults({ yaml: "log:\n  level: info\nnode: {\n  name: a\nsession:" }), [
+    assert.deepStrictEqual(errors({ yaml: "log:\n  level: info\nnode: {\n  name: a\nsession:" }), [
       "emqttd.yaml:3: syntax: expected ','"
     ])
-    assert.deepStrictEqual(faults({ yaml: 'log:\n  level: info\nnode:\n  name: "abc' }), [
+    assert.deepStrictEqual(errors({ yaml: 'log:\n  level: info\nnode:\n  name: "abc' }), [
       "emqttd.yaml:4: syntax: unterminated quoted YAML scalar"
     ])
     // What was meant to be a text may be a secret.
     assert.deepStrictEqual(
       ["hunter2", "1979-13-45", "99999999999999999999999"].map((value) =>
-        faults({ toml: `[auth_jwt]\nsecret = ${value}` })[0]?.replace(/ \(column.*/, "")
+        errors({ toml: `[auth_jwt]\nsecret = ${value}` })[0]?.replace(/ \(column.*/, "")
       ),
       [
         "emqttd.toml:2: syntax: invalid value; a text needs quotes",
@@ -339,14 +339,14 @@ session:
         "emqttd.toml:2: syntax: integer out of range"
       ]
     )
-    assert.deepStrictEqual(faults({ yaml: "auth_jwt:\n  secret: *hunter2" }), [
+    assert.deepStrictEqual(errors({ yaml: "auth_jwt:\n  secret: *hunter2" }), [
       "emqttd.yaml:2: syntax: unknown alias; a text that begins with * needs quotes"
     ])
-    assert.deepStrictEqual(faults({ yaml: "- a\n- b" }), ['emqttd.yaml:1: expected tables of settings, got ["a","b"]'])
+    assert.deepStrictEqual(errors({ yaml: "- a\n- b" }), ['emqttd.yaml:1: expected tables of settings, got ["a","b"]'])
   })
 
   it("treats keys with a meaning in JavaScript as unknown keys", () => {
-    assert.deepStrictEqual(faults({ toml: "[__proto__]\na = 1\n[node]\nconstructor = 1\n__proto__ = 2" }), [
+    assert.deepStrictEqual(errors({ toml: "[__proto__]\na = 1\n[node]\nconstructor = 1\n__proto__ = 2" }), [
       "emqttd.toml:1: __proto__: unknown key",
       "emqttd.toml:4: node.constructor: unknown key",
       "emqttd.toml:5: node.__proto__: unknown key"

@@ -13,7 +13,7 @@ const read = (file: string): string => fs.readFileSync(path.join(root, file), "u
 
 const settingsOf = (text: string) => {
   const source = Result.getOrThrow(Result.mapError(parseSettings("e.toml", text), ({ message }) => new Error(message)))
-  return Result.getOrThrow(Result.mapError(decodeSettings([source]), (faults) => new Error(JSON.stringify(faults))))
+  return Result.getOrThrow(Result.mapError(decodeSettings([source]), (errors) => new Error(JSON.stringify(errors))))
 }
 
 describe("the generated files", () => {

@@ -5,7 +5,7 @@ import { Record, Result } from "effect"
 import * as fs from "node:fs"
 import { tmpdir } from "node:os"
 import * as path from "node:path"
-import { changeFaults } from "../../src/config/guard/changeFaults.ts"
+import { changeErrors } from "../../src/config/guard/changeErrors.ts"
 import { defaultSettings, sections } from "../../src/config/Settings.ts"
 import { type Fields, isFileOnly, type Section, type Setting } from "../../src/config/table.ts"
 import { uniformSettings } from "../../src/config/uniformSettings.ts"
@@ -19,10 +19,10 @@ const inData = { "node.data_dir": dataDir }
 const bridge = { "bridges.b.addresses": ["mqtts://one.example"], "bridges.b.topics": [{ filter: "#" }] }
 const sink = { "sinks.s.type": "http", "sinks.s.url": "https://one.example/in" }
 
-const faultsOf = (stored: Values, fixed: Values = {}): Readonly<Record<string, string>> =>
+const errorsOf = (stored: Values, fixed: Values = {}): Readonly<Record<string, string>> =>
   Result.match(confined(stored, { ...inData, ...fixed }), {
     onSuccess: () => ({}),
-    onFailure: (faults) => Object.fromEntries(faults.map(({ key, message }) => [key, message]))
+    onFailure: (errors) => Object.fromEntries(errors.map(({ key, message }) => [key, message]))
   })
 
 describe("each setting that can be stored and takes a free text", () => {
@@ -84,17 +84,17 @@ describe("only the file can set", () => {
     "store.url": "postgres://one.example/d",
     "cluster.name": "other"
   }))("%s", (key, value) => {
-    assert.match(faultsOf({ ...bridge, [key]: value })[key] ?? "", /only the settings file/)
-    assert.deepStrictEqual(faultsOf({ "log.level": "debug" }, { ...bridge, [key]: value }), {})
+    assert.match(errorsOf({ ...bridge, [key]: value })[key] ?? "", /only the settings file/)
+    assert.deepStrictEqual(errorsOf({ "log.level": "debug" }, { ...bridge, [key]: value }), {})
   })
 
   it.each(["bridges.b.password", "sinks.s.password", "auth_jwt.secret", "auth_ldap.password", "auth_redis.password"])(
     "file:// in %s",
-    (key) => assert.hasAllKeys(faultsOf({ ...bridge, ...sink, [key]: "file://secret" }), [key])
+    (key) => assert.hasAllKeys(errorsOf({ ...bridge, ...sink, [key]: "file://secret" }), [key])
   )
 
   it.each(["listeners.u.address", "http.address", "http_listeners.u.address"])("a socket file in %s", (key) => {
-    assert.hasAllKeys(faultsOf({ [key]: "unix:/tmp/socket" }), [key])
+    assert.hasAllKeys(errorsOf({ [key]: "unix:/tmp/socket" }), [key])
   })
 })
 
@@ -128,7 +128,7 @@ describe("a stored path", () => {
         "auth_http.ca": given,
         "sinks.s.path": given
       }
-      assert.hasAllKeys(faultsOf({ ...sink, ...stored }), Object.keys(stored))
+      assert.hasAllKeys(errorsOf({ ...sink, ...stored }), Object.keys(stored))
     }
   )
 
@@ -145,7 +145,7 @@ describe("a stored path", () => {
       key: "server.pem"
     }
     for (const [name, target] of Object.entries(links)) fs.symlinkSync(target, path.join(files, name))
-    const isAllowed = (given: string) => !("sinks.s.path" in faultsOf({ ...sink, "sinks.s.path": given }))
+    const isAllowed = (given: string) => !("sinks.s.path" in errorsOf({ ...sink, "sinks.s.path": given }))
     assert.deepStrictEqual(["inner/new", "up/new/file", "file", "nowhere", "circle", "key"].filter(isAllowed), [
       "inner/new"
     ])
@@ -153,7 +153,7 @@ describe("a stored path", () => {
 
   it("cannot name a key as a file whose errors quote it", () => {
     const stored = { "authorization.sources": "acl_config:k-0123456789ab.pem", "auth_client_id_file.path": "k.KEY" }
-    assert.hasAllKeys(faultsOf(stored), Object.keys(stored))
+    assert.hasAllKeys(errorsOf(stored), Object.keys(stored))
   })
 })
 
@@ -187,15 +187,15 @@ describe("a stored address", () => {
     "redis://localhost?socket=/run/redis.sock"
   ])("%s is refused when it is set", (url) => {
     const stored = { "sinks.s.type": "http", "sinks.s.url": url }
-    const [fault] = changeFaults(defaultSettings, confinedSettings(stored), Object.keys(stored))
-    assert.strictEqual(fault?.key, "sinks.s.url")
-    assert.match(fault?.message ?? "", /needs outbound\.\w+ = true/)
+    const [error] = changeErrors(defaultSettings, confinedSettings(stored), Object.keys(stored))
+    assert.strictEqual(error?.key, "sinks.s.url")
+    assert.match(error?.message ?? "", /needs outbound\.\w+ = true/)
   })
 })
 
 describe("a changed address", () => {
   const keysRefused = (stored: Values, change: Values) =>
-    changeFaults(
+    changeErrors(
       confinedSettings(stored),
       confinedSettings({ ...stored, ...change }),
       Object.keys(change)
@@ -214,7 +214,7 @@ describe("a changed address", () => {
 
   it.each(Object.entries({ "bridges.b.password": "file://secret", "bridges.b.password_command": ["token"] }))(
     "does not get %s of the file, on any node",
-    (key, secret) => assert.include(faultsOf(bridge, { [key]: secret })["bridges.b.addresses"], key)
+    (key, secret) => assert.include(errorsOf(bridge, { [key]: secret })["bridges.b.addresses"], key)
   )
 
   it("does not inherit headers or parameters, also not by way of an empty address", () => {
@@ -234,11 +234,11 @@ describe("a changed address", () => {
     assert.deepStrictEqual(keysRefused({ ...bridge, ...sink, ...secrets }, { [key]: value }), [secret])
     assert.deepStrictEqual(keysRefused({ ...bridge, ...sink }, { [key]: value }), [])
     const { [key]: _, ...fixed }: Values = { ...bridge, ...sink, ...secrets }
-    assert.include(faultsOf({ [key]: value }, fixed)[key], secret)
+    assert.include(errorsOf({ [key]: value }, fixed)[key], secret)
   })
 
   it("cannot come as the header Host", () => {
-    assert.hasAllKeys(faultsOf({ ...sink, "sinks.s.headers": ["host: two.example"] }), ["sinks.s.headers"])
+    assert.hasAllKeys(errorsOf({ ...sink, "sinks.s.headers": ["host: two.example"] }), ["sinks.s.headers"])
   })
 
   it("keeps the secret if TLS gets stricter", () => {
@@ -253,6 +253,6 @@ describe("a changed address", () => {
   })
 
   it("cannot keep the stars of a hidden part", () => {
-    assert.hasAllKeys(faultsOf({ ...sink, "sinks.s.url": "https://two.example/?token=********" }), ["sinks.s.url"])
+    assert.hasAllKeys(errorsOf({ ...sink, "sinks.s.url": "https://two.example/?token=********" }), ["sinks.s.url"])
   })
 })

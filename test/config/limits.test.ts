@@ -1,16 +1,16 @@
 // Settings texts that would keep a parser busy for seconds, or end in a crash, are refused at once and with their line.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
-import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { assertCostBelow } from "../support/cost.ts"
 
-const faultOf = (file: string, text: string): string => {
+const errorOf = (file: string, text: string): string => {
   const parsed = parseSettings(file, text)
-  return Result.isFailure(parsed) ? formatFault(parsed.failure) : "none"
+  return Result.isFailure(parsed) ? formatError(parsed.failure) : "none"
 }
 
-const refused: ReadonlyArray<readonly [what: string, file: string, text: string, fault: RegExp]> = [
+const refused: ReadonlyArray<readonly [what: string, file: string, text: string, error: RegExp]> = [
   ["lists in lists", "a.toml", `\na = ${"[".repeat(1000)}${"]".repeat(1000)}`, /^a\.toml:2: .*deeper than 32 levels$/],
   ["tables in tables", "a.toml", `${"a = { ".repeat(100_000)}`, /^a\.toml:1: .*deeper than 32 levels$/],
   ["a long dotted key", "a.toml", `b = 1\na${".a".repeat(50_000)} = 1`, /^a\.toml:2: .*deeper than 32 levels$/],
@@ -36,18 +36,18 @@ const refused: ReadonlyArray<readonly [what: string, file: string, text: string,
 ]
 
 describe("texts that are rejected before parsing", () => {
-  it.each(refused)("%s (%s)", (_, file, text, fault) => assert.match(faultOf(file, text), fault))
+  it.each(refused)("%s (%s)", (_, file, text, error) => assert.match(errorOf(file, text), error))
 })
 
 const reading = (file: string, text: string) => () => {
-  Result.flatMap(Result.mapError(parseSettings(file, text), (fault) => [fault]), (source) => decodeSettings([source]))
+  Result.flatMap(Result.mapError(parseSettings(file, text), (error) => [error]), (source) => decodeSettings([source]))
 }
 
 describe("a long text for a short setting", () => {
   it.each(["node.name = %", "session.max_expiry = %", "listeners.tcp.allow = %", "% = 1"])("%j", (template) => {
     const with60000 = (character: string) =>
       reading("a.toml", template.replace("%", JSON.stringify(character.repeat(60_000))))
-    // Both are faults; letters could be the beginning of an address, or of a known key.
+    // Both are errors; letters could be the beginning of an address, or of a known key.
     assertCostBelow(50, with60000("é"), with60000("a"), { rounds: 2 })
   })
 })
@@ -56,12 +56,12 @@ describe("a YAML list without an end", () => {
   const list = (lines: number) => `node:\n  name: a@b\nlisteners: [\n${"  'x',\n".repeat(lines)}`
 
   it("is reported at the line where it begins", () => {
-    assert.strictEqual(faultOf("a.yaml", `${list(3)}node: 1\n`), "a.yaml:3: syntax: expected ','")
+    assert.strictEqual(errorOf("a.yaml", `${list(3)}node: 1\n`), "a.yaml:3: syntax: expected ','")
     assert.strictEqual(
-      faultOf("a.yaml", `a: [1,\n  2]\nb: &x 1\nc: [*x, *y]\n`).slice(0, 29),
+      errorOf("a.yaml", `a: [1,\n  2]\nb: &x 1\nc: [*x, *y]\n`).slice(0, 29),
       "a.yaml:4: syntax: unknown ali"
     )
-    assert.strictEqual(faultOf("a.yaml", `a: "x\n  y"\nb: "z\n`), "a.yaml:3: syntax: unterminated quoted YAML scalar")
+    assert.strictEqual(errorOf("a.yaml", `a: "x\n  y"\nb: "z\n`), "a.yaml:3: syntax: unterminated quoted YAML scalar")
   })
 
   it("costs little more than a complete list", () => {

@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { changedForRestart, withLiveTables } from "../../src/config/changedSettings.ts"
-import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { isWithin, networkOf, networksOf } from "../../src/config/network.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
@@ -10,7 +10,7 @@ import { zonedSettings } from "../../src/config/zonedSettings.ts"
 
 const decoded = (text: string): Settings | ReadonlyArray<string> =>
   Result.match(decodeSettings([Result.getOrThrow(parseSettings("e.toml", text))]), {
-    onFailure: (faults) => faults.map(formatFault),
+    onFailure: (errors) => errors.map(formatError),
     onSuccess: (settings) => settings
   })
 
@@ -62,7 +62,7 @@ describe("paths of WebSocket", () => {
   })
 })
 
-describe("faults", () => {
+describe("errors", () => {
   it.each([
     ["[listeners.tls]\n", [
       "e.toml:1: listeners.tls.certificate: missing: a listener of type tls needs one",
@@ -96,12 +96,12 @@ describe("faults", () => {
     ["[zones.a.session]\nmax_sessions = 3", [
       "e.toml:2: zones.a.session.max_sessions: unknown key; did you mean zones.a.session.max_expiry?"
     ]]
-  ])("%s", (text, faults) => {
+  ])("%s", (text, errors) => {
     const found = decoded(text)
-    if ("listeners" in found) throw new Error("no fault")
+    if ("listeners" in found) throw new Error("no error")
     assert.deepStrictEqual(
       found.map((one) => one.replace(/; did you mean .*/, "")),
-      faults.map((one) => one.replace(/; did you mean .*/, ""))
+      errors.map((one) => one.replace(/; did you mean .*/, ""))
     )
   })
 

@@ -27,7 +27,7 @@ const load = (
 ) =>
   loadSettings({ environment: {}, ...options }).pipe(
     Effect.map(({ file, settings }) => [file, settings.session.maxInflight]),
-    Effect.catchTag("SettingsInvalid", ({ faults }) => Effect.succeed(faults)),
+    Effect.catchTag("SettingsInvalid", ({ errors }) => Effect.succeed(errors)),
     Effect.provide(disk(files))
   )
 
@@ -60,7 +60,7 @@ describe("the settings file", () => {
       assert.match(String(yield* load({ "emqttd.toml": failure("Busy") })), /^emqttd\.toml: cannot be read \(/)
     }))
 
-  it.effect("with a syntax error gives only that fault; other faults are reported together", () =>
+  it.effect("with a syntax error gives only that one; other errors are reported together", () =>
     Effect.gen(function* () {
       const environment = { EMQTTD_SESSION__MAX_INFLIGHT: "x" }
       assert.deepStrictEqual(yield* load({ "emqttd.toml": "[node" }, { environment }), [

@@ -4,7 +4,7 @@ import { Result } from "effect"
 import { Toml } from "effect/encoding"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { quotas } from "../../src/config/sections/quotas.ts"
@@ -52,10 +52,10 @@ const complete: Settings = {
 
 const settingsOf = (text: string): Settings => {
   const decoded = Result.flatMap(
-    Result.mapError(parseSettings("x.toml", text), (fault) => [fault]),
+    Result.mapError(parseSettings("x.toml", text), (error) => [error]),
     (source) => decodeSettings([source])
   )
-  if (Result.isFailure(decoded)) throw new Error(decoded.failure.map(formatFault).join("\n"))
+  if (Result.isFailure(decoded)) throw new Error(decoded.failure.map(formatError).join("\n"))
   return decoded.success
 }
 

@@ -1,6 +1,6 @@
 // Where a node of a cluster listens, what it advertises and what it is called; and settings that would let strangers in.
 import { assert, describe, it } from "@effect/vitest"
-import { clusterFaults } from "../../src/config/clusterFaults.ts"
+import { clusterErrors } from "../../src/config/clusterErrors.ts"
 import { clusterAdvertises, clusterListensOn, nodeNameOf } from "../../src/config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../src/config/sections/cluster.ts"
 import { type ClusterSettings, defaultSettings, type Settings } from "../../src/config/Settings.ts"
@@ -12,8 +12,8 @@ const settings = (cluster: Partial<ClusterSettings>, name = defaultSettings.node
   cluster: { ...defaultSettings.cluster, ...cluster }
 })
 
-const faults = (cluster: Partial<ClusterSettings>): ReadonlyArray<string> =>
-  clusterFaults(settings(cluster)).map(({ paths, message }) => `${paths[0]?.join(".")}: ${message}`)
+const errors = (cluster: Partial<ClusterSettings>): ReadonlyArray<string> =>
+  clusterErrors(settings(cluster)).map(({ paths, message }) => `${paths[0]?.join(".")}: ${message}`)
 
 describe("addresses of nodes", () => {
   it("are read in all forms", () => {
@@ -50,33 +50,33 @@ describe("addresses of nodes", () => {
 
   it("lets the database decide only if the store is in PostgreSQL and keeps its data", () => {
     const withStore = (store: Partial<Settings["store"]>) =>
-      clusterFaults({ ...settings({ ownership: "database" }), store: { ...defaultSettings.store, ...store } })
-    assert.match(faults({ ownership: "database" }).join(), /^cluster\.ownership: .* needs store\.engine = "postgres"/)
+      clusterErrors({ ...settings({ ownership: "database" }), store: { ...defaultSettings.store, ...store } })
+    assert.match(errors({ ownership: "database" }).join(), /^cluster\.ownership: .* needs store\.engine = "postgres"/)
     assert.match(withStore({ engine: "postgres", durability: "memory" })[0].message, /needs store\.durability/)
     assert.deepStrictEqual(withStore({ engine: "postgres" }), [])
   })
 
   it("reports settings that would admit unknown nodes or cannot work", () => {
-    assert.deepStrictEqual(faults({ tls: true, secret: "a", secretFile: "b" }), [], "nothing holds without a cluster")
+    assert.deepStrictEqual(errors({ tls: true, secret: "a", secretFile: "b" }), [], "nothing holds without a cluster")
     assert.match(
-      faults({ listen: "10.0.0.1:4370" }).join(),
+      errors({ listen: "10.0.0.1:4370" }).join(),
       /^cluster\.listen: other machines can reach 10\.0\.0\.1/
     )
-    assert.deepStrictEqual(faults({ listen: "10.0.0.1:4370", secret: "x" }), [])
-    assert.deepStrictEqual(faults({ listen: "[::1]:4370" }), [])
+    assert.deepStrictEqual(errors({ listen: "10.0.0.1:4370", secret: "x" }), [])
+    assert.deepStrictEqual(errors({ listen: "[::1]:4370" }), [])
     assert.match(
-      faults({ peers: ["[::1]", "10.0.0.2:4371"] }).join(),
+      errors({ peers: ["[::1]", "10.0.0.2:4371"] }).join(),
       /^cluster\.peers: 10\.0\.0\.2 is not a loopback address/
     )
-    assert.deepStrictEqual(faults({ peers: ["10.0.0.2:4371"], secret: "x" }), [])
-    assert.deepStrictEqual(faults({ peers: ["127.0.0.1:4371", "[::1]", "localhost", "unix:/a"] }), [])
+    assert.deepStrictEqual(errors({ peers: ["10.0.0.2:4371"], secret: "x" }), [])
+    assert.deepStrictEqual(errors({ peers: ["127.0.0.1:4371", "[::1]", "localhost", "unix:/a"] }), [])
     assert.match(
-      faults({ peers: ["a"], secret: "a", secretFile: "b" }).join(),
+      errors({ peers: ["a"], secret: "a", secretFile: "b" }).join(),
       /^cluster\.secret_file: cluster\.secret is set too/
     )
-    assert.strictEqual(faults({ peers: ["a"], tls: true }).length, 3)
+    assert.strictEqual(errors({ peers: ["a"], tls: true }).length, 3)
     assert.match(
-      faults({ peers: ["a"], maxFrameBytes: 1024 * 1024 }).join(),
+      errors({ peers: ["a"], maxFrameBytes: 1024 * 1024 }).join(),
       /^cluster\.max_frame: must be at least 256 KiB larger/
     )
   })

@@ -1,9 +1,10 @@
-// Secrets of the settings are seen nowhere: not in a dump, not in a fault, not in the settings as a log would print them.
+// Secrets of the settings are seen nowhere: not in a dump, not in an error, not in the settings as a log would print
+// them.
 import { assert, describe, it } from "@effect/vitest"
 import { Redacted, Result } from "effect"
 import { inspect } from "node:util"
 import { changedForRestart } from "../../src/config/changedSettings.ts"
-import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { renderJson, renderToml, settingsTree } from "../../src/config/renderSettings.ts"
 import { shownSecret, withoutPassword } from "../../src/config/Secret.ts"
@@ -12,11 +13,11 @@ import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 
 const decoded = (text: string) =>
   Result.flatMap(
-    Result.mapError(parseSettings("x.toml", text), (fault) => [fault]),
+    Result.mapError(parseSettings("x.toml", text), (error) => [error]),
     (source) => decodeSettings([source])
   )
 const settingsOf = (text: string): Settings =>
-  Result.getOrThrowWith(decoded(text), (faults) => new Error(faults.map(formatFault).join("\n")))
+  Result.getOrThrowWith(decoded(text), (errors) => new Error(errors.map(formatError).join("\n")))
 
 /** Each setting of the manual that is a secret, or may have one in it. */
 const holders: ReadonlyArray<readonly [table: string, key: string, value: (secret: string) => string]> = [
@@ -44,12 +45,12 @@ describe("a secret in the settings", () => {
   })
 
   it.each(holders.filter(([table, key]) => table !== "store" && key !== "auth_req" && key !== "jwks_url"))(
-    "a wrong %s.%s is in no fault",
+    "a wrong %s.%s is in no error",
     (table, key) => {
       for (const wrong of [`["sesame-open", 1]`, `{ sesame-open = 1 }`, `"sesame-open\\u0000"`]) {
         const result = decoded(`[${table}]\n${key} = ${wrong}\n`)
         if (Result.isSuccess(result)) continue
-        assert.notInclude(result.failure.map(formatFault).join("\n"), "sesame", wrong)
+        assert.notInclude(result.failure.map(formatError).join("\n"), "sesame", wrong)
       }
     }
   )
@@ -98,9 +99,9 @@ describe("a secret in the settings", () => {
     `[auth_http]\nauth_req = "h/?token=sesame"`,
     `[bridges.a]\naddresses = ["mqtt://h/?token=sesame", "u:sesame@h"]`,
     `[bridges.a]\npassword_command = ["get", "sesame", 1]`
-  ])("a fault in %j does not quote it", (text) => {
-    const faults = Result.getOrThrow(Result.flip(decoded(`${text}\n`)))
-    assert.notInclude(faults.map(formatFault).join("\n"), "sesame")
+  ])("an error in %j does not quote it", (text) => {
+    const errors = Result.getOrThrow(Result.flip(decoded(`${text}\n`)))
+    assert.notInclude(errors.map(formatError).join("\n"), "sesame")
   })
 
   it("a reload notices a new password of the store", () => {

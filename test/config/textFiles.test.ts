@@ -95,14 +95,14 @@ describe.each(formats)("%s", (name, text, line, read) => {
 })
 
 describe("a deny rule in Windows-1252", () => {
-  it.effect("is reported as a fault and does not disappear", () =>
+  it.effect("is reported as an error and does not disappear", () =>
     Effect.gen(function* () {
       const file = path.join(directory, "acl.config")
       fs.writeFileSync(file, windows1252(`{deny, {client, "küche-1"}, pubsub, ["home/#"]}.\n{allow, all}.\n`))
       const authorization = { ...defaultSettings.authorization, sources: [{ type: "acl_config", path: file }] }
       const readRules = yield* makeRulesReaderAlone
-      const { faults } = yield* Effect.flip(readRules({ ...defaultSettings, authorization }))
-      assert.deepStrictEqual(faults, [
+      const { errors } = yield* Effect.flip(readRules({ ...defaultSettings, authorization }))
+      assert.deepStrictEqual(errors, [
         `${file}:1: not in UTF-8. It is probably Windows-1252 (ANSI, Latin-1); save it as UTF-8. (authorization.sources)`
       ])
     }))
@@ -123,9 +123,9 @@ describe("a file that is not text in UTF-8 is named", () => {
     ["an office document", Buffer.from("PK\x03\x04..."), 1, /office document/],
     ["RTF", Buffer.from("{\\rtf1 a = 1}"), 1, /RTF/]
   ])("%s", (_, bytes, line, message) => {
-    const fault = Result.getOrThrow(Result.flip(decodeText(bytes)))
-    assert.strictEqual(fault.line, line)
-    assert.match(fault.message, message)
+    const error = Result.getOrThrow(Result.flip(decodeText(bytes)))
+    assert.strictEqual(error.line, line)
+    assert.match(error.message, message)
   })
 })
 

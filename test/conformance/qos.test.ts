@@ -189,7 +189,7 @@ describe.each(both)("the broker sends, MQTT level %i", (version) => {
     await back.receive("publish", { payload: "x", qos: 2, dup: false })
   })
 
-  it("a PUBACK for what is not in flight is not a fault", async () => {
+  it("a PUBACK for what is not in flight is not an error", async () => {
     const client = await broker.connect(version)
     client.send("40 02 12 34", "70 02 12 35")
     await client.expectNothing()

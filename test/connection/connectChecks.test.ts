@@ -133,7 +133,7 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
   return new ConnectAttempt({ ...scene.connect, will: scene.will }, scene.listener, { services, socket, refusal, wake })
 }
 
-interface Fault {
+interface Violation {
   /** The function in the list that refuses it. */
   readonly check: string
   readonly put: (scene: Scene) => Scene
@@ -159,11 +159,11 @@ const certificate = (commonName: string) => (scene: Scene): Scene => ({
   ...scene,
   socket: { ...scene.socket, peerCertificate: { commonName, distinguishedName: `CN=${commonName}`, mark: "" } }
 })
-const both = (...changes: ReadonlyArray<Fault["put"]>) => (scene: Scene): Scene =>
+const both = (...changes: ReadonlyArray<Violation["put"]>) => (scene: Scene): Scene =>
   changes.reduce((changed, change) => change(changed), scene)
 
-/** In the order of the checks. A scene can have a fault and all later ones at the same time. */
-const faults: ReadonlyArray<Fault> = [
+/** In the order of the checks. A scene can have a violation and all later ones at the same time. */
+const violations: ReadonlyArray<Violation> = [
   {
     check: "checkListener",
     put: (scene) => ({ ...scene, refusal: { reasonCode: 0x97, reason: "listeners.tcp.max_connections" } }),
@@ -285,7 +285,7 @@ const refusalIn = (scene: Scene) => {
 }
 
 describe("the checks of CONNECT", () => {
-  for (const { check, put, reason, reasonCode } of faults) {
+  for (const { check, put, reason, reasonCode } of violations) {
     it(`${check} refuses with 0x${reasonCode.toString(16)}: ${reason.source}`, () => {
       const refusal = refusalIn(put(good))
       assert.deepInclude(refusal, { check, reasonCode })
@@ -293,9 +293,9 @@ describe("the checks of CONNECT", () => {
     })
   }
 
-  it("run in their order: of several faults the client hears the first", () => {
-    for (const [index, { check, reason, reasonCode }] of faults.entries()) {
-      const scene = both(...faults.slice(index).reverse().map(({ put }) => put))(good)
+  it("run in their order: of several violations the client hears the first", () => {
+    for (const [index, { check, reason, reasonCode }] of violations.entries()) {
+      const scene = both(...violations.slice(index).reverse().map(({ put }) => put))(good)
       const refusal = refusalIn(scene)
       assert.deepInclude(refusal, { check, reasonCode })
       assert.match(refusal.reason, reason)
@@ -306,7 +306,7 @@ describe("the checks of CONNECT", () => {
     const refusing = connectChecks.map(({ name }) => name).filter((name) =>
       !["limitSessionExpiry", "limitKeepAlive"].includes(name)
     )
-    assert.deepStrictEqual(refusing, faults.map(({ check }) => check))
+    assert.deepStrictEqual(refusing, violations.map(({ check }) => check))
   })
 
   it("tell the client less than the log where authentication refuses", () => {

@@ -100,7 +100,7 @@ export class CrashRun {
     await this.startBroker()
   }
 
-  /** Waits until all queued messages are delivered, and returns the faults that it finds. */
+  /** Waits until all queued messages are delivered, and returns the errors that it finds. */
   async check(): Promise<Findings> {
     for (const subscriber of [...this.online, ...this.offline, this.churn]) await subscriber.connect(this.port)
     for (const publisher of this.publishers) await publisher.connect(this.port)

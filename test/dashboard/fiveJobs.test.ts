@@ -120,7 +120,7 @@ const confirmJobs = async (node: FreshNode, { ca, listener, table }: Result) => 
   let port: number | undefined
   await eventually("the node has the listener", async () => (port = await node.portOf(listener)) !== undefined)
   const url = `mqtts://localhost:${port}`
-  const refusal = await connect(url, { ca, password: "wrong" }).catch((fault) => fault)
+  const refusal = await connect(url, { ca, password: "wrong" }).catch((error) => error)
   assert.strictEqual(refusal.code, 0x86)
   const client = await connect(url, { ca })
   assert.strictEqual(client.connackPacket.properties.receiveMaximum, receiveMaximum)

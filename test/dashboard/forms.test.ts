@@ -32,17 +32,17 @@ describe("the forms of the dashboard", patient, () => {
         key.startsWith(table) ? [[key, value]] : []
       )
     )
-  const faultAt = (label: string) =>
+  const errorAt = (label: string) =>
     form.locator(".setting", { has: ui.page.getByLabel(label, { exact: true }) }).getByRole("alert")
   const changeText = () => ui.region("This change").locator(".command code").textContent()
 
-  it("shows a fault at its field, even if that is folded away, and a key of a flag or the file as locked", async () => {
+  it("shows an error at its field, even if that is folded away, and a key of a flag or the file as locked", async () => {
     await ui.show("listeners?open=tcp")
     await ui.sees("Set by --port", form)
     await form.getByText("More settings").click()
     await ui.enter({ "Max connections": "many" })
     await form.getByText("More settings").click()
-    await ui.sees("expected a whole number from 1 to 10,000,000", faultAt("Max connections"))
+    await ui.sees("expected a whole number from 1 to 10,000,000", errorAt("Max connections"))
     await ui.checkAccessibility("a listener with all fields")
     await ui.press("Save")
     await form.locator("input:focus[aria-invalid=true]").waitFor()
@@ -126,7 +126,7 @@ describe("the forms of the dashboard", patient, () => {
   it("says where the password of an address belongs", async () => {
     await ui.show("rules?form=new&table=sinks")
     await ui.enter({ URL: "postgres://ann:opensesame@127.0.0.1/plant" })
-    await ui.sees(`put it into the setting "password"`, faultAt("URL"))
+    await ui.sees(`put it into the setting "password"`, errorAt("URL"))
     await ui.press("Cancel")
     await ui.confirm("Discard")
   })
@@ -165,7 +165,7 @@ describe("the forms of the dashboard", patient, () => {
     assert.notInclude(await ui.page.locator("body").textContent(), "opensesame")
 
     await ui.enter({ Addresses: `mqtt://127.0.0.1:${await freePort()}` })
-    await ui.sees("does not get the old secret", faultAt("Password"))
+    await ui.sees("does not get the old secret", errorAt("Password"))
     await ui.press("Remove the secret")
     await ui.press("Save")
     await ui.sees(/^Saved as revision/)
@@ -190,7 +190,7 @@ describe("the forms of the dashboard", patient, () => {
     await ui.checkAccessibility("a message rule")
     await seesNoElement()
     await ui.enter({ SQL: `SELECT payload.note\nFORM "a"` })
-    await ui.sees(/^Line 2, column/, faultAt("SQL"))
+    await ui.sees(/^Line 2, column/, errorAt("SQL"))
 
     await ui.enter({ Name: "notes", SQL: `SELECT payload.n * 2 AS twice, '${hostile}' AS note FROM "in"` })
     await results.getByText("Try a message of your own").click()

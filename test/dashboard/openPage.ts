@@ -35,18 +35,18 @@ export const openPage = async (browser, base: string, link = `${base}/`, options
     ...options
   })
   page.setDefaultTimeout(90_000)
-  const faults: Array<string> = []
-  page.on("pageerror", (error) => faults.push(String(error)))
-  page.on("dialog", (dialog) => faults.push(`dialog: ${dialog.message()}`))
-  page.on("console", (line) => /Content.Security.Policy|Trusted/i.test(line.text()) && faults.push(line.text()))
+  const errors: Array<string> = []
+  page.on("pageerror", (error) => errors.push(String(error)))
+  page.on("dialog", (dialog) => errors.push(`dialog: ${dialog.message()}`))
+  page.on("console", (line) => /Content.Security.Policy|Trusted/i.test(line.text()) && errors.push(line.text()))
   page.on("request", (request) => {
     const url = request.url()
     const isOwn = url.startsWith(`${base}/`) && ownPaths.test(url.slice(base.length + 1))
-    if (!isOwn && !/^blob:|^data:image\/png|:\d+\/favicon\.ico$/.test(url)) faults.push(`request: ${url}`)
+    if (!isOwn && !/^blob:|^data:image\/png|:\d+\/favicon\.ico$/.test(url)) errors.push(`request: ${url}`)
   })
   await page.goto(link, { waitUntil: "commit" })
 
-  const checkFaults = () => assert.deepStrictEqual(faults.splice(0), [])
+  const checkErrors = () => assert.deepStrictEqual(errors.splice(0), [])
   const region = (name: string) => page.getByRole("region", { name, exact: true })
   const press = (name: string, within = page) => within.getByRole("button", { name, exact: true }).first().click()
   const sees = (text: string | RegExp, within = page) => within.getByText(text).first().waitFor()
@@ -118,10 +118,10 @@ export const openPage = async (browser, base: string, link = `${base}/`, options
     reopen: async (link: string) => {
       await page.goto(link, { waitUntil: "commit" })
     },
-    checkFaults,
+    checkErrors,
     close: async () => {
       await page.close()
-      checkFaults()
+      checkErrors()
     }
   }
 }

@@ -38,7 +38,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
     else await ui.reopen(await broker.loginLink())
     await ui.sees("Healthy")
   })
-  afterEach(() => ui?.checkFaults())
+  afterEach(() => ui?.checkErrors())
   afterAll(() => Promise.resolve(ui?.close()).finally(() => Promise.all([browser?.close(), broker?.stop()])))
 
   const retain = (topic: string, payload: string, more = {}) =>
@@ -60,7 +60,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
     assert.isAbove((await ui.page.getByRole("button", { name: "Overview" }).boundingBox()).y, 0)
   })
 
-  it("makes no element and no request of hostile text, and axe-core finds no fault in any part", async () => {
+  it("makes no element and no request of hostile text, and axe-core finds no violation in any part", async () => {
     await ui.page.evaluate(`window.made = []; new MutationObserver(() =>
       made.push(...document.querySelectorAll("img, evil, [onerror], body script, [style]"))
     ).observe(document.body, { subtree: true, childList: true, attributes: true })`)

@@ -26,7 +26,7 @@ describe("the topic view", patient, () => {
     else await ui.reopen(await broker.loginLink())
     await ui.open("Topics")
   }, patient.timeout)
-  afterEach(() => ui?.checkFaults())
+  afterEach(() => ui?.checkErrors())
   afterAll(() => Promise.resolve(ui?.close()).finally(() => Promise.all([browser?.close(), broker?.stop()])))
 
   const publish = (topic: string, payload: string | Buffer, retain = true) =>

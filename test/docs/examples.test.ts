@@ -11,7 +11,7 @@
 // `curl -N` follows a stream without end, so it stops after two seconds.
 // The client meter-17 is connected, and `emqttd` finds the broker by itself.
 // Invariant: an example reaches no other machine and no other port. One that names another address fails before it runs
-// (exampleFault.ts).
+// (exampleError.ts).
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { spawn } from "node:child_process"
 import * as fs from "node:fs"
@@ -20,7 +20,7 @@ import * as path from "node:path"
 import { EmqttdProcess, run } from "../cli/EmqttdProcess.ts"
 import { brokerProgram, projectRoot } from "../support/brokerCommand.ts"
 import { TestClient } from "../support/TestClient.ts"
-import { documentedUrl, exampleFault } from "./exampleFault.ts"
+import { documentedUrl, exampleError } from "./exampleError.ts"
 
 const blocksOf = (page: string): ReadonlyArray<{ readonly line: number; readonly script: string }> => {
   const text = fs.readFileSync(path.join(projectRoot, "docs", page), "utf8")
@@ -74,7 +74,7 @@ for (const page of ["compatible-api.md", "ctl.md", "http.md", "metrics.md"]) {
 
     for (const { line, script } of blocksOf(page)) {
       it(`line ${line}`, async () => {
-        assert.isUndefined(exampleFault(script), "mark this block as `console`: it does not run")
+        assert.isUndefined(exampleError(script), "mark this block as `console`: it does not run")
         const replaced = script
           .replaceAll(documentedUrl, url)
           .replaceAll(/(?<![\w/])data\//g, `${data}/`)

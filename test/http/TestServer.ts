@@ -1,9 +1,9 @@
 // An HttpServer on a loopback port that the system chooses, and a client that sends exactly the bytes of a test.
 import { Effect, Exit, Scope } from "effect"
 import { connect, type Socket } from "node:net"
-import { type HttpHandler, HttpServer, type HttpServerRules } from "../../src/http/HttpServer.ts"
+import type { HttpError } from "../../src/http/HttpError.ts"
 import type { HttpLimits } from "../../src/http/HttpLimits.ts"
-import type { RequestFault } from "../../src/http/RequestFault.ts"
+import { type HttpHandler, HttpServer, type HttpServerRules } from "../../src/http/HttpServer.ts"
 import { tcp } from "../../src/platform/runtimeTcp.ts"
 
 const limits: HttpLimits = {
@@ -20,7 +20,7 @@ const limits: HttpLimits = {
 
 export class TestServer {
   port = 0
-  readonly refused: Array<RequestFault> = []
+  readonly refused: Array<HttpError> = []
   readonly defects: Array<unknown> = []
   readonly timers = new Set()
   crowded = 0
@@ -46,7 +46,7 @@ export class TestServer {
           this.timers.delete(entry)
         }
       },
-      onRefused: (fault) => this.refused.push(fault),
+      onRefused: (error) => this.refused.push(error),
       onCrowded: () => this.crowded++,
       onDefect: (defect) => this.defects.push(defect)
     }, { limits: { ...limits, ...changed }, prefix: "", trustForwardedFor: false, admits: () => true, ...rules })

@@ -150,7 +150,7 @@ describe("http.keys_file", () => {
       }, withFile(file))
     }))
 
-  it("is read again by a reload, which keeps the former keys if the file has a fault", () =>
+  it("is read again by a reload, which keeps the former keys if the file has an error", () =>
     withFolder((folder) => {
       const file = join(folder, "keys")
       writeFileSync(file, "old:s3cret\n")
@@ -170,7 +170,7 @@ describe("http.keys_file", () => {
       }, withFile(file))
     }))
 
-  it("with faults ends the start with code 78, and names file, line and no secret", () =>
+  it("with errors ends the start with code 78, and names file, line and no secret", () =>
     withFolder(async (folder) => {
       const file = join(folder, "keys")
       writeFileSync(file, "shop:s3cret\nonly-a-name\nshop:s3cret\na b:s3cret\nx:s3cret:boss\ny:s3cret:viewer:audit\n")

@@ -5,7 +5,7 @@ import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { connect, createServer } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { httpDefaults, httpListenerDefaults } from "../../src/config/sections/http.ts"
 import type { HttpSettings, NamedHttpListener, Settings } from "../../src/config/Settings.ts"
@@ -185,10 +185,10 @@ describe("the default listener", () => {
   })
 })
 
-describe("a fault of the settings", () => {
-  const faults = (text: string): ReadonlyArray<string> =>
+describe("an error in the settings", () => {
+  const errors = (text: string): ReadonlyArray<string> =>
     Result.match(decodeSettings([Result.getOrThrow(parseSettings("e.toml", text))]), {
-      onFailure: (found) => found.map(formatFault),
+      onFailure: (found) => found.map(formatError),
       onSuccess: () => []
     })
 
@@ -201,7 +201,7 @@ describe("a fault of the settings", () => {
     [`[http_listeners."A b"]\nport = 2`, /^e\.toml:1: http_listeners\.A b: a listener's name has/],
     [`[http]\nusers_of = "tpc"`, /^e\.toml:2: http\.users_of: there is no table \[listeners\.tpc\]/]
   ])("%s", (text, pattern) => {
-    const found = faults(text)
+    const found = errors(text)
     assert.strictEqual(found.length, 1, found.join("\n"))
     assert.match(found.join(), pattern)
   })
@@ -220,8 +220,8 @@ describe("a fault of the settings", () => {
     }))
 
   it("is none if the default listener gives way to another one", () => {
-    assert.deepStrictEqual(faults(`[http_listeners.public]\naddress = "0.0.0.0"`), [])
+    assert.deepStrictEqual(errors(`[http_listeners.public]\naddress = "0.0.0.0"`), [])
     // The container image sets the address.
-    assert.deepStrictEqual(faults(`[listeners.ws]\nport = 18083\n[http]\naddress = "0.0.0.0"`), [])
+    assert.deepStrictEqual(errors(`[listeners.ws]\nport = 18083\n[http]\naddress = "0.0.0.0"`), [])
   })
 })

@@ -7,7 +7,7 @@ import * as fs from "node:fs"
 import { join } from "node:path"
 import { promisify } from "node:util"
 import { onTestFinished, vi } from "vitest"
-import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
+import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { type BrokerOptions, createBroker, type LogLine } from "../../src/library/index.ts"
 import { sourceProgram } from "../support/brokerCommand.ts"
@@ -17,7 +17,7 @@ import { connect, failureOf, Seen, start, temporaryFolder } from "./withBroker.t
 const startFailure = (options: unknown) => failureOf(createBroker(options as BrokerOptions))
 
 describe("the settings", () => {
-  it("have the messages of the file for their faults, all at once", async () => {
+  it("have the messages of the file for their errors, all at once", async () => {
     const file = Result.getOrThrow(parseSettings(
       "e.toml",
       `[listeners.tcp]\nport = 70000\nzone = "none"\n[session]\nmax_inflihgt = 1\n[store]\nengine = "redis"`
@@ -26,7 +26,7 @@ describe("the settings", () => {
     const { code, message } = await startFailure(file.tree)
     assert.strictEqual(code, "settings_invalid")
     assert.lengthOf(ofFile, 4)
-    assert.sameMembers(message.split("\n"), ofFile.map((fault) => formatFault({ ...fault, origin: "createBroker" })))
+    assert.sameMembers(message.split("\n"), ofFile.map((error) => formatError({ ...error, origin: "createBroker" })))
   })
 
   it.each([

@@ -1,4 +1,4 @@
-// Wrong requests to the management API: each gets an error that names the fault, in one form, and changes nothing.
+// Wrong requests to the management API: each gets an error that names the cause, in one form, and changes nothing.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { exampleRequest } from "../../src/web/openApiExample.ts"
 import { adminCall } from "../support/adminCall.ts"

@@ -49,7 +49,7 @@ describe("publishMessages", () => {
     return async (principal: string, topic: string, qos = 1, count = 1) => {
       const given = Array.from({ length: count }, () => readMessage({ topic, payload: "x", qos }))
       const answer = await publishMessages(broker.broker, given, principalOf(principal))
-      return "fault" in answer ? answer.fault.reasonCode : answer.results[0]?.reasonCode
+      return "error" in answer ? answer.error.reasonCode : answer.results[0]?.reasonCode
     }
   }
 

@@ -1,4 +1,4 @@
-// What an administrator asks a running node to find a fault, over the admin socket.
+// What an administrator asks a running node to find a problem, over the admin socket.
 import { Effect } from "effect"
 import { join } from "node:path"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"

@@ -83,13 +83,13 @@ describe("a bridge", () => {
   it("uses a stored password only with its address, and runs no command", async () => {
     await adminCall(broker, "PATCH", "/api/v1/config", { set: { "bridges.up": table({ start: "manual" }) } })
     assert.strictEqual(outline(await stepsOf({})), "name, tcp, connack, suback")
-    const faultsOf = async (set: object) =>
+    const errorsOf = async (set: object) =>
       (await dryRun("bridge", { name: "up", set })).body.faults.map(({ key }: { key: string }) => key)
     const moved = { "bridges.up.addresses": [address.replace("127.0.0.1", "localhost")] }
-    assert.deepStrictEqual(await faultsOf(moved), ["bridges.up.password"])
-    assert.deepStrictEqual(await faultsOf({ ...moved, "bridges.up.password": "********" }), ["bridges.up.password"])
+    assert.deepStrictEqual(await errorsOf(moved), ["bridges.up.password"])
+    assert.deepStrictEqual(await errorsOf({ ...moved, "bridges.up.password": "********" }), ["bridges.up.password"])
     const command = { "bridges.up.password": "", "bridges.up.password_command": ["true"] }
-    assert.deepStrictEqual(await faultsOf(command), ["bridges.up.password_command"])
+    assert.deepStrictEqual(await errorsOf(command), ["bridges.up.password_command"])
   })
 })
 
@@ -149,7 +149,7 @@ describe("a message rule", () => {
     ])
   })
 
-  it("points to faults and mistakes", async () => {
+  it("points to errors and mistakes", async () => {
     const { faults } = await dryRunRule({ sql: "SELECT a\nFORM b" })
     assert.deepInclude(faults[0], { key: "sql", line: 2 })
     const { warnings } = await dryRunRule({ sql: `SELECT payload.t AS temp FROM "x"`, template: "${tmp}" })

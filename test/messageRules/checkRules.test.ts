@@ -1,4 +1,4 @@
-// Faults of message rules that are found before anything starts. Each names the key of its setting.
+// Errors of message rules that are found before anything starts. Each names the key of its setting.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
@@ -6,7 +6,7 @@ import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import { defaultSettings, type MessageRuleSettings } from "../../src/config/Settings.ts"
 import { checkRules } from "../../src/messageRules/checkRules.ts"
 
-const faultsOf = (...rules: ReadonlyArray<Partial<MessageRuleSettings>>) =>
+const errorsOf = (...rules: ReadonlyArray<Partial<MessageRuleSettings>>) =>
   Effect.runPromise(checkRules({
     ...defaultSettings,
     sinks: [
@@ -34,17 +34,17 @@ describe("checkRules", () => {
     [{ sink: "list" }, /\.sink: sinks\.list: url and headers can have placeholders only with body = "single"/],
     [{ sink: "none" }, /\.sink: sinks\.none\.url is missing/]
   ]
-  for (const [rule, fault] of cases) {
-    it(`finds ${String(fault)}`, async () => {
-      const faults = await faultsOf(rule)
-      assert.lengthOf(faults, 1)
-      assert.match(faults[0] ?? "", fault)
+  for (const [rule, error] of cases) {
+    it(`finds ${String(error)}`, async () => {
+      const errors = await errorsOf(rule)
+      assert.lengthOf(errors, 1)
+      assert.match(errors[0] ?? "", error)
     })
   }
 
   it("finds nothing in rules that work", async () =>
     assert.deepStrictEqual(
-      await faultsOf(
+      await errorsOf(
         { publishTopic: "again/${a}" },
         { sink: "db", template: "INSERT INTO t (a) VALUES (${a})" },
         { sink: "series", template: "temps,client=${clientid} value=${a}" }

@@ -15,7 +15,7 @@ describe("docs/rules.md", () => {
     assert.lengthOf(blocks, 2)
     for (const text of blocks) {
       const settings = Result.flatMap(
-        Result.mapError(parseSettings("x.toml", text), (fault) => [fault]),
+        Result.mapError(parseSettings("x.toml", text), (error) => [error]),
         (source) => decodeSettings([source])
       )
       assert.isTrue(Result.isSuccess(settings))

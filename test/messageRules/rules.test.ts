@@ -53,8 +53,8 @@ const statusOf = ({ broker }: Pick<DurableBroker, "broker">): RuleStatus => {
   return status
 }
 
-const faultsOf = (applying: ReturnType<LazyExtension["apply"]>): Promise<ReadonlyArray<string>> =>
-  Effect.runPromise(Effect.catchTag(Effect.as(applying, []), "ExtensionFailed", ({ faults }) => Effect.succeed(faults)))
+const errorsOf = (applying: ReturnType<LazyExtension["apply"]>): Promise<ReadonlyArray<string>> =>
+  Effect.runPromise(Effect.catchTag(Effect.as(applying, []), "ExtensionFailed", ({ errors }) => Effect.succeed(errors)))
 
 describe("a message rule", () => {
   it("writes each matching message once, in the order of its publisher", () =>
@@ -223,7 +223,7 @@ describe("a message rule", () => {
       await eventually("20 results wait", () => statusOf(at).state === "troubled" && statusOf(at).stored === 20)
       const { messageRules, services: { settings } } = at.broker
       const apply = (sink: SinkSettings, template = "") =>
-        faultsOf(messageRules.apply({
+        errorsOf(messageRules.apply({
           ...settings,
           message_rules: [rule({ sink: "f", keep: false, template })],
           sinks: [sink]
@@ -234,7 +234,7 @@ describe("a message rule", () => {
       await eventually("20 lines are in the file", () => statusOf(at).written === 20 && statusOf(at).stored === 0)
       assert.lengthOf(await apply(file, "${}"), 1)
       await client.publish("t/a", `{"n": 21}`, { qos: 1 })
-      await eventually("the rule goes on in spite of the fault", () => statusOf(at).written === 21)
+      await eventually("the rule goes on in spite of the error", () => statusOf(at).written === 21)
     })
   })
 
@@ -286,14 +286,14 @@ describe("a message rule", () => {
       const topics = [{ filter: "t/#", direction: "in" }] as const
       await brokers.start(2, [{ from: 0, to: 1, topics }])
       const { messageRules, services: { settings } } = brokers.at(0).broker
-      const faults = await faultsOf(messageRules.apply({
+      const errors = await errorsOf(messageRules.apply({
         ...settings,
         bridges: [bridgeSettings("link0", `mqtt://127.0.0.1:${brokers.ports[1]}`, topics)],
         message_rules: ["link0", "none"].map((name) =>
           rule({ name, publishTopic: "out", sql: `SELECT payload FROM "$bridges/mqtt:${name}"` })
         )
       }))
-      assert.deepEqual(faults, ["message_rules.none.sql: there is no table [bridges.none] with incoming topics"])
+      assert.deepEqual(errors, ["message_rules.none.sql: there is no table [bridges.none] with incoming topics"])
       const [near, far] = [await brokers.at(0).connect(5), await brokers.at(1).connect(5)]
       await near.subscribe("out", 0)
       await near.publish("t/a", "near", { qos: 1 })

@@ -48,7 +48,7 @@ describe("ReasonCode", () => {
       assert.strictEqual(connackReturnCode(code), expected))
   }
 
-  it("a ProtocolError names the fault, the reason code and the clause", () => {
+  it("a ProtocolError names the violation, the reason code and the clause", () => {
     const error = new ProtocolError(0x81, "MQTT-3.3.1-4", "a PUBLISH with QoS 3")
     assert.strictEqual(error.message, "a PUBLISH with QoS 3 (Malformed Packet, MQTT-3.3.1-4)")
     assert.isTrue(error instanceof Error)

@@ -1,4 +1,4 @@
-// The codec as a test uses it: bytes in, one message, packet or fault out.
+// The codec as a test uses it: bytes in, one message, packet or error out.
 import { assert } from "@effect/vitest"
 import { decodeAcknowledgement } from "../../src/mqtt/acknowledgement.ts"
 import { decodeControl } from "../../src/mqtt/decodeControl.ts"
@@ -47,7 +47,7 @@ export const publishHop = (version: ProtocolVersion, wanted: Partial<PublishHop>
 })
 
 /** The ProtocolError that `run` throws; anything else fails the test. */
-export const faultOf = (run: () => unknown): ProtocolError => {
+export const errorOf = (run: () => unknown): ProtocolError => {
   let result: unknown
   try {
     result = run()
@@ -60,11 +60,11 @@ export const faultOf = (run: () => unknown): ProtocolError => {
 
 /** Asserts what is thrown: the reason code and the clause. */
 export const refuses = (run: () => unknown, reasonCode: number, clause: string): void => {
-  const fault = faultOf(run)
+  const error = errorOf(run)
   assert.strictEqual(
-    `0x${fault.reasonCode.toString(16)} ${fault.clause}`,
+    `0x${error.reasonCode.toString(16)} ${error.clause}`,
     `0x${reasonCode.toString(16)} ${clause}`,
-    fault.message
+    error.message
   )
 }
 

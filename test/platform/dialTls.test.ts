@@ -1,4 +1,4 @@
-// What `dial` says about the TLS of a remote broker: each failure names the fault in words.
+// What `dial` says about the TLS of a remote broker: each failure names the cause in words.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { checkedPair } from "../../src/platform/TlsContext.ts"

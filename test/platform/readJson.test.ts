@@ -1,7 +1,7 @@
 // The one reader of JSON, compared with JSON.parse, and its writer.
 import { assert, describe, it } from "@effect/vitest"
 import { Decimal } from "../../src/platform/json/Json.ts"
-import { JsonFault, readJson, readLazily } from "../../src/platform/json/readJson.ts"
+import { JsonError, readJson, readLazily } from "../../src/platform/json/readJson.ts"
 import { forStringify, writeJson } from "../../src/platform/json/writeJson.ts"
 import { Random } from "../mqtt/generators.ts"
 import { assertCostBelow } from "../support/cost.ts"
@@ -52,8 +52,8 @@ describe.each([["readJson", readJson], ["readLazily", readLazily]])("%s", (_, re
       // The long integer sends the text through the slow path.
       const value = read(`[${text},12345678901234567890]`)
       const expected = normalised(`[${text},1]`)
-      assert.strictEqual(value instanceof JsonFault, expected === undefined, `seed ${seed}`)
-      if (value instanceof JsonFault) continue
+      assert.strictEqual(value instanceof JsonError, expected === undefined, `seed ${seed}`)
+      if (value instanceof JsonError) continue
       const written = writeJson(value)
       assert.notMatch(written, /[\r\n]/, `seed ${seed}`)
       assert.strictEqual(normalised(written.replace(/12345678901234567890\]$/, "1]")), expected, `seed ${seed}`)
@@ -68,14 +68,14 @@ describe.each([["readJson", readJson], ["readLazily", readLazily]])("%s", (_, re
     assert.strictEqual(JSON.stringify(forStringify(read(text))), text)
   })
 
-  it("names the position of a fault", () => {
-    const faults = [`{"t":95,"h":nan}`, `{"t":96}\0`, `{"a":"b`, `[1,]`, `{a:1}`, "", "[".repeat(50_000)].map(
+  it("names the position of an error", () => {
+    const errors = [`{"t":95,"h":nan}`, `{"t":96}\0`, `{"a":"b`, `[1,]`, `{a:1}`, "", "[".repeat(50_000)].map(
       (text) => {
-        const fault = read(text)
-        return fault instanceof JsonFault ? fault.message : fault
+        const error = read(text)
+        return error instanceof JsonError ? error.message : error
       }
     )
-    assert.deepEqual(faults, [
+    assert.deepEqual(errors, [
       "expected a value at character 13",
       "expected the end of the text at character 9",
       "expected the closing quote at character 8",

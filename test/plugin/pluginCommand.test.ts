@@ -47,10 +47,10 @@ describe("emqttd plugin", () => {
     fs.rmSync(path.join(directory, "emqttd.toml"))
     write("loop.js", `export default { api: 1, topics: ["#"], hooks: { onMessage() { for (;;) {} } } }`)
     assert.match((await tried("a", "x", "loop.js")).stderr, /not answered within plugins\.time_limit \(100 ms\)/)
-    write("fault.js", `export default {\n  api: 1,\n  hooks: { onMessage( }\n}`)
-    const fault = await tried("a", "x", "fault.js")
-    assert.strictEqual(fault.code, 78)
-    assert.match(fault.stderr, /^emqttd: fault\.js: .*3\D+23/)
+    write("error.js", `export default {\n  api: 1,\n  hooks: { onMessage( }\n}`)
+    const failed = await tried("a", "x", "error.js")
+    assert.strictEqual(failed.code, 78)
+    assert.match(failed.stderr, /^emqttd: error\.js: .*3\D+23/)
   })
 })
 
@@ -100,7 +100,7 @@ describe("emqttd ctl plugins", () => {
       const { plugins } = JSON.parse((await emqttd("ctl", "plugins", "list", "--json")).stdout)
       assert.deepInclude(plugins[0], { name: "humidity", state: "running", in_process: false })
       assert.strictEqual(plugins[0].results.dropped, 1)
-      assert.strictEqual((await emqttd("ctl", "plugins", "load", "../fault")).code, 1)
+      assert.strictEqual((await emqttd("ctl", "plugins", "load", "../error")).code, 1)
       client.drop()
     } finally {
       broker.signal("SIGTERM")

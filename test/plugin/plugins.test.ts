@@ -182,7 +182,7 @@ describe("a plugin that fails", () => {
 })
 
 describe("the directory of plugins", () => {
-  it("a new version with a fault leaves the old one in place", () =>
+  it("a new version with an error leaves the old one in place", () =>
     withPlugins({ files: { "a.js": dangerous, "a.test.js": "throw 1", "b.d.ts": "export type A = 1" } }, async (at) => {
       const client = await at.connect(5)
       await client.subscribe("t/1")
@@ -191,25 +191,25 @@ describe("the directory of plugins", () => {
       assert.strictEqual(faults.length, 1)
       assert.match(faults[0] ?? "", /^plugin a: .*a\.js: its api is 2, but this broker has api 1$/)
       assert.deepInclude(at.status("a"), { state: "running" })
-      assert.match(at.status("a").reason, /^the new version has a fault/)
+      assert.match(at.status("a").reason, /^the new version has an error/)
       client.send({ cmd: "publish", topic: "t/1", payload: "", qos: 0, dup: false, retain: false })
       await client.receive("publish", { payload: "seen" })
     }))
 
-  it("a directory that cannot be read is a fault, and its plugins stay", () =>
+  it("a directory that cannot be read is an error, and its plugins stay", () =>
     withPlugins({ files: { "a.js": dangerous }, plugins: { onFailure: "refuse" } }, async (at) => {
       const client = await at.connect(5)
       await client.subscribe("t/1")
       rmSync(at.directory, { recursive: true })
-      const fault = `plugins.directory: cannot read ${at.directory}: it does not exist`
+      const error = `plugins.directory: cannot read ${at.directory}: it does not exist`
       const { faults } = await Effect.runPromise(at.broker.reload(at.broker.currentSettings))
-      assert.deepStrictEqual(faults, [fault])
+      assert.deepStrictEqual(faults, [error])
       assert.deepInclude(at.status("a"), { state: "running" })
       client.send({ cmd: "publish", topic: "t/1", payload: "", qos: 0, dup: false, retain: false })
       await client.receive("publish", { payload: "seen" })
 
       const plugins = at.broker.plugins.current ?? assert.fail("no plugins")
-      assert.strictEqual((await Effect.runPromise(Effect.flip(plugins.load("a")))).message, fault)
+      assert.strictEqual((await Effect.runPromise(Effect.flip(plugins.load("a")))).message, error)
     }))
 
   it("no message goes past the plugin while a new version takes over", () =>

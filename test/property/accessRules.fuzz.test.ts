@@ -34,16 +34,16 @@ const mutate = (text: string, random: (n: number) => number): string => {
 
 describe("files of rules that are not well", () => {
   for (const type of ["acl_config", "mosquitto", "toml"] as const) {
-    it(`${type}: each is read to its end, faults name lines that are there (2,000 files)`, () => {
+    it(`${type}: each is read to its end, errors name lines that are there (2,000 files)`, () => {
       const texts = blocks.filter((block) => block.type === type).map(({ rules }) => rules)
-      let faulty = 0
+      let invalid = 0
       for (let seed = 1; seed <= 2_000; seed++) {
         const random = randomOf(seed)
         const text = mutate(texts[random(texts.length)] ?? "", random)
         const lines = text.split("\n").length
-        const { faults, rules } = parseRules(type, "f", text)
-        if (faults.length > 0) faulty++
-        for (const { line, message } of faults) {
+        const { errors, rules } = parseRules(type, "f", text)
+        if (errors.length > 0) invalid++
+        for (const { line, message } of errors) {
           if (line < 1 || line > lines || message === "" || message.length > 300) {
             assert.fail(`seed ${seed}: line ${line} of ${lines}: ${message}\n${text}`)
           }
@@ -51,12 +51,12 @@ describe("files of rules that are not well", () => {
         for (const { line } of rules.rules) {
           if (line < 1 || line > lines) assert.fail(`seed ${seed}: rule in line ${line}`)
         }
-        if (faults.length > 0) continue
+        if (errors.length > 0) continue
         const permissions = permissionsOf([rules], { userName: "u" })
         permissions.publish("a/b", 0, false)
         permissions.subscribe("$share/g/+/#", 1)
       }
-      assert.isAbove(faulty, 500)
+      assert.isAbove(invalid, 500)
     })
   }
 })

@@ -137,8 +137,8 @@ describe("the PROXY header", () => {
     ["too little for IPv4", version2(1, 0x11, Buffer.alloc(11)), "version 2: too short for IPv4"],
     ["too little for IPv6", version2(1, 0x21, Buffer.alloc(35)), "version 2: too short for IPv6"],
     ["too much", version2(1, 0x11, Buffer.alloc(4097)).subarray(0, 16), "version 2: longer than 4,096 bytes"]
-  ])("refuses %s", (_, bytes, fault) => {
-    assert.strictEqual(readProxyHeader(bytes), fault)
+  ])("refuses %s", (_, bytes, error) => {
+    assert.strictEqual(readProxyHeader(bytes), error)
   })
 
   it("any bytes at all: an answer, and more is asked for only below its maximum", () => {

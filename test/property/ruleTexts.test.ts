@@ -154,8 +154,8 @@ const tomlRule = (random: Random, rule: Rule, names: readonly [user: string, cli
 }
 
 const readWhole = (type: RuleTextType, text: string, seed: number): ReadonlyArray<Rule> => {
-  const { faults, rules } = parseRules(type, "f", text)
-  holds(faults.length === 0, () => `seed ${seed}: ${JSON.stringify(faults)}\n${text}`)
+  const { errors, rules } = parseRules(type, "f", text)
+  holds(errors.length === 0, () => `seed ${seed}: ${JSON.stringify(errors)}\n${text}`)
   return rules.rules
 }
 

@@ -1,5 +1,5 @@
 // Compares our frames with those of the package `ws`. Each side reads the other's frames, however they are cut. Both
-// find the same faults in a stream, with the same code.
+// find the same errors in a stream, with the same code.
 import { describe, it } from "@effect/vitest"
 import { createHash } from "node:crypto"
 import {
@@ -124,8 +124,8 @@ describe("WebSocket frames", () => {
     }
   })
 
-  it(`what ws calls a fault is one, with the same code (${runs} runs)`, async () => {
-    let faults = 0
+  it(`what ws calls an error is one, with the same code (${runs} runs)`, async () => {
+    let errors = 0
     for (let seed = 0; seed < runs; seed++) {
       const r = new Random(seed)
       const from = r.one(["client", "server"] as const)
@@ -139,11 +139,11 @@ describe("WebSocket frames", () => {
       const found = ours(r, stream, maximum, from)
       // Text that ws reads on: we do not take any. And ws asks for the whole 64 bits of a length where we say at once that it is too much.
       if (found.code === 1003) continue
-      if (expected.code !== undefined) faults++
+      if (expected.code !== undefined) errors++
       assert.strictEqual(found.code, expected.code, `seed ${seed}`)
       assert.isTrue(found.bytes.subarray(0, expected.bytes.length).equals(expected.bytes), `seed ${seed}`)
     }
-    assert.isAbove(faults, runs / 4)
+    assert.isAbove(errors, runs / 4)
   })
 
   it("what we send as a client, ws reads", async () => {

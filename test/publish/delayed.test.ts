@@ -54,7 +54,7 @@ describe("the prefix", () => {
     `${"9".repeat(400)}/a`
   ])(
     "$delayed/%s is refused",
-    (rest) => assert.property(split(`$delayed/${rest}`), "fault")
+    (rest) => assert.property(split(`$delayed/${rest}`), "error")
   )
 })
 

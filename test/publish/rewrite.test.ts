@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Result } from "effect"
 import { parseAclConfig } from "../../src/access/rules/parseAclConfig.ts"
 import { nobodyKnown } from "../../src/access/rules/Rule.ts"
-import { formatFault } from "../../src/config/decodeSettings.ts"
+import { formatError } from "../../src/config/decodeSettings.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { atOnce } from "../../src/otp/inSlices.ts"
 import { RewriteRules } from "../../src/publish/RewriteRules.ts"
@@ -39,10 +39,10 @@ describe("the settings", () => {
     ["[[rewrite.rules]]\nfilter = 'a'", "rewrite.rules.0.to: missing"],
     [subscription("a/${user}"), "a.toml:2: auto_subscribe.topics.0.filter: expected ${clientid}"],
     [subscription("$share/g/a", "no_local = true"), "a.toml:3: auto_subscribe.topics.0.no_local"]
-  ])("refuse %j", (toml, fault) => {
+  ])("refuse %j", (toml, error) => {
     assert.include(
-      Result.match(decodeToml(toml), { onSuccess: () => "", onFailure: (all) => all.map(formatFault).join() }),
-      fault
+      Result.match(decodeToml(toml), { onSuccess: () => "", onFailure: (all) => all.map(formatError).join() }),
+      error
     )
   })
 })
@@ -73,10 +73,10 @@ describe("the rewrite rules", () => {
 
   it("give no topic for a name that would leave its level, half a character, or too much work", () => {
     for (const userName of [undefined, "", "a/b", "+", "#", "$SYS"]) {
-      assert.property(apply("me/t", { userName }), "fault")
+      assert.property(apply("me/t", { userName }), "error")
     }
-    assert.property(apply("byte/ü"), "fault")
-    assert.deepStrictEqual(apply(`slow/${"a".repeat(60_000)}`), { fault: "the topic is too long for the pattern" })
+    assert.property(apply("byte/ü"), "error")
+    assert.deepStrictEqual(apply(`slow/${"a".repeat(60_000)}`), { error: "the topic is too long for the pattern" })
   })
 })
 

@@ -248,7 +248,7 @@ describe("a router that crashes", () => {
       assert.isFalse(router.ended)
     }))
 
-  it.effect("answers the request it crashed on, done, when it was not the request's fault", () =>
+  it.effect("answers the request it crashed on, done, when the request was not the cause", () =>
     Effect.gen(function* () {
       const { answers, crashes, reply, router, scheduler, sessions } = yield* supervised()
       const a = new Recorder("a")
@@ -256,7 +256,7 @@ describe("a router that crashes", () => {
       router.subscribe(a, sessions.record(a, "x"), (existed) => {
         reply(existed)
       })
-      // The fault goes away with the crash: the table was damaged, not the request.
+      // The cause goes away with the crash: the table was damaged, not the request.
       const poison = Poisoned.poison
       poison.has = (filter) => Set.prototype.has.call(poison, filter) && poison.delete(filter)
       yield* turns(scheduler)

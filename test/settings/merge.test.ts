@@ -1,7 +1,7 @@
 // The merge of stored settings after a split, with nodes that exchange their records by hand.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, FileSystem, Result } from "effect"
-import { nodeFaults } from "../../src/app/settings/nodeFaults.ts"
+import { nodeErrors } from "../../src/app/settings/nodeErrors.ts"
 import { Revisions } from "../../src/app/settings/Revisions.ts"
 import { mergeValidator } from "../../src/app/settings/usableSettings.ts"
 import { loadSettings } from "../../src/config/loadSettings.ts"
@@ -13,7 +13,7 @@ const base = Effect.runSync(Effect.provide(
   loadSettings({ file: "a.toml", environment: {} }),
   FileSystem.layerNoop({ readFile: () => Effect.succeed(Buffer.from("")) })
 ))
-const validator = mergeValidator(base, nodeFaults)
+const validator = mergeValidator(base, nodeErrors)
 const allValid = () => Effect.succeed(() => Effect.succeed(true))
 let clock = 1_000_000
 

@@ -24,21 +24,21 @@ const start = async (toml = "", flags = {}) => {
 
 // No message rule uses this sink, so the broker does not connect.
 const sink = { type: "postgres", url: "postgres://u@one.example/d", tls: true }
-const faultyKeys = ({ body }: { body: { faults?: Array<{ key: string }> } }) => body.faults?.map(({ key }) => key)
+const invalidKeys = ({ body }: { body: { faults?: Array<{ key: string }> } }) => body.faults?.map(({ key }) => key)
 
 describe("a stored secret", () => {
   it("does not follow a new address if the change names it twice", async () => {
     const node = await start()
     await patch(node, { set: { "sinks.s": { ...sink, password: "hunter" } } })
     const set = { "sinks.s.password": "new", "sinks.s": { url: "postgres://u@two.example/d", password: "********" } }
-    assert.deepStrictEqual(faultyKeys(await patch(node, { set })), ["sinks.s.password"])
+    assert.deepStrictEqual(invalidKeys(await patch(node, { set })), ["sinks.s.password"])
   })
 
   it("has to be written again if a removed key weakens TLS", async () => {
     const node = await start()
     await patch(node, { set: { "sinks.s": { ...sink, password: "hunter" } } })
     const unset = ["sinks.s.tls"]
-    assert.deepStrictEqual(faultyKeys(await patch(node, { unset })), ["sinks.s.password"])
+    assert.deepStrictEqual(invalidKeys(await patch(node, { unset })), ["sinks.s.password"])
     assert.strictEqual((await patch(node, { unset, set: { "sinks.s.password": "hunter" } })).status, 200)
   })
 

@@ -9,7 +9,7 @@ import { noRevision, recordOf, type Revision, revisionAfter } from "../../src/co
 import { withStored } from "../../src/config/stored/withStored.ts"
 import { describeSettings } from "../../src/manage/config/describeSettings.ts"
 import { exportToml } from "../../src/manage/config/exportToml.ts"
-import { lockOutFaults } from "../../src/manage/config/lockOut.ts"
+import { lockOutErrors } from "../../src/manage/config/lockOut.ts"
 
 const baseOf = (toml: string) =>
   Effect.runSync(Effect.provide(
@@ -105,7 +105,7 @@ describe("revisions of a release that does not merge", () => {
 describe("a lock-out", () => {
   const outer = { "http_listeners.outer": { address: "0.0.0.0", port: 18084 } }
   const keysOf = (before: Record<string, unknown>, after: Record<string, unknown>, address: string) =>
-    lockOutFaults(settingsOf("", before), settingsOf("", after), address).map(({ key }) => key)
+    lockOutErrors(settingsOf("", before), settingsOf("", after), address).map(({ key }) => key)
 
   it("depends on the listeners that the HTTP client can reach", () => {
     assert.deepStrictEqual(keysOf(outer, {}, "127.0.0.1"), [])

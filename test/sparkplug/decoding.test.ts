@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { decodeSparkplug, valueAt, valuesByName } from "../../src/mqtt/sparkplug/decodeSparkplug.ts"
 import { MetricNames } from "../../src/mqtt/sparkplug/MetricNames.ts"
-import { ProtobufFault } from "../../src/mqtt/sparkplug/readProtobuf.ts"
+import { ProtobufError } from "../../src/mqtt/sparkplug/readProtobuf.ts"
 import { birthFiltersOf, certificateOf, isBirthTopic, sparkplugTopic } from "../../src/mqtt/sparkplug/sparkplugTopic.ts"
 import { unpackSparkplug } from "../../src/platform/unpackSparkplug.ts"
 import { valueOf } from "../messageRules/sql/functions/evaluate.ts"
@@ -16,13 +16,13 @@ import {
   encodedFields
 } from "./eclipse.ts"
 
-const orThrow = <A>(result: A | ProtobufFault): A => {
-  if (result instanceof ProtobufFault) throw result
+const orThrow = <A>(result: A | ProtobufError): A => {
+  if (result instanceof ProtobufError) throw result
   return result
 }
 const metricsOf = (payload: Uint8Array, birth?: Uint8Array) =>
   orThrow(decodeSparkplug(unpackSparkplug(payload), birth && orThrow(MetricNames.ofBirth(birth)))).metrics
-const faultOf = (payload: Uint8Array) => (decodeSparkplug(unpackSparkplug(payload)) as ProtobufFault).message
+const errorOf = (payload: Uint8Array) => (decodeSparkplug(unpackSparkplug(payload)) as ProtobufError).message
 const hex = (digits: string) => Buffer.from(digits.replaceAll(" ", ""), "hex")
 
 /** Returns numbers from 0 to 1. */
@@ -202,13 +202,13 @@ describe("values", () => {
 })
 
 describe("bad payloads", () => {
-  it("name their fault", () => {
-    assert.strictEqual(faultOf(boilerBirth().subarray(0, 10)), "a field is cut off at byte 5")
-    assert.strictEqual(faultOf(Buffer.from(`{"a":1}`)), "a field has an unknown type at byte 1")
-    assert.match(faultOf(Buffer.alloc(600_000, hex("1200"))), /more than 100000 values/)
+  it("name their error", () => {
+    assert.strictEqual(errorOf(boilerBirth().subarray(0, 10)), "a field is cut off at byte 5")
+    assert.strictEqual(errorOf(Buffer.from(`{"a":1}`)), "a field has an unknown type at byte 1")
+    assert.match(errorOf(Buffer.alloc(600_000, hex("1200"))), /more than 100000 values/)
     let metric = {}
     for (let depth = 0; depth < 40; depth++) metric = { templateValue: { metrics: [metric] } }
-    assert.match(faultOf(encodedFields({ metrics: [metric] })), /more than 64 levels/)
+    assert.match(errorOf(encodedFields({ metrics: [metric] })), /more than 64 levels/)
   })
 
   it("cost only the bad metric or member", () => {
@@ -237,7 +237,7 @@ describe("bad payloads", () => {
     const results = Array.from({ length: 3_000 }, () => {
       const payload = boilerBirth()
       for (let changes = 0; changes < 2; changes++) payload[Math.floor(random() * payload.length)] = random() * 256
-      return decodeSparkplug(payload) instanceof ProtobufFault
+      return decodeSparkplug(payload) instanceof ProtobufError
     })
     assert.includeMembers(results, [true, false])
   })
@@ -274,9 +274,9 @@ describe("a compressed payload", () => {
   })
 
   it("never passes for a measurement", () => {
-    assert.match(faultOf(compressed(boilerData(), "LZ4")), /not with GZIP or DEFLATE/)
-    assert.match(faultOf(compressed(boilerData(), "gzip")), /body is damaged/)
-    assert.match(faultOf(compressed(compressed(boilerData(), "GZIP"))), /compressed twice/)
+    assert.match(errorOf(compressed(boilerData(), "LZ4")), /not with GZIP or DEFLATE/)
+    assert.match(errorOf(compressed(boilerData(), "gzip")), /body is damaged/)
+    assert.match(errorOf(compressed(compressed(boilerData(), "GZIP"))), /compressed twice/)
     assert.throws(() => valueOf("spb_metrics(payload)", compressed(Buffer.alloc(300_000))), /more than 262144 bytes/)
   })
 

@@ -68,7 +68,7 @@ const linesOf = (open: OpenReader) =>
     const lines: Array<string> = []
     yield* exportStore(reader, (some) => Effect.sync(() => some.forEach((line) => lines.push(JSON.stringify(line)))))
     assert.isEmpty(reader.damaged)
-    assert.isEmpty(yield* reader.faults)
+    assert.isEmpty(yield* reader.errors)
     return lines
   }))
 

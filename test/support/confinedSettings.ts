@@ -15,10 +15,10 @@ export const confined = (stored: Values, fixed: Values = {}) => {
   }))
   const decoded = Result.getOrThrowWith(
     decodeSettings([assignmentSource(all)], { storedKeys: Object.keys(stored) }),
-    (faults) => new Error(JSON.stringify(faults))
+    (errors) => new Error(JSON.stringify(errors))
   )
   return confineStored(decoded, Object.keys(stored))
 }
 
 export const confinedSettings = (stored: Values, fixed: Values = {}) =>
-  Result.getOrThrowWith(confined(stored, fixed), (faults) => new Error(JSON.stringify(faults)))
+  Result.getOrThrowWith(confined(stored, fixed), (errors) => new Error(JSON.stringify(errors)))

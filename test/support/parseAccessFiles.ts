@@ -1,7 +1,7 @@
 // Reads a whole file of users, client ids or access rules at once. The broker does the same in slices.
 import { clientIdsParser } from "../../src/access/authentication/authenticators/clientIdsParser.ts"
 import {
-  type FileFault,
+  type FileError,
   type LineParser,
   linesOfFile,
   passwordFileParser
@@ -9,7 +9,7 @@ import {
 import { parsers, type RuleTextType } from "../../src/access/rules/loadRules.ts"
 import { atOnce } from "../../src/otp/inSlices.ts"
 
-const parseLines = <A extends { readonly faults: ReadonlyArray<FileFault> }>(
+const parseLines = <A extends { readonly errors: ReadonlyArray<FileError> }>(
   { parsed, take }: LineParser<A>,
   text: string
 ): A => {

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto"
 import { hasMore, type StoreFailure } from "../../src/store/Engine.ts"
 import type { StoreReader } from "../../src/store/StoreReader.ts"
 
-type Readable = Omit<StoreReader, "damaged" | "faults" | "newLosses">
+type Readable = Omit<StoreReader, "damaged" | "errors" | "newLosses">
 
 /** Bytes become text, so that their class does not matter and a difference is short enough to read. */
 export const plain = (value: unknown): unknown => {

@@ -198,7 +198,7 @@ it("a browser that opens http.path without a slash is sent to the page", async (
   assert.include(await answer.text(), `src="dashboard/page.js"`)
 })
 
-it("names a certificate that expires, a faulty plugin, a bridge without its remote broker, and a reached limit", async (context) => {
+it("names a certificate that expires, a broken plugin, a bridge without its remote broker, and a reached limit", async (context) => {
   context.skip(programAt("openssl") === undefined, "openssl not found")
   const remote = net.createServer((socket) => socket.destroy())
   await new Promise((resolve) => remote.listen(0, "127.0.0.1", resolve))

@@ -161,7 +161,7 @@ describe("health checks", () => {
 
   it.each([["", "the store takes"], ["worker-2", "the store of the worker"]])(
     "fail while the store in the folder '%s' of a node with workers is down",
-    async (folder, fault) => {
+    async (folder, error) => {
       const port = await freePort()
       const settings = ["http.enabled=true", `http.port=${port}`, "store.refuse_after=1s"]
       const node = await WorkerNode.start(...settings.flatMap((one) => ["--set", one]))
@@ -173,7 +173,7 @@ describe("health checks", () => {
         // Each worker stores a retained message.
         await (await node.connect("sensor")).publish("state", "on", { retain: true })
         await eventually(async () => (await ready()).status === 503)
-        assert.include(await (await ready()).text(), `[-] store: ${fault}`)
+        assert.include(await (await ready()).text(), `[-] store: ${error}`)
         assert.strictEqual((await ready("?exclude=store")).status, 200)
         lock.exec("ROLLBACK")
         await eventually(async () => (await ready()).status === 200)

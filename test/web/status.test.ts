@@ -27,7 +27,7 @@ describe("the status page", () => {
   })
 
   it("answers 503 with Retry-After while the broker takes no clients", async () => {
-    const health = { startup: () => [], ready: () => [{ name: "listeners", fault: "not open yet" }] }
+    const health = { startup: () => [], ready: () => [{ name: "listeners", error: "not open yet" }] }
     const answer = answerStatus(new Request("http://localhost/api/v5/status"), defaultSettings, health)
     assert.deepStrictEqual([answer?.status, answer?.headers.get("retry-after")], [503, "1"])
     assert.strictEqual(await answer?.text(), "Node emqttd@127.0.0.1 is stopped\nemqx is not_running")

@@ -1,5 +1,5 @@
 // How an authenticator is made from the settings, and which parts of the node it may use. makeAuthenticators.ts lists
-// the factories. An authenticator is made whole or not at all, and each fault is reported in one line.
+// the factories. An authenticator is made whole or not at all, and each error is reported in one line.
 import { Data, type Effect, type FileSystem, type Scope } from "effect"
 import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
@@ -22,13 +22,13 @@ export interface AuthenticatorParts {
   readonly first?: Authenticator | undefined
 }
 
-/** Each fault is one line: `auth_jwt.key_file: no such file`, `etc/passwd:7: no ":"`. */
+/** Each error is one line: `auth_jwt.key_file: no such file`, `etc/passwd:7: no ":"`. */
 export class AuthenticationInvalid
-  extends Data.TaggedError("AuthenticationInvalid")<{ readonly faults: ReadonlyArray<string> }> {
+  extends Data.TaggedError("AuthenticationInvalid")<{ readonly errors: ReadonlyArray<string> }> {
   /** EX_CONFIG of sysexits.h. */
   readonly exitCode = 78
   override get message(): string {
-    return this.faults.join("\n")
+    return this.errors.join("\n")
   }
 }
 

@@ -1,5 +1,5 @@
 // Makes the authenticators from the settings, in the order of the chain. Invariant: either all are made, or none and
-// every fault is reported. Their connections and files are closed with the scope.
+// every error is reported. Their connections and files are closed with the scope.
 import { Effect } from "effect"
 import type { AuthenticatorType, Settings } from "../../config/Settings.ts"
 import { forEachDatabase } from "../../config/sections/databases.ts"
@@ -90,15 +90,15 @@ export interface NodeAuthenticators {
 export const makeAllAuthenticators = Effect.fn("makeAllAuthenticators")(
   function* (settings: Settings, parts: AuthenticatorParts) {
     const made = new Map<AuthenticatorType, Authenticator>()
-    const faults: Array<string> = []
+    const errors: Array<string> = []
     const own = withOwnAuthentication(settings)
     for (const type of new Set([settings.authentication.links, ...own.map((one) => one.authentication)].flat())) {
       yield* makers[type](settings, parts).pipe(
         Effect.map((authenticator) => made.set(type, authenticator)),
-        Effect.catch((invalid) => Effect.sync(() => faults.push(...invalid.faults)))
+        Effect.catch((invalid) => Effect.sync(() => errors.push(...invalid.errors)))
       )
     }
-    if (faults.length > 0) return yield* new AuthenticationInvalid({ faults })
+    if (errors.length > 0) return yield* new AuthenticationInvalid({ errors })
     const { first } = parts
     const chain = (types: ReadonlyArray<AuthenticatorType>): ReadonlyArray<Authenticator> => [
       ...first === undefined ? [] : [first],
@@ -117,7 +117,7 @@ export const makeAuthenticators = (settings: Settings, parts: AuthenticatorParts
   Effect.map(makeAllAuthenticators(settings, parts), ({ common }) => common)
 
 /**
- * For `emqttd check`: finds faults in the settings and files of the authenticators. An authenticator sends no request
+ * For `emqttd check`: finds errors in the settings and files of the authenticators. An authenticator sends no request
  * when it is made.
  */
 export const checkAuthenticators = (settings: Settings) => {

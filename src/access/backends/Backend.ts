@@ -22,7 +22,7 @@ export interface UserRow {
 
 /**
  * "away": the database was not reached, did not answer, or the connection was lost. "refused": it answered with an
- * error, so the settings or its tables have a fault. "busy": too many requests were waiting already. `message` is one
+ * error, so the settings or its tables are wrong. "busy": too many requests were waiting already. `message` is one
  * line without secrets.
  */
 export interface BackendFailure {
@@ -42,7 +42,7 @@ export interface ServerError {
   readonly text: string
   /** The error number of MySQL. */
   readonly number?: number
-  /** PostgreSQL has found the fault in the text of a statement, or while it read a parameter. */
+  /** PostgreSQL has found the error in the text of a statement, or while it read a parameter. */
   readonly source?: "statement" | "parameter" | undefined
   /** The function of PostgreSQL that has raised the error. */
   readonly routine?: string | undefined
@@ -77,7 +77,7 @@ export interface BackendHost {
 }
 
 /**
- * Makes a back end from its table of settings, whole or not at all. It fails with one line for each fault in the
+ * Makes a back end from its table of settings, whole or not at all. It fails with one line for each error in the
  * settings.
  */
 export type MakeBackend<Settings> = (

@@ -1,7 +1,7 @@
 // The forms in which a database can store passwords: the setting `password_hash`, as in the original emqttd. Work that
 // needs much CPU runs beside the event loop.
-// Invariant: a comparison takes the same time for every wrong password. A stored value that cannot be compared is a
-// fault of the table, not a match.
+// Invariant: a comparison takes the same time for every wrong password. A stored value that cannot be compared is an
+// error in the table, not a match.
 import { Effect } from "effect"
 import { createHash, pbkdf2, timingSafeEqual } from "node:crypto"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
@@ -67,7 +67,7 @@ export const parsePasswordForm = (text: string): PasswordForm | undefined => {
 export const needsSalt = (hash: PasswordForm): boolean =>
   hash._tag === "Pbkdf2" || (hash._tag === "Digest" && hash.salt !== "none")
 
-/** Fails if the table has a fault. `checks` runs what needs much CPU. */
+/** Fails if the table has an error. `checks` runs what needs much CPU. */
 export const verifyStoredPassword = (
   hash: Exclude<PasswordForm, { readonly _tag: "InQuery" }>,
   { password: stored, salt }: UserRow,
@@ -108,9 +108,9 @@ export const verifyStoredPassword = (
       )
     case "Whole": {
       const parsed = parseWhole(stored.trim())
-      const fault = parsed === undefined ? "the column password holds no hash that we know" : unsupported(parsed)
-      return parsed === undefined || fault !== undefined
-        ? Effect.fail(authenticatorFailure(`${fault} (password_hash)`))
+      const error = parsed === undefined ? "the column password holds no hash that we know" : unsupported(parsed)
+      return parsed === undefined || error !== undefined
+        ? Effect.fail(authenticatorFailure(`${error} (password_hash)`))
         : checks.check(parsed, given, address)
     }
     default:

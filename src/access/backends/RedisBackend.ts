@@ -94,8 +94,8 @@ export class RedisBackend implements Backend {
 export const makeRedisBackend: MakeBackend<AuthRedisSettings> = (settings, host) =>
   Effect.gen(function* () {
     const { aclCmd: acl_cmd, authCmd: auth_cmd, superCmd: super_cmd } = settings
-    const { faults, templates } = parseTemplates("auth_redis", { auth_cmd, super_cmd, acl_cmd }, parseCommandTemplate)
-    if (faults.length > 0) return yield* Effect.fail(faults)
+    const { errors, templates } = parseTemplates("auth_redis", { auth_cmd, super_cmd, acl_cmd }, parseCommandTemplate)
+    if (errors.length > 0) return yield* Effect.fail(errors)
     const reach = yield* readReachSettings("auth_redis", settings)
     const open = Effect.flatMap(
       Effect.promise(() => import("./openRedis.ts")),

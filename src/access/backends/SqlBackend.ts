@@ -133,12 +133,12 @@ export const makeSqlBackend = (
       })
     }
     const acl_query = aclQuery === "" ? originalAclQuery : aclQuery
-    const { faults, templates } = parseTemplates(
+    const { errors, templates } = parseTemplates(
       table,
       { auth_query, super_query, acl_query },
       (text) => parseSqlTemplate(text, dialect)
     )
-    if (faults.length > 0) return yield* Effect.fail(faults)
+    if (errors.length > 0) return yield* Effect.fail(errors)
     const reach = yield* readReachSettings(table, settings)
     const pool = new ConnectionPool({ name: dialect, settings, open: open(reach), host })
     yield* Effect.addFinalizer(() => pool.close)

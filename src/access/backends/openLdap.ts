@@ -116,7 +116,7 @@ const maxAnswer = 262_144
 /** RFC 4532, section 2.1 */
 const whoAmI = "1.3.6.1.4.1.4203.1.11.3"
 
-/** The failure of a bind that is the client's fault. */
+/** A bind has failed because of the client. */
 const nobody = "nobody"
 const isNobody = (error: unknown): boolean => error instanceof ResultCodeError && refusals.has(error.code)
 

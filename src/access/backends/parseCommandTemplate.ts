@@ -8,7 +8,7 @@ export interface CommandTemplate {
   readonly uses: ReadonlySet<Placeholder>
 }
 
-/** Returns a text that says what is wrong, if the template has a fault. */
+/** Returns an error message if the template is invalid. */
 export const parseCommandTemplate = (template: string): CommandTemplate | string => {
   const split = commandWords(template)
   if (typeof split === "string") return split

@@ -16,7 +16,7 @@ export interface SqlTemplate {
 export const parametersOf = ({ parameters }: SqlTemplate, names: Names): ReadonlyArray<string | null> =>
   parameters.map((pieces) => fill(pieces, names) ?? null)
 
-/** Returns a text that says what is wrong, if the template has a fault. */
+/** Returns an error message if the template is invalid. */
 export const parseSqlTemplate = (template: string, dialect: SqlDialect): SqlTemplate | string => {
   const parser = new SqlParser(template.trim().replace(/;$/, ""), dialect)
   return parser.parse()
@@ -38,8 +38,8 @@ class SqlParser {
 
   parse(): SqlTemplate | string {
     while (this.at < this.text.length) {
-      const fault = this.step()
-      if (fault !== undefined) return fault
+      const error = this.step()
+      if (error !== undefined) return error
     }
     return { sql: this.sql, parameters: this.parameters, uses: placeholdersIn(this.parameters.flat()) }
   }

@@ -1,15 +1,15 @@
-// Parses the queries or commands that a table of settings holds for a database. Every fault is one line that names its
+// Parses the queries or commands that a table of settings holds for a database. Every error is one line that names its
 // setting.
 import type { Placeholder } from "./placeholders.ts"
 
-/** Returns the parsed templates, or their faults. "" means that there is no template. */
+/** Returns the parsed templates, or their errors. "" means that there is no template. */
 export const parseTemplates = <T extends { readonly uses: ReadonlySet<Placeholder> }, Key extends string>(
   table: string,
   texts: { readonly [K in Key]: string },
   parse: (text: string) => T | string
-): { readonly templates: Partial<Record<Key, T>>; readonly faults: ReadonlyArray<string> } => {
+): { readonly templates: Partial<Record<Key, T>>; readonly errors: ReadonlyArray<string> } => {
   const templates: Partial<Record<Key, T>> = {}
-  const faults: Array<string> = []
+  const errors: Array<string> = []
   for (const key of Object.keys(texts) as Array<Key>) {
     const text = texts[key]
     const parsed = text === "" ? undefined : parse(text)
@@ -17,9 +17,9 @@ export const parseTemplates = <T extends { readonly uses: ReadonlySet<Placeholde
     const unknown = typeof parsed !== "object" || !key.startsWith("acl_")
       ? undefined
       : ["%P" as const, "%d" as const].find((placeholder) => parsed.uses.has(placeholder))
-    if (typeof parsed === "string") faults.push(`${table}.${key}: ${parsed}`)
-    else if (unknown !== undefined) faults.push(`${table}.${key}: ${unknown} is not known when rules are fetched`)
+    if (typeof parsed === "string") errors.push(`${table}.${key}: ${parsed}`)
+    else if (unknown !== undefined) errors.push(`${table}.${key}: ${unknown} is not known when rules are fetched`)
     else if (parsed !== undefined) templates[key] = parsed
   }
-  return { templates, faults }
+  return { templates, errors }
 }

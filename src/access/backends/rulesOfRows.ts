@@ -25,7 +25,7 @@ const denial: Rule = {
 
 /**
  * `name` stands for a file name in decisions, as in "postgres:2". Returns a text that says what is wrong, if a row has
- * a fault.
+ * an error.
  */
 export const rulesOfRows = (name: string, rows: ReadonlyArray<AclRow>): RuleFile | string => {
   const rules: Array<Rule> = []

@@ -15,7 +15,7 @@ export interface ReachSettings extends UrlSettings {
   readonly password: string
 }
 
-/** Reads the password, which may be in a file. `table` names the settings in faults. */
+/** Reads the password, which may be in a file. `table` names the settings in errors. */
 export const readReachSettings = Effect.fnUntraced(function* (
   table: string,
   settings: BackendSettings

@@ -2,7 +2,7 @@
 // Mosquitto.
 // Invariant: a value of the wrong type is reported with its location, and is never quoted.
 
-type Report = (fault: string) => void
+type Report = (error: string) => void
 
 export class JsonPart {
   /** Such as "roles[2].acls[0]". */
@@ -20,7 +20,7 @@ export class JsonPart {
     for (const [key, below] of Object.entries(value).toReversed()) this.#values.set(key.toLowerCase(), below)
   }
 
-  fault(key: string, message: string): void {
+  error(key: string, message: string): void {
     this.#report(`${this.#locationOf(key)}: ${message}`)
   }
 
@@ -32,7 +32,7 @@ export class JsonPart {
   name(key: string): string | undefined {
     const value = this.#values.get(key)
     if (typeof value === "string" && value !== "") return value
-    this.fault(key, "expected a text that is not empty")
+    this.error(key, "expected a text that is not empty")
     return undefined
   }
 
@@ -56,7 +56,7 @@ export class JsonPart {
   #typed<A>(key: string, expected: string, is: (value: unknown) => value is A): A | undefined {
     const value = this.#values.get(key.toLowerCase())
     if (is(value)) return value
-    if (value !== undefined && value !== null) this.fault(key, `expected ${expected}`)
+    if (value !== undefined && value !== null) this.error(key, `expected ${expected}`)
     return undefined
   }
 

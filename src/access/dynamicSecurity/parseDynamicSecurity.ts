@@ -1,8 +1,8 @@
 // Parses the file of Mosquitto's plugin "dynamic security": clients, groups, roles and the default access. The
 // authenticator, the source of access rules and `emqttd import` use it. Pure.
-// Invariants: roles and their rules stand in the order in which Mosquitto asks them. No fault quotes a password hash.
+// Invariants: roles and their rules stand in the order in which Mosquitto asks them. No error quotes a password hash.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import { JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { JsonError, readJson } from "../../platform/json/readJson.ts"
 import { parsePasswordHash, type PasswordHash } from "../authentication/passwords/PasswordHash.ts"
 import type { Steps } from "../rules/steps.ts"
 import { JsonPart } from "./JsonPart.ts"
@@ -52,16 +52,16 @@ export interface DynamicSecurity {
   /** Entries that have no effect, here as in Mosquitto. */
   readonly warnings: ReadonlyArray<string>
   /** Each begins with the name of the file. If there is one, the rest must not be used. */
-  readonly faults: ReadonlyArray<string>
+  readonly errors: ReadonlyArray<string>
 }
 
 export function* parseDynamicSecurity(file: string, text: string): Steps<DynamicSecurity> {
   const json = readJson(text)
-  const faults: Array<string> = []
-  if (json instanceof JsonFault) {
-    faults.push(`${file}:${text.slice(0, json.at).split("\n").length}: this is not JSON: ${json.reason}`)
+  const errors: Array<string> = []
+  if (json instanceof JsonError) {
+    errors.push(`${file}:${text.slice(0, json.at).split("\n").length}: this is not JSON: ${json.reason}`)
   }
-  const root = new JsonPart(json instanceof JsonFault ? {} : json, "", (fault) => faults.push(`${file}: ${fault}`))
+  const root = new JsonPart(json instanceof JsonError ? {} : json, "", (error) => errors.push(`${file}: ${error}`))
   const warnings: Array<string> = []
   const hasPlaceholders = /["/]%[uc]["/]/.test(text)
   const version = hasPlaceholders || /"(?:changeIndex|encoded_password|allowwildcardsubs)"/.test(text) ? "2.1" : "2.0"
@@ -116,16 +116,16 @@ export function* parseDynamicSecurity(file: string, text: string): Steps<Dynamic
     unsubscribe: access.boolean("unsubscribe") ?? false
   }
   const anonymousRoles = anonymous === undefined ? [] : groups.get(anonymous) ?? []
-  return { clients, roles: [...roles.values()], anonymousRoles, defaults, version, hasPlaceholders, warnings, faults }
+  return { clients, roles: [...roles.values()], anonymousRoles, defaults, version, hasPlaceholders, warnings, errors }
 }
 
-/** A repeated name is a fault, because the versions of Mosquitto disagree about which entry counts. */
+/** A repeated name is an error, because the versions of Mosquitto disagree about which entry counts. */
 function* named(parts: ReadonlyArray<JsonPart>, key: string): Generator<readonly [string, JsonPart]> {
   const seen = new Set<string>()
   for (const part of parts) {
     const name = part.name(key)
     if (name === undefined) continue
-    if (seen.has(name)) part.fault(key, `${JSON.stringify(name)} is in the list twice`)
+    if (seen.has(name)) part.error(key, `${JSON.stringify(name)} is in the list twice`)
     seen.add(name)
     yield [name, part]
   }
@@ -162,7 +162,7 @@ const aclsOf = (role: JsonPart, version: DynamicSecurity["version"], warnings: A
       warnings.push(`${part.location}: there is no acltype ${JSON.stringify(given)}`)
       continue
     }
-    if (!validateTopicFilter(topic)) part.fault("topic", `${JSON.stringify(topic.slice(0, 60))} is not a topic filter`)
+    if (!validateTopicFilter(topic)) part.error("topic", `${JSON.stringify(topic.slice(0, 60))} is not a topic filter`)
     // A role may repeat a topic. Then 2.1 takes the first access rule. 2.0 takes the last literal, and all other rules.
     const key = version === "2.1" || type.endsWith("Literal") ? `${type} ${topic}` : part.location
     if (version === "2.1" && found.has(key)) continue

@@ -165,7 +165,7 @@ export class HttpBackend {
       Effect.provideService(FetchHttpClient.Fetch, trusting.fetch as typeof fetch),
       Effect.provideService(FetchHttpClient.RequestInit, { ...init, ...change, redirect: "manual" }),
       Effect.provideService(HttpClient.TracerPropagationEnabled, false),
-      Effect.mapError((error) => typeof error === "string" ? error : faultOf(error))
+      Effect.mapError((error) => typeof error === "string" ? error : errorOf(error))
     )
   }
 }
@@ -188,7 +188,7 @@ const textOf = <E>(stream: Stream.Stream<Uint8Array, E>, atMost: number): Effect
   })
 
 /** Describes a failure without its URL, which may contain a secret. */
-const faultOf = ({ reason }: HttpClientError.HttpClientError): string => {
+const errorOf = ({ reason }: HttpClientError.HttpClientError): string => {
   const cause = reason._tag === "TransportError" ? reason.cause : undefined
   if (cause instanceof DialRefused) return cause.message
   const code = typeof cause === "object" && cause !== null && "code" in cause ? cause.code : undefined

@@ -2,7 +2,7 @@
 // the original emqttd is the status alone, with the body "ignore" for an unknown client.
 // Invariant: an answer that is not understood is a failure, never an allow.
 import { Predicate } from "effect"
-import { deepestJson, JsonFault } from "../../platform/json/readJson.ts"
+import { deepestJson, JsonError } from "../../platform/json/readJson.ts"
 import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
 import type { HttpAnswer } from "./HttpBackend.ts"
 
@@ -32,7 +32,7 @@ export const verdictOf = ({ body: given, isJson, status }: HttpAnswer): HttpVerd
   const body = given.trim()
   if (isJson || looksModern(body)) {
     const answer = readRoundedJson(body)
-    if (answer instanceof JsonFault) {
+    if (answer instanceof JsonError) {
       if (answer.isTooDeep) return `the JSON answer is nested deeper than ${deepestJson} levels`
       // A damaged JSON object might have said "deny". A plain word counts, whatever its content type is.
       return /^[{["]/.test(body) ? "the answer is no JSON" : plain(wordOf(body))

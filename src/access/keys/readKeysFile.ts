@@ -2,14 +2,14 @@
 // bootstrap file. Empty lines and lines that begin with # are ignored. Pure.
 import { type ApiKey, hashSecret, isKeyName, type KeyRole, keyRoles } from "./ApiKey.ts"
 
-export interface KeysFileFault {
+export interface KeysFileError {
   readonly line: number
   readonly message: string
 }
 
 export interface KeysInFile {
   readonly keys: ReadonlyArray<ApiKey>
-  readonly faults: ReadonlyArray<KeysFileFault>
+  readonly errors: ReadonlyArray<KeysFileError>
 }
 
 const roleOf = (text: string | undefined): KeyRole | undefined =>
@@ -21,23 +21,23 @@ const isGuessable = (secret: string): boolean => secret.length < 16 || new Set(s
 /** `now` becomes the creation time of the keys, in ms since 1970. */
 export const readKeysFile = (text: string, now: number): KeysInFile => {
   const keys = new Map<string, ApiKey>()
-  const faults: Array<KeysFileFault> = []
+  const errors: Array<KeysFileError> = []
   for (const [index, line] of text.split(/\r\n|\r|\n/).entries()) {
     const content = line.trim()
     if (content === "" || content.startsWith("#")) continue
-    const fault = (message: string) => faults.push({ line: index + 1, message })
+    const error = (message: string) => errors.push({ line: index + 1, message })
     // A fourth part names scopes in EMQX. There are none here, and ignoring them would give the key more rights.
     const [name = "", secret, role, ...more] = content.split(":")
     const known = roleOf(role)
-    if (secret === undefined || secret === "") fault("expected key:secret or key:secret:role")
-    else if (!isKeyName(name)) fault("the name of a key has 1 to 64 letters, digits and . _ @ -")
-    else if (known === undefined) fault(`expected one of the roles ${keyRoles.join(", ")}`)
-    else if (more.length > 0) fault("scopes are not supported: give the key a role with fewer rights")
-    else if (keys.has(name)) fault(`the key ${name} is there twice`)
+    if (secret === undefined || secret === "") error("expected key:secret or key:secret:role")
+    else if (!isKeyName(name)) error("the name of a key has 1 to 64 letters, digits and . _ @ -")
+    else if (known === undefined) error(`expected one of the roles ${keyRoles.join(", ")}`)
+    else if (more.length > 0) error("scopes are not supported: give the key a role with fewer rights")
+    else if (keys.has(name)) error(`the key ${name} is there twice`)
     else {
       const proof = { secretHash: hashSecret(secret), isGuessable: isGuessable(secret) }
       keys.set(name, { name, ...proof, role: known, topics: [], since: now, expiresAt: null })
     }
   }
-  return { keys: [...keys.values()], faults }
+  return { keys: [...keys.values()], errors }
 }

@@ -1,7 +1,7 @@
 // Reads the part of Erlang's term notation that the original emqttd's files use: tuples, lists, atoms, strings,
 // binaries and integers. A full stop ends each term, and "%" begins a comment.
-// Invariant: a fault affects only its own term. Reading continues after the next full stop.
-import type { RuleFault } from "./Rule.ts"
+// Invariant: an error affects only its own term. Reading continues after the next full stop.
+import type { RuleError } from "./Rule.ts"
 
 export type Term =
   | { readonly _tag: "Atom"; readonly name: string; readonly line: number }
@@ -13,14 +13,14 @@ export type Term =
 /** No rule has tuples that are nested deeper. */
 const maxDepth = 32
 
-/** Yields one term after the other, and the faults between them. */
-export function* readTerms(text: string): Generator<Term | Fault> {
+/** Yields one term after the other, and the errors between them. */
+export function* readTerms(text: string): Generator<Term | TermError> {
   const reader = new TermReader(text.startsWith("\uFEFF") ? text.slice(1) : text)
   while (reader.skipBlank()) yield reader.read()
 }
 
-export interface Fault extends RuleFault {
-  readonly _tag: "Fault"
+export interface TermError extends RuleError {
+  readonly _tag: "Error"
 }
 
 const escapes: ReadonlyMap<string, string> = new Map([
@@ -55,19 +55,19 @@ class TermReader {
   }
 
   /** Reads one term and its full stop. */
-  read(): Term | Fault {
+  read(): Term | TermError {
     const begin = this.line
     const term = this.term(0)
-    if (term._tag === "Fault") return this.recover(term, begin)
+    if (term._tag === "Error") return this.recover(term, begin)
     this.skipBlank()
-    if (!this.atFullStop) return this.recover(this.fault(`expected "." after the rule`, term.line), begin)
+    if (!this.atFullStop) return this.recover(this.error(`expected "." after the rule`, term.line), begin)
     this.at++
     return term
   }
 
-  private term(depth: number): Term | Fault {
+  private term(depth: number): Term | TermError {
     this.skipBlank()
-    if (depth > maxDepth) return this.fault("nested too deeply")
+    if (depth > maxDepth) return this.error("nested too deeply")
     const line = this.line
     const c = this.peek
     if (c === "{") return this.sequence("Tuple", "}", depth)
@@ -82,10 +82,10 @@ class TermReader {
     if (word !== undefined) return { _tag: "Atom", name: word, line }
     const number = this.match(/[+-]?\d+/y)
     if (number !== undefined) return { _tag: "Number", value: Number(number), line }
-    return this.fault(c === "" ? "the file ends inside a rule" : `${JSON.stringify(c)} is not expected here`)
+    return this.error(c === "" ? "the file ends inside a rule" : `${JSON.stringify(c)} is not expected here`)
   }
 
-  private sequence(tag: "Tuple" | "List", end: string, depth: number): Term | Fault {
+  private sequence(tag: "Tuple" | "List", end: string, depth: number): Term | TermError {
     const line = this.line
     this.at++
     const items: Array<Term> = []
@@ -93,16 +93,16 @@ class TermReader {
     if (this.take(end)) return { _tag: tag, items, line }
     for (;;) {
       const item = this.term(depth + 1)
-      if (item._tag === "Fault") return item
+      if (item._tag === "Error") return item
       items.push(item)
       this.skipBlank()
       if (this.take(end)) return { _tag: tag, items, line }
-      if (!this.take(",")) return this.fault(`expected "," or "${end}"${this.peek === "" ? ", but the file ends" : ""}`)
+      if (!this.take(",")) return this.error(`expected "," or "${end}"${this.peek === "" ? ", but the file ends" : ""}`)
     }
   }
 
   /** Strings that follow each other form one string. */
-  private strings(): Term | Fault {
+  private strings(): Term | TermError {
     const line = this.line
     let text = ""
     while (this.peek === `"`) {
@@ -115,7 +115,7 @@ class TermReader {
   }
 
   /** `<<"text">>`, also with `/utf8`. */
-  private binary(): Term | Fault {
+  private binary(): Term | TermError {
     const line = this.line
     this.at += 2
     this.skipBlank()
@@ -127,12 +127,12 @@ class TermReader {
       this.match(/\/utf8/y)
       this.skipBlank()
     }
-    if (!this.text.startsWith(">>", this.at)) return this.fault(`expected <<"text">>`, line)
+    if (!this.text.startsWith(">>", this.at)) return this.error(`expected <<"text">>`, line)
     this.at += 2
     return { _tag: "Text", text, line }
   }
 
-  private quoted(quote: string): string | Fault {
+  private quoted(quote: string): string | TermError {
     const [line, start] = [this.line, this.at]
     this.at++
     let text = ""
@@ -144,7 +144,7 @@ class TermReader {
         this.at = start
         this.line = line
         while (this.at < this.text.length && this.peek !== "\n") this.at++
-        return { _tag: "Fault", line, message: `${quote} is never closed` }
+        return { _tag: "Error", line, message: `${quote} is never closed` }
       }
       this.advance()
       if (c === quote) return text
@@ -170,18 +170,18 @@ class TermReader {
   }
 
   /** Skips to the next full stop outside a string. A line that begins with "{" also begins a new rule. */
-  private recover(found: Fault, begin: number): Fault {
-    const fault = found.line === begin
+  private recover(found: TermError, begin: number): TermError {
+    const error = found.line === begin
       ? found
       : { ...found, message: `${found.message} (the rule begins on line ${begin})` }
     let unclosedIn = 0
     while (this.at < this.text.length) {
       if (this.atFullStop) {
         this.at++
-        return fault
+        return error
       }
       const c = this.peek
-      if (c === "{" && this.line > begin && this.text[this.at - 1] === "\n") return fault
+      if (c === "{" && this.line > begin && this.text[this.at - 1] === "\n") return error
       if (c === "%") {
         while (this.at < this.text.length && this.peek !== "\n") this.at++
       } else if (c === `"`) {
@@ -195,11 +195,11 @@ class TermReader {
         this.advance()
       }
     }
-    return fault
+    return error
   }
 
-  private fault(message: string, line = this.line): Fault {
-    return { _tag: "Fault", line, message }
+  private error(message: string, line = this.line): TermError {
+    return { _tag: "Error", line, message }
   }
 
   private get peek(): string {

@@ -27,7 +27,7 @@ export class NamePattern {
     this.last = last
   }
 
-  /** Returns a text that says what is wrong with the expression, if it has a fault. */
+  /** Returns an error message if the expression is invalid. */
   static parse(source: string): NamePattern | string {
     const parsed = parsePattern(source)
     if (typeof parsed === "string") return parsed

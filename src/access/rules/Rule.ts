@@ -59,18 +59,18 @@ export interface RuleFile {
   readonly dialect: "first_match" | "mosquitto"
 }
 
-/** A fault in a rule file. */
-export interface RuleFault {
+/** An error in a rule file. */
+export interface RuleError {
   readonly line: number
   readonly message: string
 }
 
-export const formatRuleFault = (file: string, { line, message }: RuleFault): string => `${file}:${line}: ${message}`
+export const formatRuleError = (file: string, { line, message }: RuleError): string => `${file}:${line}: ${message}`
 
 export interface ParsedRules {
   readonly rules: RuleFile
-  /** If there is a fault, `rules` must not be used. */
-  readonly faults: ReadonlyArray<RuleFault>
+  /** If there is an error, `rules` must not be used. */
+  readonly errors: ReadonlyArray<RuleError>
 }
 
 /** The client of one connection, as the rules see it. */
@@ -163,7 +163,7 @@ export const concerns = (who: Who, subject: Subject, ifUnknown: boolean): boolea
 export const unmountedTopic = (mountpoint: string, topic: string): string =>
   mountpoint === "" ? topic : topic.slice(mountpoint.length)
 
-/** A fault quotes only the beginning of a long value. */
+/** An error quotes only the beginning of a long value. */
 export const shortened = (text: string): string => text.length > 60 ? `${text.slice(0, 57)}...` : text
 
 export const showValue = (value: unknown): string =>

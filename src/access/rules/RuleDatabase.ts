@@ -1,6 +1,6 @@
 // The access rules that the node keeps itself. They are an ordered list in memory. Each rule also has a record in the
 // store, with its rank as the key. The rules are read at the start, and the management API changes them.
-// Invariants: a rule never changes its number. The order in memory is the order of the keys. Rules with a fault are not
+// Invariants: a rule never changes its number. The order in memory is the order of the keys. Invalid rules are not
 // added.
 import { Result, Schema } from "effect"
 import { randomBytes } from "node:crypto"
@@ -52,8 +52,8 @@ export const keptRuleOf = (key: string, value: Uint8Array): Ranked | undefined =
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found) || !/^\d{16}$/.test(key)) return undefined
   const { number, rule: table } = found.success
-  const { faults, rule } = readRuleTable(table, number)
-  return faults.length > 0 ? undefined : { number, table, rule, rank: Number(key) }
+  const { errors, rule } = readRuleTable(table, number)
+  return errors.length > 0 ? undefined : { number, table, rule, rank: Number(key) }
 }
 
 /** Gives the stored rules of a joining node ranks and numbers after those of its cluster. `time` is in ms since 1970. */
@@ -110,15 +110,15 @@ export class RuleDatabase {
 
   /**
    * `before` is the number of the rule that the new one precedes. Undefined adds it at the end. Returns a text that
-   * says what is wrong, if the rule has a fault.
+   * says what is wrong, if the rule has an error.
    */
   add(table: RuleTable, before: number | undefined): { readonly number: number; readonly batch: number } | string {
     if (this.rules.length >= this.maximum()) return "there are authorization.max_built_in_rules rules already"
-    // Each unknown key would get a fault of its own, with a search for similar names.
+    // Each unknown key would get an error of its own, with a search for similar names.
     if (Object.keys(table).length > mostKeys) return `a rule has at most ${mostKeys} keys`
     const number = this.lastNumber + 1
-    const { faults, rule } = readRuleTable(table, number)
-    if (faults.length > 0) return faults.map(({ message }) => message).join("; ")
+    const { errors, rule } = readRuleTable(table, number)
+    if (errors.length > 0) return errors.map(({ message }) => message).join("; ")
     const at = before === undefined ? this.rules.length : this.rules.findLastIndex(hasNumber(before))
     if (at < 0) return `there is no rule ${before}`
     const rank = this.rankAt(at)

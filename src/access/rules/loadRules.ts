@@ -1,6 +1,6 @@
-// Reads the sources of `[authorization]` and returns the access rules, or all faults of all sources. Used at the start,
+// Reads the sources of `[authorization]` and returns the access rules, or all errors of all sources. Used at the start,
 // at a reload and by the command line.
-// Invariant: if one rule has a fault, none of them comes into force.
+// Invariant: if one rule has an error, none of them comes into force.
 import { Data, Effect, type FileSystem, type Scope } from "effect"
 import type { DatabaseSettings, DatabaseType, RuleSourceType, Settings } from "../../config/Settings.ts"
 import { isDatabaseType } from "../../config/sections/databases.ts"
@@ -15,16 +15,16 @@ import { parseAclConfig } from "./parseAclConfig.ts"
 import { parseMosquittoAcl } from "./parseMosquittoAcl.ts"
 import { parseTomlRules } from "./parseTomlRules.ts"
 import { builtIn } from "./RuleDatabase.ts"
-import { formatRuleFault, type ParsedRules, type RuleFile } from "./Rule.ts"
+import { formatRuleError, type ParsedRules, type RuleFile } from "./Rule.ts"
 import { RuleSet } from "./RuleSet.ts"
 import { inSlices, type Steps } from "./steps.ts"
 
-/** Each fault is one line. */
-export class RulesInvalid extends Data.TaggedError("RulesInvalid")<{ readonly faults: ReadonlyArray<string> }> {
+/** Each error is one line. */
+export class RulesInvalid extends Data.TaggedError("RulesInvalid")<{ readonly errors: ReadonlyArray<string> }> {
   /** EX_CONFIG of sysexits.h. */
   readonly exitCode = 78
   override get message(): string {
-    return this.faults.join("\n")
+    return this.errors.join("\n")
   }
 }
 
@@ -52,9 +52,9 @@ export const loadRules = Effect.fn("loadRules")(function* (
 ) {
   const { authorization } = settings
   const files: Array<RuleSourceInForce> = []
-  const faults: Array<string> = []
-  const noted = (fault: string) => {
-    faults.push(fault)
+  const errors: Array<string> = []
+  const noted = (error: string) => {
+    errors.push(error)
     return Effect.void
   }
   for (const [index, { path, rules, type }] of authorization.sources.entries()) {
@@ -75,7 +75,7 @@ export const loadRules = Effect.fn("loadRules")(function* (
     if (isDatabaseType(type)) {
       yield* fetchedRules(type, settings, known[type], parts).pipe(
         Effect.map((source) => files.push(source)),
-        Effect.catch((all) => Effect.sync(() => faults.push(...all)))
+        Effect.catch((all) => Effect.sync(() => errors.push(...all)))
       )
       continue
     }
@@ -87,12 +87,12 @@ export const loadRules = Effect.fn("loadRules")(function* (
     if (type === "dynamic_security") {
       const security = yield* inSlices(parseDynamicSecurity(file, text))
       files.push(new RoleSource(file, security, index === authorization.sources.length - 1))
-      for (const fault of security.faults) faults.push(fault)
+      for (const error of security.errors) errors.push(error)
       continue
     }
     const parsed = yield* inSlices(parsers[type](file, text))
     files.push(yield* inSlices(RuleSet.inSteps(parsed.rules)))
-    if (parsed.rules.rules.length === 0 && parsed.faults.length === 0) {
+    if (parsed.rules.rules.length === 0 && parsed.errors.length === 0) {
       const effect = parsed.rules.dialect === "mosquitto"
         ? { effect: "it denies everything" }
         : { no_match: authorization.noMatch }
@@ -103,9 +103,9 @@ export const loadRules = Effect.fn("loadRules")(function* (
       const remedy = "type the name again: most clients send one character, which this rule does not match"
       parts.log.warning("a letter and its accent are two characters", { file, line, remedy })
     }
-    for (const fault of parsed.faults) faults.push(formatRuleFault(file, fault))
+    for (const error of parsed.errors) errors.push(formatRuleError(file, error))
   }
-  if (faults.length > 0) return yield* new RulesInvalid({ faults })
+  if (errors.length > 0) return yield* new RulesInvalid({ errors })
   return new Authorization(files, authorization)
 })
 

@@ -1,4 +1,4 @@
-// Makes the source "http" of access rules from `[auth_http]`. A template with a fault is never used.
+// Makes the source "http" of access rules from `[auth_http]`. An invalid template is never used.
 import { Effect } from "effect"
 import type { AuthHttpSettings, AuthorizationSettings } from "../../config/Settings.ts"
 import { headersOf, makeHttpBackend } from "../http/makeHttpBackend.ts"

@@ -7,29 +7,29 @@
 //
 // A filter may have %u and %c (older: $u and $c) as whole levels. The words of EMQX 4 and 5 work too: username,
 // clientid, {re, "…"}, ipaddrs, the action all, {publish, [{qos, 1}, {retain, true}]}, ${username} and ${clientid}.
-// Invariant: the parser reports every fault with its line, and returns no rule that has a fault.
+// Invariant: the parser reports every error with its line, and returns no invalid rule.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { readTerms, type Term } from "./ErlangTerms.ts"
 import { NamePattern } from "./NamePattern.ts"
-import { anyQoS, type ParsedRules, type Rule, type RuleFault, shortened, type TopicSpec, type Who } from "./Rule.ts"
+import { anyQoS, type ParsedRules, type Rule, type RuleError, shortened, type TopicSpec, type Who } from "./Rule.ts"
 import type { Steps } from "./steps.ts"
 
 export function* parseAclConfig(file: string, text: string): Steps<ParsedRules> {
-  const faults: Array<RuleFault> = []
+  const errors: Array<RuleError> = []
   const rules: Array<Rule> = []
   for (const term of readTerms(text)) {
     yield
-    if (term._tag === "Fault") {
-      faults.push(term)
+    if (term._tag === "Error") {
+      errors.push(term)
       continue
     }
     const reader = new RuleReader()
     const rule = reader.rule(term)
-    faults.push(...reader.faults)
-    if (rule !== undefined && reader.faults.length === 0) rules.push(rule)
+    errors.push(...reader.errors)
+    if (rule !== undefined && reader.errors.length === 0) rules.push(rule)
   }
-  return { rules: { file, rules, dialect: "first_match" }, faults: faults.toSorted((a, b) => a.line - b.line) }
+  return { rules: { file, rules, dialect: "first_match" }, errors: errors.toSorted((a, b) => a.line - b.line) }
 }
 
 const everyone: Who = { _tag: "All" }
@@ -102,15 +102,15 @@ const wholeNames = (source: string): string => {
 }
 
 class RuleReader {
-  readonly faults: Array<RuleFault> = []
+  readonly errors: Array<RuleError> = []
 
   rule(term: Term): Rule | undefined {
     const shape = "{allow|deny, all} or {allow|deny, Who, publish|subscribe|pubsub, [Topic, ...]}"
-    if (term._tag !== "Tuple") return this.fault(term, `expected ${shape}, got ${show(term)}`)
+    if (term._tag !== "Tuple") return this.error(term, `expected ${shape}, got ${show(term)}`)
     const [effectTerm, whoTerm, actionTerm, topicsTerm, ...more] = term.items
     const effect = effectTerm?._tag === "Atom" ? effectTerm.name : undefined
     if (effect !== "allow" && effect !== "deny") {
-      this.fault(
+      this.error(
         effectTerm ?? term,
         `expected allow or deny, got ${effectTerm === undefined ? "{}" : show(effectTerm)}`
       )
@@ -123,7 +123,7 @@ class RuleReader {
       return { ...common, who: everyone, action: "pubsub", qos: anyQoS, retain: undefined, topics: undefined }
     }
     if (whoTerm === undefined || actionTerm === undefined || topicsTerm === undefined || more.length > 0) {
-      return this.fault(term, `expected ${shape}, got ${show(term)}`)
+      return this.error(term, `expected ${shape}, got ${show(term)}`)
     }
     const who = this.who(whoTerm)
     const about = this.action(actionTerm)
@@ -135,7 +135,7 @@ class RuleReader {
     const action = word?._tag === "Atom" ? actions.get(word.name) : undefined
     const read = options === undefined ? { qos: anyQoS, retain: undefined } : optionsOf(options)
     if (action !== undefined && read !== undefined) return { ...read, action }
-    this.fault(term, `expected publish, subscribe or pubsub, got ${show(term)}`)
+    this.error(term, `expected publish, subscribe or pubsub, got ${show(term)}`)
     return { action: "pubsub", qos: anyQoS, retain: undefined }
   }
 
@@ -190,14 +190,14 @@ class RuleReader {
     term: Term,
     message = "expected all, {user, _}, {client, _}, {ipaddr, _}, {'and', [_]} or {'or', [_]}"
   ): Who {
-    this.fault(term, `${message}, got ${show(term)}`)
+    this.error(term, `${message}, got ${show(term)}`)
     return nobody
   }
 
   private topics(term: Term): ReadonlyArray<TopicSpec> {
     if (term._tag === "Text") return this.topic(term)
     if (term._tag === "List") return term.items.flatMap((item) => this.topic(item))
-    this.fault(term, `expected a list of topics, got ${show(term)}`)
+    this.error(term, `expected a list of topics, got ${show(term)}`)
     return []
   }
 
@@ -209,7 +209,7 @@ class RuleReader {
         .replaceAll("${username}", "%u").replaceAll("${clientid}", "%c")
       const [unknown] = /\$\{\w+\}/.exec(filter) ?? []
       if (unknown !== undefined) {
-        this.fault(term, `${unknown} is not known here; there are \${username} and \${clientid}`)
+        this.error(term, `${unknown} is not known here; there are \${username} and \${clientid}`)
       }
       // EMQX replaces its own placeholders anywhere, but %u and %c only as whole levels.
       const isPart = term.text.split("/").some((level) =>
@@ -218,19 +218,19 @@ class RuleReader {
       if (validateTopicFilter(filter)) {
         return [{ filter, exact: false, placeholders: isPart ? "anywhere" : "levels" }]
       }
-      this.fault(term, `${show(term)} is not a topic filter`)
+      this.error(term, `${show(term)} is not a topic filter`)
       return []
     }
     const [eq, value] = term._tag === "Tuple" && term.items.length === 2 ? term.items : []
     if (isAtom(eq, "eq") && value?._tag === "Text" && value.text !== "") {
       return [{ filter: value.text, exact: true, placeholders: "none" }]
     }
-    this.fault(term, `expected a "topic filter" or {eq, "text"}, got ${show(term)}`)
+    this.error(term, `expected a "topic filter" or {eq, "text"}, got ${show(term)}`)
     return []
   }
 
-  private fault(term: Term, message: string): undefined {
-    this.faults.push({ line: term.line, message })
+  private error(term: Term, message: string): undefined {
+    this.errors.push({ line: term.line, message })
     return undefined
   }
 }

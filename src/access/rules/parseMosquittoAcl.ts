@@ -1,9 +1,9 @@
 // Parses Mosquitto's acl_file: `user NAME`, `topic [read|write|readwrite|deny] FILTER`, `pattern [...] FILTER` with %u
 // and %c. It keeps Mosquitto's order: denials before grants, a user's topics before patterns, and everything else is
 // denied. Topics above the first `user` apply only to clients without a user name.
-// Invariant: every fault is found, with its line.
+// Invariant: every error is found, with its line.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import { anyQoS, type ParsedRules, type Rule, type RuleFault, type Who } from "./Rule.ts"
+import { anyQoS, type ParsedRules, type Rule, type RuleError, type Who } from "./Rule.ts"
 import type { Steps } from "./steps.ts"
 
 const words: ReadonlyMap<string, Pick<Rule, "effect" | "action">> = new Map([
@@ -14,7 +14,7 @@ const words: ReadonlyMap<string, Pick<Rule, "effect" | "action">> = new Map([
 ])
 
 export function* parseMosquittoAcl(file: string, text: string): Steps<ParsedRules> {
-  const faults: Array<RuleFault> = []
+  const errors: Array<RuleError> = []
   const topics: Array<Rule> = []
   const patterns: Array<Rule> = []
   let who: Who = { _tag: "Anonymous" }
@@ -25,17 +25,17 @@ export function* parseMosquittoAcl(file: string, text: string): Steps<ParsedRule
     if (written === "" || written.startsWith("#")) continue
     const [, keyword = "", rest = ""] = /^ *([^ ]+) *(.*)$/s.exec(written) ?? []
     if (keyword === "user") {
-      if (rest === "") faults.push({ line, message: "user without a name" })
+      if (rest === "") errors.push({ line, message: "user without a name" })
       else who = { _tag: "User", name: rest }
       continue
     }
     if (keyword !== "topic" && keyword !== "pattern") {
-      faults.push({ line, message: `expected user, topic or pattern, got ${JSON.stringify(keyword.slice(0, 60))}` })
+      errors.push({ line, message: `expected user, topic or pattern, got ${JSON.stringify(keyword.slice(0, 60))}` })
       continue
     }
     const grant = grantOf(rest)
     if (typeof grant === "string") {
-      faults.push({ line, message: `${keyword}: ${grant}` })
+      errors.push({ line, message: `${keyword}: ${grant}` })
       continue
     }
     const isPattern = keyword === "pattern"
@@ -55,7 +55,7 @@ export function* parseMosquittoAcl(file: string, text: string): Steps<ParsedRule
       rules: [...denialsFirst(topics), ...denialsFirst(patterns)],
       dialect: "mosquitto"
     },
-    faults
+    errors
   }
 }
 
@@ -68,7 +68,7 @@ const readwrite: Grant["access"] = { effect: "allow", action: "pubsub" }
 
 /**
  * The first word is the access if another one follows. A text without white space is a filter. Returns a text that says
- * what is wrong, if there is a fault.
+ * what is wrong, if there is an error.
  */
 const grantOf = (rest: string): Grant | string => {
   const [, first = "", second = ""] = /^([^ ]*) *(.*)$/s.exec(rest) ?? []

@@ -22,7 +22,7 @@ export const parsePattern = (source: string): Item | string => {
   if (source.length > maxPatternLength) return `longer than ${maxPatternLength} characters`
   const parser = new PatternParser(source)
   const item = parser.choice(0)
-  if (parser.fault !== "") return parser.fault
+  if (parser.error !== "") return parser.error
   if (!parser.atEnd) return `")" without "("`
   return sizeOf(item) > maxSize ? `its repetitions expand to more than ${maxSize} characters` : item
 }
@@ -62,8 +62,8 @@ const exactly = (character: string): Accepts => {
 }
 
 class PatternParser {
-  /** The first fault. */
-  fault = ""
+  /** The first error. */
+  error = ""
   private readonly source: string
   private at = 0
 
@@ -78,13 +78,13 @@ class PatternParser {
   choice(depth: number): Item {
     if (depth > maxDepth) this.fail(`groups nested deeper than ${maxDepth}`)
     const items = [this.sequence(depth)]
-    while (this.fault === "" && this.take("|")) items.push(this.sequence(depth))
+    while (this.error === "" && this.take("|")) items.push(this.sequence(depth))
     return items.length === 1 && items[0] !== undefined ? items[0] : { _tag: "Choice", items }
   }
 
   private sequence(depth: number): Item {
     const items: Array<Item> = []
-    while (this.fault === "" && !this.atEnd && this.peek !== "|" && this.peek !== ")") {
+    while (this.error === "" && !this.atEnd && this.peek !== "|" && this.peek !== ")") {
       if (this.peek === "^" && this.at === 0) {
         this.at++
         continue
@@ -103,8 +103,8 @@ class PatternParser {
     switch (character) {
       case "(": {
         if (this.take("?") && !this.take(":")) this.fail(`"(?" other than "(?:"`)
-        const item = this.fault === "" ? this.choice(depth + 1) : one(() => false)
-        if (this.fault === "" && !this.take(")")) this.fail(`"(" without ")"`)
+        const item = this.error === "" ? this.choice(depth + 1) : one(() => false)
+        if (this.error === "" && !this.take(")")) this.fail(`"(" without ")"`)
         return item
       }
       case "[":
@@ -184,8 +184,8 @@ class PatternParser {
     return exactly(character)
   }
 
-  private fail(fault: string): void {
-    if (this.fault === "") this.fault = fault
+  private fail(error: string): void {
+    if (this.error === "") this.error = error
   }
 
   private get peek(): string {

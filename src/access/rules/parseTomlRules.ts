@@ -1,6 +1,6 @@
 // Parses the broker's own form of access rules: TOML with a list of tables `[[rules]]`. All conditions of a table have
 // to hold. If a condition is a list, one of its values has to match.
-// Invariant: every fault is found, with its line. An unknown key is a fault, because a misspelled condition would
+// Invariant: every error is found, with its line. An unknown key is an error, because a misspelled condition would
 // otherwise be ignored.
 import { Predicate, Result } from "effect"
 import { parseToml } from "../../config/parseToml.ts"
@@ -8,7 +8,7 @@ import { nearest } from "../../config/suggest.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { NamePattern } from "./NamePattern.ts"
-import { anyQoS, type ParsedRules, type Rule, type RuleFault, showValue, type TopicSpec, type Who } from "./Rule.ts"
+import { anyQoS, type ParsedRules, type Rule, type RuleError, showValue, type TopicSpec, type Who } from "./Rule.ts"
 import type { Steps } from "./steps.ts"
 
 type Table = { readonly [key: string]: unknown }
@@ -19,29 +19,29 @@ const isTable = (value: unknown): value is Table =>
 /** Parses one table at a time. The TOML parser takes a text as a whole, and a large one would block all clients. */
 export function* parseTomlRules(file: string, text: string): Steps<ParsedRules> {
   const rules: Array<Rule> = []
-  const faults: Array<RuleFault> = []
+  const errors: Array<RuleError> = []
   let isFirst = true
   for (const part of partsOf(text)) {
     yield
     const read = readPart(part)
-    // Two cases need the whole file: a line [[rules]] inside a multi-line string, and a faulty `rules = […]` before the
-    // first table.
-    const isDoubtful = read.syntaxFault === undefined ? isFirst && read.rules.length > 0 : /"""|'''/.test(part.text)
+    // Two cases need the whole file: a line [[rules]] inside a multi-line string, and an invalid `rules = […]` before
+    // the first table.
+    const isDoubtful = read.syntaxError === undefined ? isFirst && read.rules.length > 0 : /"""|'''/.test(part.text)
     if (isDoubtful && part.text.length < text.length) {
       const whole = readPart({ text, linesBefore: 0 })
-      return parsed(file, whole.rules, whole.syntaxFault === undefined ? whole.faults : [whole.syntaxFault])
+      return parsed(file, whole.rules, whole.syntaxError === undefined ? whole.errors : [whole.syntaxError])
     }
     isFirst = false
-    if (read.syntaxFault !== undefined) return parsed(file, [], [read.syntaxFault])
+    if (read.syntaxError !== undefined) return parsed(file, [], [read.syntaxError])
     rules.push(...read.rules)
-    faults.push(...read.faults)
+    errors.push(...read.errors)
   }
-  return parsed(file, rules, faults)
+  return parsed(file, rules, errors)
 }
 
-const parsed = (file: string, rules: ReadonlyArray<Rule>, faults: ReadonlyArray<RuleFault>): ParsedRules => ({
+const parsed = (file: string, rules: ReadonlyArray<Rule>, errors: ReadonlyArray<RuleError>): ParsedRules => ({
   rules: { file, rules, dialect: "first_match" },
-  faults: faults.toSorted((a, b) => a.line - b.line)
+  errors: errors.toSorted((a, b) => a.line - b.line)
 })
 
 interface Part {
@@ -67,16 +67,16 @@ const readPart = (
   { linesBefore, text }: Part
 ): {
   readonly rules: ReadonlyArray<Rule>
-  readonly faults: ReadonlyArray<RuleFault>
-  readonly syntaxFault?: RuleFault
+  readonly errors: ReadonlyArray<RuleError>
+  readonly syntaxError?: RuleError
 } => {
   const rules: Array<Rule> = []
-  const faults: Array<RuleFault> = []
+  const errors: Array<RuleError> = []
   const result = parseToml(text)
   if (Result.isFailure(result)) {
     const { line = 1, message } = result.failure
     const words = `syntax: ${message.charAt(0).toLowerCase()}${message.slice(1)}`
-    return { rules, faults, syntaxFault: { line: linesBefore + line, message: words } }
+    return { rules, errors, syntaxError: { line: linesBefore + line, message: words } }
   }
   const { positions, tree } = result.success
   const lineOf = (path: string) => {
@@ -85,32 +85,32 @@ const readPart = (
   }
   for (const [key, value] of Object.entries(tree)) {
     const line = lineOf(key) ?? linesBefore + 1
-    if (key !== "rules") faults.push({ line, message: `unknown key ${key}; a file of rules has [[rules]] alone` })
-    else if (!Array.isArray(value)) faults.push({ line, message: "expected a list of tables: [[rules]]" })
+    if (key !== "rules") errors.push({ line, message: `unknown key ${key}; a file of rules has [[rules]] alone` })
+    else if (!Array.isArray(value)) errors.push({ line, message: "expected a list of tables: [[rules]]" })
     else {
       for (const [index, table] of value.entries()) {
         const path = `rules.${index}`
         if (!isTable(table)) {
-          faults.push({ line: lineOf(path) ?? line, message: "expected a table: [[rules]]" })
+          errors.push({ line: lineOf(path) ?? line, message: "expected a table: [[rules]]" })
           continue
         }
         const reader = new TableReader(table, lineOf(path) ?? line, (key) => lineOf(`${path}.${key}`))
         rules.push(reader.rule())
-        faults.push(...reader.faults)
+        errors.push(...reader.errors)
       }
     }
   }
-  return { rules, faults }
+  return { rules, errors }
 }
 
-/** Reads one rule from a table of any source. If there are faults, the rule must not be used. */
+/** Reads one rule from a table of any source. If there are errors, the rule must not be used. */
 export const readRuleTable = (
   table: Table,
   line: number
-): { readonly rule: Rule; readonly faults: ReadonlyArray<RuleFault> } => {
+): { readonly rule: Rule; readonly errors: ReadonlyArray<RuleError> } => {
   const reader = new TableReader(table, line, () => undefined)
   const rule = reader.rule()
-  return { rule, faults: reader.faults }
+  return { rule, errors: reader.errors }
 }
 
 const textConditions: ReadonlyArray<readonly [key: string, expected: string, who: (text: string) => Who | string]> = [
@@ -140,7 +140,7 @@ const knownKeys = [...textConditions.map(([key]) => key), "effect", "anonymous",
 const listOf = (value: unknown): ReadonlyArray<unknown> => Array.isArray(value) ? value : [value]
 
 class TableReader {
-  readonly faults: Array<RuleFault> = []
+  readonly errors: Array<RuleError> = []
   private readonly table: Table
   private readonly line: number
   private readonly lineOf: (key: string) => number | undefined
@@ -155,16 +155,16 @@ class TableReader {
     for (const key of Object.keys(this.table)) {
       if (knownKeys.includes(key)) continue
       const near = nearest(key, knownKeys)
-      this.fault(key, `unknown key${near === undefined ? "" : `; did you mean ${near}?`}`)
+      this.error(key, `unknown key${near === undefined ? "" : `; did you mean ${near}?`}`)
     }
     const effect = this.choice("effect", ["allow", "deny"] as const, undefined)
     const action = this.choice("action", ["publish", "subscribe", "pubsub"] as const, "pubsub")
     const { retain } = this.table
     if (retain !== undefined && typeof retain !== "boolean") {
-      this.fault("retain", `expected true or false, got ${showValue(retain)}`)
+      this.error("retain", `expected true or false, got ${showValue(retain)}`)
     }
     if (retain !== undefined && action !== "publish") {
-      this.fault("retain", `a SUBSCRIBE has no RETAIN: say action = "publish" as well`)
+      this.error("retain", `a SUBSCRIBE has no RETAIN: say action = "publish" as well`)
     }
     return {
       effect: effect ?? "deny",
@@ -185,7 +185,7 @@ class TableReader {
     const value = this.table[key]
     if (value === undefined && otherwise !== undefined) return otherwise
     const known = values.find((one) => one === value)
-    if (known === undefined) this.fault(key, `expected ${values.map(showValue).join(" or ")}, got ${showValue(value)}`)
+    if (known === undefined) this.error(key, `expected ${values.map(showValue).join(" or ")}, got ${showValue(value)}`)
     return known
   }
 
@@ -198,13 +198,13 @@ class TableReader {
       for (const one of listOf(value)) {
         const who = typeof one === "string" && one !== "" ? whoOf(one) : ""
         if (typeof who !== "string") any.push(who)
-        else this.fault(key, `expected ${expected}, got ${showValue(one)}${who === "" ? "" : `: ${who}`}`)
+        else this.error(key, `expected ${expected}, got ${showValue(one)}${who === "" ? "" : `: ${who}`}`)
       }
       all.push(any.length === 1 && any[0] !== undefined ? any[0] : { _tag: "Or", any })
     }
     const { anonymous } = this.table
     if (anonymous === true) all.push({ _tag: "Anonymous" })
-    else if (anonymous !== undefined) this.fault("anonymous", `expected true, got ${showValue(anonymous)}`)
+    else if (anonymous !== undefined) this.error("anonymous", `expected true, got ${showValue(anonymous)}`)
     // A single condition is not wrapped in "And". Then RuleSet finds the rule by name and needs no further check.
     if (all.length === 1 && all[0] !== undefined) return all[0]
     return all.length === 0 ? { _tag: "All" } : { _tag: "And", all }
@@ -216,7 +216,7 @@ class TableReader {
     return listOf(topics).flatMap((one): ReadonlyArray<TopicSpec> => {
       if (typeof one === "string" && validateTopicFilter(one)) {
         if (one.split("/").some((level) => level.length > 2 && /%[uc]/.test(level))) {
-          this.fault(
+          this.error(
             "topics",
             `%u and %c stand for a whole level, got ${showValue(one)}; { eq = "text" } takes them as they are`
           )
@@ -226,7 +226,7 @@ class TableReader {
       if (isTable(one) && Object.keys(one).length === 1 && typeof one["eq"] === "string" && one["eq"] !== "") {
         return [{ filter: one["eq"], exact: true, placeholders: "none" }]
       }
-      this.fault("topics", `expected a topic filter or { eq = "text" }, got ${showValue(one)}`)
+      this.error("topics", `expected a topic filter or { eq = "text" }, got ${showValue(one)}`)
       return []
     })
   }
@@ -237,12 +237,12 @@ class TableReader {
     let bits = 0
     for (const one of listOf(qos)) {
       if (one === 0 || one === 1 || one === 2) bits |= 1 << one
-      else this.fault("qos", `expected 0, 1 or 2 or a list of these, got ${showValue(one)}`)
+      else this.error("qos", `expected 0, 1 or 2 or a list of these, got ${showValue(one)}`)
     }
     return bits
   }
 
-  private fault(key: string, message: string): void {
-    this.faults.push({ line: this.lineOf(key) ?? this.line, message: `${key}: ${message}` })
+  private error(key: string, message: string): void {
+    this.errors.push({ line: this.lineOf(key) ?? this.line, message: `${key}: ${message}` })
   }
 }

@@ -1,6 +1,6 @@
 // Access rules for one client that come with an answer: a claim of a JWT, or the "acl" of an HTTP answer. There are two
 // forms: lists of topics by action, and a list of rules in the broker's own form or in EMQX's words.
-// Invariant: if one part cannot be read, the result is a fault, never fewer rules.
+// Invariant: if one part cannot be read, the result is an error, never fewer rules.
 import { Predicate } from "effect"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
@@ -20,7 +20,7 @@ const lists: ReadonlyMap<string, Rule["action"]> = new Map<string, Rule["action"
   ["pubsub", "pubsub"]
 ])
 
-/** `file` is the name in decisions ("jwt claim acl"). If the value has a fault, returns its description. */
+/** `file` is the name in decisions ("jwt claim acl"). Returns an error message if the value is invalid. */
 export const rulesFromJson = (file: string, value: unknown): RuleFile | string => {
   if (Array.isArray(value)) return fromRules(file, value)
   if (Predicate.isObject(value)) return fromLists(file, value)
@@ -58,8 +58,8 @@ const fromRules = (file: string, value: ReadonlyArray<unknown>): RuleFile | stri
       return `rule ${index + 1}: expected an object, got ${showValue(one)}`
     }
     if (Object.keys(one).length > keysAtMost) return `rule ${index + 1}: more than ${keysAtMost} keys`
-    const { faults, rule } = readRuleTable(inOurWords(one), index + 1)
-    if (faults[0] !== undefined) return `rule ${index + 1}: ${faults[0].message}`
+    const { errors, rule } = readRuleTable(inOurWords(one), index + 1)
+    if (errors[0] !== undefined) return `rule ${index + 1}: ${errors[0].message}`
     topics += rule.topics?.length ?? 0
     if (topics > atMost) return `more than ${atMost} topics`
     rules.push(rule)

@@ -1,4 +1,4 @@
-// Reads the two messages that a SCRAM client sends, strictly by the grammar of RFC 5802 section 7. A fault names the
+// Reads the two messages that a SCRAM client sends, strictly by the grammar of RFC 5802 section 7. An error names the
 // problem in the RFC's words.
 
 /** client-first-message. */
@@ -46,7 +46,7 @@ const nameOf = (saslName: string): string | undefined => {
 
 const isNonce = (text: string): boolean => /^[\x21-\x2b\x2d-\x7e]+$/.test(text)
 
-/** Returns a text that says what is wrong, if the message has a fault. */
+/** Returns an error text if the message is invalid. */
 export const readClientFirst = (text: string): ClientFirst | string => {
   const [, gs2Header, flag, authorization, bare] = /^(([^,]*),([^,]*),)(.*)$/s.exec(text) ?? []
   if (gs2Header === undefined || flag === undefined || bare === undefined) return "other-error"

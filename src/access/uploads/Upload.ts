@@ -66,7 +66,7 @@ const textOf = (bytes: Uint8Array): Result.Result<string, string> =>
       Result.try({ try: () => new X509Certificate(bytes).toString(), catch: () => `the file is ${message}` })
   )
 
-/** Returns the upload, or says why the file is none. No fault quotes the file. */
+/** Returns the upload, or says why the file is none. No error quotes the file. */
 export const readUpload = (fileName: string, bytes: Uint8Array): Result.Result<Upload, string> =>
   Result.gen(function* () {
     if (bytes.length > largestUploadBytes) return yield* Result.fail("the file is larger than 128 KiB")

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import * as path from "node:path"
 import { filesFolder, isUploadName, uploadKind } from "../../config/guard/filesFolder.ts"
 import { databaseFiles } from "../../config/database/databasesIn.ts"
-import { type KeyFault, pathsOf, tablesOf } from "../../config/guard/tablesOf.ts"
+import { type KeyError, pathsOf, tablesOf } from "../../config/guard/tablesOf.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { errorCode } from "../../platform/errors.ts"
@@ -104,16 +104,16 @@ export class Uploads {
       .map(({ file, key }) => ({ key, name: path.basename(file) }))
   }
 
-  /** Settings with such faults must wait until the uploads have arrived. The operator may also copy one into the folder. */
-  missingIn(settings: Settings): ReadonlyArray<KeyFault> {
+  /** Settings with such errors must wait for the uploads. The operator may also copy one into the folder. */
+  missingIn(settings: Settings): ReadonlyArray<KeyError> {
     return this.namedIn(settings)
       .filter(({ name }) => !this.byName.has(name) && !existsSync(path.join(this.folder, name)))
       .map(({ key, name }) => ({ key, message: `this node has no upload ${name}` }))
   }
 
   private store(upload: Upload): { readonly batch: number } | string {
-    const fault = this.keep(upload)
-    if (fault !== undefined) return fault
+    const error = this.keep(upload)
+    if (error !== undefined) return error
     const { key, kind, value } = uploadRecord(upload)
     const batch = this.journal.putRecord(kind, key, value)
     // The cluster does not copy the records that are written while it passes one on, so the followers come later.
@@ -121,7 +121,7 @@ export class Uploads {
     return { batch }
   }
 
-  /** Returns a fault if the file cannot be written. */
+  /** Returns an error if the file cannot be written. */
   private keep(upload: Upload): string | undefined {
     try {
       writeUpload(this.folder, upload)

@@ -17,8 +17,8 @@ export const iterations = 100_000
 const longestName = 65_535
 const longestPassword = 1_024
 
-/** Returns the fault of the name or the password, or undefined if both are valid. */
-export const userFault = (name: string, password: string): string | undefined => {
+/** Returns the error of the name or the password, or undefined if both are valid. */
+export const userError = (name: string, password: string): string | undefined => {
   if (name === "") return "an empty name"
   if (isDotName(name)) return `a name cannot be "." or ".."`
   if (Buffer.byteLength(name) > longestName) return "a name has at most 65,535 bytes"

@@ -1,5 +1,5 @@
 // Makes the function that reads the sources of `[authorization]`, at the start and at each reload. Access rules with
-// a fault are never in force. When new ones come into force, the connections of the former sources are closed.
+// an error are never in force. When new ones come into force, the connections of the former sources are closed.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Clock, Effect, Exit, Scope } from "effect"
 import type { Authorization } from "../../access/rules/Authorization.ts"

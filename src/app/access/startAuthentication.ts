@@ -1,5 +1,5 @@
 // Makes the authentication chains from the settings, at the start and at each reload. New chains replace the former
-// ones at once. A chain with a fault is never used. The connections and files of a former chain are closed when no
+// ones at once. An invalid chain is never used. The connections and files of a former chain are closed when no
 // client waits for its answer any more.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Exit, Scope } from "effect"
@@ -21,7 +21,7 @@ export interface ReloadableAuthentication {
   readonly inForce: AuthenticationInForce
   /** Clears the answers that the chains remember, because users have changed. */
   readonly forget: () => void
-  /** If the new settings have a fault, the former chain stays in force. */
+  /** If the new settings have an error, the former chain stays in force. */
   readonly reload: (settings: Settings) => Effect.Effect<void, AuthenticationInvalid>
   /** Makes the chains of other settings for a dry run. They end with the scope. */
   readonly tryOut: (settings: Settings) => Effect.Effect<AuthenticationInForce, AuthenticationInvalid, Scope.Scope>

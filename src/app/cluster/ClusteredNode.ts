@@ -114,7 +114,7 @@ export interface ClusteredNode {
   recoveries: number
   /** Tells the other nodes that this one stops, so they do not wait until they count it as dead. */
   readonly goAway: Effect.Effect<void>
-  /** Reads the secret and the certificates again. If one of the files has a fault, nothing changes. */
+  /** Reads the secret and the certificates again. If one of the files has an error, nothing changes. */
   readonly reload: (next: ClusterSettings) => Effect.Effect<void, ClusterFailed>
   /** Tells the other nodes the settings that should be the same on all nodes. `emqttd ctl cluster status` compares them. */
   readonly shareSettings: (settings: Settings) => void

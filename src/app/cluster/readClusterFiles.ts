@@ -1,5 +1,5 @@
 // Reads the files that `[cluster]` names: the secret and the certificates for TLS between nodes. Also reads the local
-// secret in the data directory. If one named file has a fault, a reload takes none of them.
+// secret in the data directory. If one named file has an error, a reload takes none of them.
 import { Effect, Result } from "effect"
 import { readFileSync } from "node:fs"
 import { decodePem, decodeText } from "../../config/decodeText.ts"
@@ -46,13 +46,13 @@ export const readSecrets = (
     : Effect.flatMap(read("secret_file", secretFile), (bytes) => {
       // A secret may also be random bytes that are not text.
       const text = Result.getOrElse(decodeText(bytes), () => bytes.toString())
-      const fault = (what: string) => Effect.fail(failed("secret_file", `${secretFile}: ${what}`))
+      const error = (what: string) => Effect.fail(failed("secret_file", `${secretFile}: ${what}`))
       const [first = "", ...more] = text.split(/\r?\n/).map((line) => line.trim())
       const others = more.filter((line) => line !== "")
-      if (first === "") return fault("its first line is empty")
-      if (others.length >= mostSecrets) return fault("two lines at most: the secret, and a second one during a change")
+      if (first === "") return error("its first line is empty")
+      if (others.length >= mostSecrets) return error("two lines at most: the secret, and a second one during a change")
       if (others.some((line) => line.length < leastSecondCharacters)) {
-        return fault(`its second line is not a secret of ${leastSecondCharacters} characters at least`)
+        return error(`its second line is not a secret of ${leastSecondCharacters} characters at least`)
       }
       return Effect.succeed([first, ...others])
     })
@@ -73,8 +73,8 @@ const readPem = Effect.fnUntraced(function* (setting: string, file: string): Eff
 export const readTls = ({ ca, certificate, key }: ClusterSettings): Effect.Effect<ClientTls, ClusterFailed> =>
   Effect.all({ certificate: readPem("certificate", certificate), key: readPem("key", key), ca: readPem("ca", ca) })
 
-/** For `emqttd check`: returns a line for each file that is missing or has a fault. */
-export const clusterFileFaults = (settings: ClusterSettings): Effect.Effect<ReadonlyArray<string>> => {
+/** For `emqttd check`: returns a line for each file that is missing or has an error. */
+export const clusterFileErrors = (settings: ClusterSettings): Effect.Effect<ReadonlyArray<string>> => {
   if (!isClustered(settings)) return Effect.succeed([])
   const files = settings.tls ? (["certificate", "key", "ca"] as const).map((key) => readPem(key, settings[key])) : []
   return Effect.forEach(
@@ -87,7 +87,7 @@ export const clusterFileFaults = (settings: ClusterSettings): Effect.Effect<Read
         onFailure: ({ message }) => [`emqttd: ${message}`],
         onSuccess: (): ReadonlyArray<string> => []
       })
-  ).pipe(Effect.map((faults) => faults.flat()))
+  ).pipe(Effect.map((errors) => errors.flat()))
 }
 
 /** The files that a reload has read. Certificates are read only if TLS is on. */

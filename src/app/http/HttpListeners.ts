@@ -106,7 +106,7 @@ export class HttpListeners {
   apply(settings: Settings): Effect.Effect<ReadonlyArray<string>> {
     return this.oneAtATime.withPermits(1)(Effect.gen({ self: this }, function* () {
       const wanted = enabledHttpListeners(settings)
-      const faults: Array<string> = []
+      const errors: Array<string> = []
       for (const [name, listener] of this.opened) {
         if (wanted.some((one) => one.name === name)) continue
         this.opened.delete(name)
@@ -117,10 +117,10 @@ export class HttpListeners {
         yield* Effect.catch(this.change(one, settings), ({ detail }) =>
           Effect.sync(() => {
             this.foundation.log.error("HTTP listener not changed", { listener: httpTable(one), reason: detail })
-            faults.push(`${httpTable(one)} not changed: ${detail}`)
+            errors.push(`${httpTable(one)} not changed: ${detail}`)
           }))
       }
-      return faults
+      return errors
     }))
   }
 

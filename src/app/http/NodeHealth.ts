@@ -23,7 +23,7 @@ export class NodeHealth implements HealthChecks {
   private readonly done = new Set<Phase>()
   private readonly now: () => number
   private hasClusterState: () => boolean = () => false
-  private storeFault: () => string | undefined = () => undefined
+  private storeError: () => string | undefined = () => undefined
   /** Returns why the node takes no clients although it has started. Undefined means that it takes clients. */
   closedBecause: () => string | undefined = () => undefined
 
@@ -57,7 +57,7 @@ export class NodeHealth implements HealthChecks {
     const { name, worker } = settings.node
     const lease = leaseOf(engine)
     const isOwnWorker = (peer: string) => worker > 0 && nodeOfWorker(peer) === nodeOfWorker(name)
-    this.storeFault = () => {
+    this.storeError = () => {
       if (lease !== undefined && lease.age >= Math.max(settings.store.refuseAfterMillis, 4 * renewMillis)) {
         return "the database does not answer"
       }
@@ -73,18 +73,18 @@ export class NodeHealth implements HealthChecks {
 
   ready(): ReadonlyArray<HealthCheck> {
     return [
-      { name: "store", fault: this.check("store").fault ?? this.storeFault() },
+      { name: "store", error: this.check("store").error ?? this.storeError() },
       this.check("recovery"),
       {
         name: "cluster",
-        fault: this.hasClusterState() ? undefined : "the subscriptions of the other nodes are not here yet"
+        error: this.hasClusterState() ? undefined : "the subscriptions of the other nodes are not here yet"
       },
       this.check("listeners"),
-      { name: "open", fault: this.closedBecause() }
+      { name: "open", error: this.closedBecause() }
     ]
   }
 
   private check(name: Phase): HealthCheck {
-    return { name, fault: this.done.has(name) ? undefined : phases[name] }
+    return { name, error: this.done.has(name) ? undefined : phases[name] }
   }
 }

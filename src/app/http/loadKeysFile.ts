@@ -1,4 +1,4 @@
-// Reads `http.keys_file` at the start and at each reload. A fault ends the start. Otherwise the broker would refuse a
+// Reads `http.keys_file` at the start and at each reload. An error ends the start. Otherwise the broker would refuse a
 // program with such a key later, and the cause would be hard to find.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Data, Effect } from "effect"
@@ -20,9 +20,9 @@ export const loadKeysFile = (settings: Settings): Effect.Effect<ReadonlyArray<Ap
     Effect.provide(NodeFileSystem.layer),
     Effect.mapError(({ message }) => new KeysFileInvalid({ message: `http.keys_file: ${message}` })),
     Effect.flatMap((text) => {
-      const { faults, keys } = readKeysFile(text, Date.now())
-      if (faults.length === 0) return Effect.succeed(keys)
-      const message = faults.map((fault) => `${file}:${fault.line}: ${fault.message}`).join("\n")
+      const { errors, keys } = readKeysFile(text, Date.now())
+      if (errors.length === 0) return Effect.succeed(keys)
+      const message = errors.map((error) => `${file}:${error.line}: ${error.message}`).join("\n")
       return Effect.fail(new KeysFileInvalid({ message }))
     })
   )

@@ -5,7 +5,7 @@ import { asMqttListener, httpConnections } from "../../config/httpListeners.ts"
 import { admitsBy } from "../../config/network.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 
-import type { RequestFault } from "../../http/RequestFault.ts"
+import type { HttpError } from "../../http/HttpError.ts"
 import { HttpServer, type HttpServerOptions, type HttpServerRules } from "../../http/HttpServer.ts"
 import { bind } from "../../listener/bind.ts"
 import type { ListenerFailed, Transport } from "../../listener/transport.ts"
@@ -66,7 +66,7 @@ export const openHttpListener = Effect.fnUntraced(function* (
   const server = new HttpServer({
     isEncrypted,
     ...site,
-    onRefused: ({ principal, limit, reason, status }: RequestFault, peer) => {
+    onRefused: ({ principal, limit, reason, status }: HttpError, peer) => {
       counters.http_requests_refused_total++
       const fields = { listener, peer, caller: principal, status, reason, limit }
       if (limit === undefined) log.info("HTTP request refused", fields)

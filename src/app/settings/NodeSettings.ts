@@ -4,10 +4,10 @@
 // refuses it nevertheless, all parts get the former settings back.
 import { Cause, Effect, Queue, Result, type Scope, Semaphore } from "effect"
 import { changedForRestart } from "../../config/changedSettings.ts"
-import type { KeyFault } from "../../config/guard/tablesOf.ts"
+import type { KeyError } from "../../config/guard/tablesOf.ts"
 import { type LoadedSettings, SettingsInvalid } from "../../config/loadSettings.ts"
 import { noRevision, type Revision, type StoredValues } from "../../config/stored/Revision.ts"
-import { faultLine, fixedAt, storedSettingsMode, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
+import { errorLine, fixedAt, storedSettingsMode, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
 import type { NodeOutcome, NodeRevision } from "../../manage/config/api.ts"
 import type { Foreseen, Reloaded, ReloadPreview } from "../../manage/node/api.ts"
 import { writeApplied } from "./appliedFile.ts"
@@ -28,7 +28,7 @@ interface Attempt {
   readonly revision: Revision
   readonly foreseen: Foreseen
   /** Empty if the revision is in force. */
-  readonly faults: ReadonlyArray<string>
+  readonly errors: ReadonlyArray<string>
   /** True if the node had to take the revision back. That may disturb clients, so only a reload tries it again. */
   readonly wasUndone: boolean
 }
@@ -41,7 +41,7 @@ const retryMillis = 5_000
 const gatherMillis = 200
 
 // Most nodes never change a setting, so this code is loaded when it is needed.
-const faultsCode = Effect.promise(() => import("./nodeFaults.ts"))
+const checksCode = Effect.promise(() => import("./nodeErrors.ts"))
 const effectsCode = Effect.promise(() => import("./foreseeEffects.ts"))
 
 const guarded = (check: Check): Check => (settings) =>
@@ -68,8 +68,8 @@ export class NodeSettings {
     this.atStart = usable.loaded
     this.isNew = usable.revision === noRevision
     this.mode = storedSettingsMode(usable.base)
-    const faults = usable.faults.map(faultLine)
-    this.attempt = { revision: revisions.latest, foreseen: nothingForeseen, faults, wasUndone: false }
+    const errors = usable.errors.map(errorLine)
+    this.attempt = { revision: revisions.latest, foreseen: nothingForeseen, errors, wasUndone: false }
     revisions.onAdded = this.wake
     host.builtIn.uploads.follow(this.wake)
   }
@@ -80,8 +80,8 @@ export class NodeSettings {
   }
 
   /** The reasons why the latest revision is not in force. */
-  private get faults(): ReadonlyArray<string> {
-    if (this.mode === "on") return this.attempt.faults
+  private get errors(): ReadonlyArray<string> {
+    if (this.mode === "on") return this.attempt.errors
     const isIgnored = valuesInEffect(this.inForce.base, this.revisions.latest.values).size > 0
     return isIgnored ? [this.whyIgnored] : []
   }
@@ -93,7 +93,7 @@ export class NodeSettings {
   get state(): NodeRevision {
     const { loaded, revision } = this.inForce
     const need_restart = changedForRestart(this.atStart.settings, loaded.settings)
-    return { node: this.name, revision: revision.number, faults: this.faults, need_restart }
+    return { node: this.name, revision: revision.number, faults: this.errors, need_restart }
   }
 
   private get whyIgnored(): string {
@@ -106,10 +106,10 @@ export class NodeSettings {
   /** Logs how the node has started. Until the scope ends, it then applies the revisions of other nodes. */
   get follow(): Effect.Effect<void, never, Scope.Scope> {
     const next = Effect.suspend(() =>
-      this.faults.length > 0 ? Effect.timeoutOption(Queue.take(this.wakeUps), retryMillis) : Queue.take(this.wakeUps)
+      this.errors.length > 0 ? Effect.timeoutOption(Queue.take(this.wakeUps), retryMillis) : Queue.take(this.wakeUps)
     )
     return Effect.gen({ self: this }, function* () {
-      if (this.faults.length > 0) this.logFaults()
+      if (this.errors.length > 0) this.logErrors()
       if (this.mode === "off") return
       yield* this.noteApplied
       if (this.revisions.unmerged.length > 0) this.wake()
@@ -126,17 +126,17 @@ export class NodeSettings {
       yield* this.merge
       const { latest } = this.revisions
       const former = this.attempt
-      const isOver = former.revision.id === latest.id && (former.faults.length === 0 || former.wasUndone)
+      const isOver = former.revision.id === latest.id && (former.errors.length === 0 || former.wasUndone)
       if (this.mode !== "on" || this.host.isClosing || isOver) return
       const applied = yield* Effect.result(this.apply(latest))
       if (Result.isSuccess(applied)) return yield* this.noteApplied
-      const faults = applied.failure.faults.map(faultLine)
-      this.attempt = { revision: latest, foreseen: nothingForeseen, faults, wasUndone: applied.failure.wasUndone }
+      const errors = applied.failure.errors.map(errorLine)
+      this.attempt = { revision: latest, foreseen: nothingForeseen, errors, wasUndone: applied.failure.wasUndone }
       if (isStarting && this.isNew) {
-        this.inForce = yield* usableSettings(this.inForce.base, [latest], this.faultsOf)
+        this.inForce = yield* usableSettings(this.inForce.base, [latest], this.errorsOf)
         yield* this.give(this.inForce.loaded)
       }
-      if (former.revision.id !== latest.id || former.faults.join() !== faults.join()) this.logFaults()
+      if (former.revision.id !== latest.id || former.errors.join() !== errors.join()) this.logErrors()
     }))
   }
 
@@ -144,11 +144,11 @@ export class NodeSettings {
    * Applies a revision that is made on this node, and stores it if that works. Returns the batch of the journal, or
    * undefined if its parent is not the latest revision any more.
    */
-  commit(revision: Revision): Effect.Effect<number | undefined, ReadonlyArray<KeyFault>> {
+  commit(revision: Revision): Effect.Effect<number | undefined, ReadonlyArray<KeyError>> {
     return this.exclusively(Effect.gen({ self: this }, function* () {
       yield* this.merge
       if (revision.parent !== this.revisions.latest.id) return undefined
-      if (this.mode === "on") yield* Effect.mapError(this.apply(revision), ({ faults }) => faults)
+      if (this.mode === "on") yield* Effect.mapError(this.apply(revision), ({ errors }) => errors)
       const batch = this.revisions.add(revision)
       yield* this.noteApplied
       return batch
@@ -156,8 +156,8 @@ export class NodeSettings {
   }
 
   /** Fails with the reasons why this node could not apply the values. */
-  check(values: StoredValues): Effect.Effect<LoadedSettings, ReadonlyArray<KeyFault>> {
-    return checkedSettings(this.inForce.base, values, this.faultsOf)
+  check(values: StoredValues): Effect.Effect<LoadedSettings, ReadonlyArray<KeyError>> {
+    return checkedSettings(this.inForce.base, values, this.errorsOf)
   }
 
   /** Says what the values would do to this node. */
@@ -165,7 +165,7 @@ export class NodeSettings {
     if (this.mode !== "on") return Effect.succeed(this.outcome)
     return Effect.match(Effect.flatMap(this.check(values), (loaded) => this.foresee(loaded, values)), {
       onSuccess: (foreseen) => this.outcomeOf("would_apply", foreseen, []),
-      onFailure: (faults) => this.outcomeOf("failed", nothingForeseen, faults.map(faultLine))
+      onFailure: (errors) => this.outcomeOf("failed", nothingForeseen, errors.map(errorLine))
     })
   }
 
@@ -178,8 +178,8 @@ export class NodeSettings {
   /** The result of the last attempt. */
   get outcome(): NodeOutcome {
     if (this.mode !== "on") return this.outcomeOf("ignored", nothingForeseen, [this.whyIgnored])
-    const { faults, foreseen } = this.attempt
-    return this.outcomeOf(faults.length === 0 ? "applied" : "failed", foreseen, faults)
+    const { errors, foreseen } = this.attempt
+    return this.outcomeOf(errors.length === 0 ? "applied" : "failed", foreseen, errors)
   }
 
   /** Takes the file, the environment and the flags as they were read again. The stored settings stay beneath them. */
@@ -197,8 +197,8 @@ export class NodeSettings {
   previewReload(base: LoadedSettings): Effect.Effect<ReloadPreview, SettingsInvalid> {
     return Effect.gen({ self: this }, function* () {
       const { loaded } = yield* this.rebased(base)
-      const faults = (yield* this.faultsOf(loaded.settings)).map(faultLine)
-      return { ...yield* this.foresee(loaded, this.inForce.revision.values), faults }
+      const errors = (yield* this.errorsOf(loaded.settings)).map(errorLine)
+      return { ...yield* this.foresee(loaded, this.inForce.revision.values), faults: errors }
     })
   }
 
@@ -206,7 +206,7 @@ export class NodeSettings {
   private readonly merge = Effect.gen({ self: this }, function* () {
     const { host, revisions } = this
     // A port that is busy for a moment must not make a change lose.
-    const check: Check = (settings) => Effect.flatMap(faultsCode, ({ nodeFaults }) => nodeFaults(settings))
+    const check: Check = (settings) => Effect.flatMap(checksCode, ({ nodeErrors }) => nodeErrors(settings))
     while (this.mode !== "off" && !host.isClosing && revisions.unmerged.length > 0) {
       yield* Effect.sleep(gatherMillis)
       const former = revisions.latest
@@ -220,29 +220,29 @@ export class NodeSettings {
 
   private rebased(base: LoadedSettings): Effect.Effect<SettingsInForce, SettingsInvalid> {
     const { leftOut, revision } = this.inForce
-    if (leftOut.length > 0) return usableSettings(base, [this.revisions.latest], this.faultsOf)
+    if (leftOut.length > 0) return usableSettings(base, [this.revisions.latest], this.errorsOf)
     return Effect.mapBoth(Effect.fromResult(withStored(base, revision.values)), {
       onSuccess: (loaded) => ({ base, loaded, revision, leftOut }),
-      onFailure: (faults) =>
-        new SettingsInvalid({ faults: faults.map((one) => `with the stored settings: ${faultLine(one)}`) })
+      onFailure: (errors) =>
+        new SettingsInvalid({ errors: errors.map((one) => `with the stored settings: ${errorLine(one)}`) })
     })
   }
 
   private readonly apply = Effect.fnUntraced({ self: this }, function* (this: NodeSettings, revision: Revision) {
     const former = this.inForce
-    const loaded = yield* Effect.mapError(this.check(revision.values), (faults) => ({ faults, wasUndone: false }))
+    const loaded = yield* Effect.mapError(this.check(revision.values), (errors) => ({ errors, wasUndone: false }))
     const foreseen = yield* this.foresee(loaded, revision.values)
     const refusals = yield* this.give(loaded)
     if (refusals.length > 0) {
       yield* this.give(former.loaded)
-      return yield* Effect.fail({ faults: refusals.map((message) => ({ key: "", message })), wasUndone: true })
+      return yield* Effect.fail({ errors: refusals.map((message) => ({ key: "", message })), wasUndone: true })
     }
     this.inForce = { base: former.base, loaded, revision, leftOut: [] }
-    this.attempt = { revision, foreseen, faults: [], wasUndone: false }
+    this.attempt = { revision, foreseen, errors: [], wasUndone: false }
     this.host.services.log.answer("info", "stored settings applied", { revision: revision.number })
   })
 
-  /** Returns the faults of the parts that have refused the settings. */
+  /** Returns the errors of the parts that have refused the settings. */
   private give({ settings }: LoadedSettings): Effect.Effect<ReadonlyArray<string>> {
     return Effect.matchCause(this.host.change(settings), {
       onSuccess: ({ faults }) => faults,
@@ -250,10 +250,10 @@ export class NodeSettings {
     })
   }
 
-  private readonly faultsOf = guarded((settings) =>
-    Effect.flatMap(faultsCode, ({ nodeFaults, portsOf }) => {
+  private readonly errorsOf = guarded((settings) =>
+    Effect.flatMap(checksCode, ({ nodeErrors, portsOf }) => {
       const missing = this.host.builtIn.uploads.missingIn(settings)
-      return missing.length > 0 ? Effect.succeed(missing) : nodeFaults(settings, portsOf(this.host))
+      return missing.length > 0 ? Effect.succeed(missing) : nodeErrors(settings, portsOf(this.host))
     })
   )
 
@@ -272,8 +272,8 @@ export class NodeSettings {
     })
   }
 
-  private outcomeOf(state: NodeOutcome["state"], foreseen: Foreseen, faults: ReadonlyArray<string>): NodeOutcome {
-    return { node: this.name, state, ...foreseen, faults }
+  private outcomeOf(state: NodeOutcome["state"], foreseen: Foreseen, errors: ReadonlyArray<string>): NodeOutcome {
+    return { node: this.name, state, ...foreseen, faults: errors }
   }
 
   private get noteApplied(): Effect.Effect<void> {
@@ -284,9 +284,9 @@ export class NodeSettings {
       : writeApplied(settings.node.dataDir, revision.id, base.settings, loaded.settings)
   }
 
-  private logFaults(): void {
+  private logErrors(): void {
     const { log } = this.host.services
-    const fields = { revision: this.revisions.latest.number, reason: this.faults.join("; ") }
+    const fields = { revision: this.revisions.latest.number, reason: this.errors.join("; ") }
     if (this.mode !== "on") {
       // A recovery broker or a former worker gets its settings complete, with the stored ones.
       if (this.inForce.base.sources.length === 0) return

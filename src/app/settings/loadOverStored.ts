@@ -9,14 +9,14 @@ import { withStored } from "../../config/stored/withStored.ts"
 import type { Named } from "../../config/table.ts"
 import { latestOnDisk } from "./storedOnDisk.ts"
 
-const faultyKeys = (sources: ReadonlyArray<SettingsSource>): ReadonlyArray<string> =>
+const invalidKeys = (sources: ReadonlyArray<SettingsSource>): ReadonlyArray<string> =>
   Result.match(decodeSettings(sources), { onSuccess: () => [], onFailure: (all) => all.map(({ path }) => path) })
 
 /** The node needs all other tables before it has opened its store. */
 const canWait = (table: string): boolean => /^(?:listeners|bridges|sinks|message_rules|streams)\./.test(table)
 
 const decodeWholeTables = (sources: ReadonlyArray<SettingsSource>) => {
-  const incomplete = faultyKeys(sources).map(tableOf)
+  const incomplete = invalidKeys(sources).map(tableOf)
   if (!incomplete.every(canWait)) return decodeSettings(sources)
   const isWhole = (kind: string) => ({ name }: Named<object>) => !incomplete.includes(`${kind}.${name}`)
   return Result.map(decodeSettings(sources, { isPart: true }), (settings) => ({
@@ -29,14 +29,14 @@ const decodeWholeTables = (sources: ReadonlyArray<SettingsSource>) => {
   }))
 }
 
-/** Returns undefined unless the stored settings remove each fault. Their own faults do not count here. */
+/** Returns undefined unless the stored settings remove each error. Their own errors do not count here. */
 export const loadOverStored = Effect.fnUntraced(
   function* (options: LoadOptions) {
     const base: LoadedSettings = { ...yield* loadSettings(options, decodeWholeTables), needsStored: true }
     const { values } = yield* latestOnDisk(base)
     const remaining = Result.match(withStored(base, values), { onSuccess: () => [], onFailure: (all) => all })
-    const faulty = faultyKeys(base.sources)
-    return remaining.some(({ key }) => faulty.includes(key)) ? undefined : base
+    const invalid = invalidKeys(base.sources)
+    return remaining.some(({ key }) => invalid.includes(key)) ? undefined : base
   },
   Effect.catchTag("SettingsInvalid", () => Effect.undefined),
   Effect.catchTag(

@@ -11,7 +11,7 @@ import type { HttpListeners } from "../http/HttpListeners.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import { hasHadStored, readApplied } from "./appliedFile.ts"
-import type { OpenPorts } from "./nodeFaults.ts"
+import type { OpenPorts } from "./nodeErrors.ts"
 import { Revisions } from "./Revisions.ts"
 import { type Check, mergeValidator, type UsableSettings, usableSettings, withoutStored } from "./usableSettings.ts"
 
@@ -42,7 +42,7 @@ export const loadStoredSettings = Effect.fnUntraced(function* (
   }
   const open = { mqtt: [], http: http?.addresses.map(({ port }) => port) ?? [] }
   const check = (ports?: OpenPorts): Check => (next) =>
-    Effect.flatMap(Effect.promise(() => import("./nodeFaults.ts")), ({ nodeFaults }) => nodeFaults(next, ports))
+    Effect.flatMap(Effect.promise(() => import("./nodeErrors.ts")), ({ nodeErrors }) => nodeErrors(next, ports))
   // The node may have stopped between the arrival of a revision and its merge. NodeSettings.ts stores the merge.
   const latest = (yield* revisions.merged(mergeValidator(base, check()))).at(-1) ?? revisions.latest
   const applied = revisions.get((yield* readApplied(settings.node.dataDir)) ?? "")

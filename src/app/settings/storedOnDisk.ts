@@ -2,12 +2,12 @@
 import { Clock, Console, Effect, Result } from "effect"
 import * as fs from "node:fs"
 import { decodeSettings } from "../../config/decodeSettings.ts"
-import type { KeyFault } from "../../config/guard/tablesOf.ts"
+import type { KeyError } from "../../config/guard/tablesOf.ts"
 import { type LoadedSettings, SettingsInvalid } from "../../config/loadSettings.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import { type Change, changeValues } from "../../config/stored/changeValues.ts"
 import { noRevision, recordOf, revisionAfter, revisionKind } from "../../config/stored/Revision.ts"
-import { faultLine, storedOrigin, withStored } from "../../config/stored/withStored.ts"
+import { errorLine, storedOrigin, withStored } from "../../config/stored/withStored.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
 import { errorCode } from "../../platform/errors.ts"
 import { type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
@@ -42,8 +42,8 @@ const isMissing = (file: string): boolean =>
     onFailure: (error) => errorCode(error) !== "EACCES"
   })
 
-const invalid = (faults: ReadonlyArray<KeyFault>) =>
-  new SettingsInvalid({ faults: faults.map((fault) => `${storedOrigin}: ${faultLine(fault)}`) })
+const invalid = (errors: ReadonlyArray<KeyError>) =>
+  new SettingsInvalid({ errors: errors.map((error) => `${storedOrigin}: ${errorLine(error)}`) })
 
 /** Returns the settings that the node would start with, if all its ports are free. */
 export const usableOnDisk = (base: LoadedSettings): Effect.Effect<UsableSettings, StoreFailure> =>
@@ -52,8 +52,8 @@ export const usableOnDisk = (base: LoadedSettings): Effect.Effect<UsableSettings
     (latest) =>
       usableSettings(base, [latest], (next) =>
         Effect.flatMap(
-          Effect.promise(() => import("./nodeFaults.ts")),
-          ({ nodeFaults }) => nodeFaults(next)
+          Effect.promise(() => import("./nodeErrors.ts")),
+          ({ nodeErrors }) => nodeErrors(next)
         ))
   )
 

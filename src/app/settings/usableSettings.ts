@@ -3,17 +3,17 @@
 // Invariants: stored settings never keep a node from starting. If a table that limits access is left out, the listeners
 // that it guards stay closed.
 import { Effect, Result } from "effect"
-import { changeFaults } from "../../config/guard/changeFaults.ts"
-import type { KeyFault } from "../../config/guard/tablesOf.ts"
+import { changeErrors } from "../../config/guard/changeErrors.ts"
+import type { KeyError } from "../../config/guard/tablesOf.ts"
 import { httpTable } from "../../config/httpListeners.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { isTooLarge } from "../../config/stored/changeValues.ts"
 import { tableOf } from "../../config/stored/keys.ts"
 import { changedKeys, noRevision, type Revision, type StoredValues } from "../../config/stored/Revision.ts"
-import { faultLine, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
+import { errorLine, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
 
-export type Check = (settings: Settings) => Effect.Effect<ReadonlyArray<KeyFault>>
+export type Check = (settings: Settings) => Effect.Effect<ReadonlyArray<KeyError>>
 
 export interface SettingsInForce {
   /** The file, the environment and the flags. */
@@ -27,7 +27,7 @@ export interface SettingsInForce {
 
 export interface UsableSettings extends SettingsInForce {
   /** The reasons why the latest revision is not in force. */
-  readonly faults: ReadonlyArray<KeyFault>
+  readonly errors: ReadonlyArray<KeyError>
 }
 
 export const withoutStored = (base: LoadedSettings): UsableSettings => ({
@@ -35,14 +35,14 @@ export const withoutStored = (base: LoadedSettings): UsableSettings => ({
   loaded: base,
   revision: noRevision,
   leftOut: [],
-  faults: []
+  errors: []
 })
 
-/** Fails with the faults of the values, or else with those that `check` finds. */
+/** Fails with the errors of the values, or else with those that `check` finds. */
 export const checkedSettings = Effect.fnUntraced(function* (base: LoadedSettings, values: StoredValues, check: Check) {
   const loaded = yield* Effect.fromResult(withStored(base, values))
-  const faults = yield* check(loaded.settings)
-  return faults.length === 0 ? loaded : yield* Effect.fail(faults)
+  const errors = yield* check(loaded.settings)
+  return errors.length === 0 ? loaded : yield* Effect.fail(errors)
 })
 
 /** A merge is valid unless it has an error that neither side has, or sends a secret to an address of the other side. */
@@ -58,7 +58,7 @@ export const mergeValidator = (base: LoadedSettings, check: Check) =>
       const own = new Set(changedKeys(rival.values, values))
       const ofRival = [...values.keys()].filter((key) => !own.has(key))
       return Result.isSuccess(both) &&
-        changeFaults(both.success[0].settings, both.success[1].settings, ofRival).some(({ key }) => own.has(key))
+        changeErrors(both.success[0].settings, both.success[1].settings, ofRival).some(({ key }) => own.has(key))
     }
     const known = new Set([...yield* invalidKeys(one.values), ...yield* invalidKeys(other.values)])
     return (values: StoredValues) =>
@@ -75,23 +75,23 @@ export const usableSettings = Effect.fnUntraced(function* (
   const values = valuesInEffect(base, latest.values)
   if (values.size === 0) return { ...withoutStored(base), revision: latest }
   const whole = yield* Effect.result(checkedSettings(base, values, check))
-  if (Result.isSuccess(whole)) return { base, loaded: whole.success, revision: latest, leftOut: [], faults: [] }
-  const faults = whole.failure
+  if (Result.isSuccess(whole)) return { base, loaded: whole.success, revision: latest, leftOut: [], errors: [] }
+  const errors = whole.failure
   if (applied !== undefined && applied !== latest) {
     const former = yield* Effect.result(checkedSettings(base, applied.values, check))
-    if (Result.isSuccess(former)) return { base, loaded: former.success, revision: applied, leftOut: [], faults }
+    if (Result.isSuccess(former)) return { base, loaded: former.success, revision: applied, leftOut: [], errors }
   }
   const { leftOut, loaded } = yield* workingTables(base, values, check)
-  // The faults are those of the file then, and the start reports them as usual.
-  if (leftOut.length === 0) return { base, loaded, revision: latest, leftOut, faults: [] }
+  // The errors are those of the file then, and the start reports them as usual.
+  if (leftOut.length === 0) return { base, loaded, revision: latest, leftOut, errors: [] }
   const settings = withoutUnguarded(loaded.settings, leftOut)
-  return { base, loaded: { ...loaded, settings }, revision: noRevision, leftOut, faults }
+  return { base, loaded: { ...loaded, settings }, revision: noRevision, leftOut, errors }
 })
 
-/** Adds as many tables as possible to `base`. It halves a group that adds a fault, so few checks are needed. */
+/** Adds as many tables as possible to `base`. It halves a group that adds an error, so few checks are needed. */
 const workingTables = Effect.fnUntraced(function* (base: LoadedSettings, values: StoredValues, check: Check) {
-  const ofBase = new Set((yield* check(base.settings)).map(faultLine))
-  const added: Check = (next) => Effect.map(check(next), (all) => all.filter((one) => !ofBase.has(faultLine(one))))
+  const ofBase = new Set((yield* check(base.settings)).map(errorLine))
+  const added: Check = (next) => Effect.map(check(next), (all) => all.filter((one) => !ofBase.has(errorLine(one))))
   let leftOut = [...new Set([...values.keys()].map(tableOf))]
   let loaded = base
   const add = (tables: ReadonlyArray<string>): Effect.Effect<void> =>

@@ -3,13 +3,13 @@ import { Effect, type Scope } from "effect"
 import { openTelemetrySettings } from "../../config/openTelemetry.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
-/** A fault in the variables or in the exporter never keeps the broker from starting. */
+/** An error in the variables or in the exporter never keeps the broker from starting. */
 export const startTelemetry = (broker: ManagedNode): Effect.Effect<void, never, Scope.Scope> =>
   Effect.suspend(() => {
     const settings = openTelemetrySettings()
     if (settings === undefined) return Effect.void
     const { log } = broker.services
-    for (const fault of settings.faults) log.warning("variable of OpenTelemetry ignored", { fault })
+    for (const error of settings.errors) log.warning("variable of OpenTelemetry ignored", { fault: error })
     return Effect.promise(() => import("./exportTelemetry.ts")).pipe(
       Effect.flatMap(({ exportTelemetry }) => exportTelemetry(broker, settings)),
       // The text of the defect may contain a value, such as a password in OTEL_EXPORTER_OTLP_HEADERS.

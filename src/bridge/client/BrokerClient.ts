@@ -336,7 +336,7 @@ export class BrokerClient {
       }
     } catch (error) {
       const reason = errorMessage(error)
-      this.fail(new BrokerFailed(`${this.name}: ${reason}`, { _tag: "Lost", reason, fault: error }))
+      this.fail(new BrokerFailed(`${this.name}: ${reason}`, { _tag: "Lost", reason, cause: error }))
     }
   }
 

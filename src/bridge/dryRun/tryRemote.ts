@@ -202,11 +202,11 @@ const ask = <A>({ settings }: Attempt, step: StepName, prefix: string, request: 
       return failed(`the remote broker ended the connection: ${reasonName(failure.reasonCode)}`, failure.reasonCode)
     }
     if (failure?._tag !== "Lost" || failure.reason === undefined) return failed(String(error))
-    const { fault, reason } = failure
-    if (fault instanceof ProtocolError && fault.reasonCode === ReasonCode.PacketTooLarge) {
-      return failed(`the remote broker sent ${reason}`, fault.reasonCode)
+    const { cause, reason } = failure
+    if (cause instanceof ProtocolError && cause.reasonCode === ReasonCode.PacketTooLarge) {
+      return failed(`the remote broker sent ${reason}`, cause.reasonCode)
     }
-    return failed(fault === undefined ? reason : `the remote broker sent a packet that is not valid: ${reason}`)
+    return failed(cause === undefined ? reason : `the remote broker sent a packet that is not valid: ${reason}`)
   }
   return Effect.timeoutOrElse(Effect.tryPromise({ try: request, catch: explain }), {
     duration: settings.connectTimeoutMillis,

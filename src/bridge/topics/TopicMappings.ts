@@ -1,7 +1,7 @@
 // The topics of one bridge: which local topics go to the remote broker and under which names, and the reverse. Pure,
 // except for its memory of the last answers. Invariant: if several mappings match a topic, the first one in the
 // settings counts.
-import { type RemoteLimits, remoteLimits, topicFault } from "../../config/remoteLimits.ts"
+import { type RemoteLimits, remoteLimits, topicError } from "../../config/remoteLimits.ts"
 import type { BridgeTopic } from "../../config/Settings.ts"
 import { controlCharacter, hasControl } from "../../mqtt/controlCharacters.ts"
 import type { QoS, SubscriptionRequest } from "../../mqtt/Packet.ts"
@@ -13,7 +13,7 @@ export interface Mapped {
   /** A message that has waited longer than this is dropped. */
   readonly maxAgeMillis: number
   /** Why the other side refuses this topic, in words that follow it. Undefined: no known limit forbids it. */
-  readonly fault: string | undefined
+  readonly error: string | undefined
   /** The entry of the settings. */
   readonly entry: BridgeTopic
 }
@@ -37,11 +37,11 @@ const remembered = 10_000
 class Direction {
   readonly mappings: ReadonlyArray<Mapping>
   private answers = new Map<string, Mapped | null>()
-  private readonly faultOf: (topic: string) => string | undefined
+  private readonly errorOf: (topic: string) => string | undefined
 
-  constructor(mappings: ReadonlyArray<Mapping>, faultOf: (topic: string) => string | undefined) {
+  constructor(mappings: ReadonlyArray<Mapping>, errorOf: (topic: string) => string | undefined) {
     this.mappings = mappings
-    this.faultOf = faultOf
+    this.errorOf = errorOf
   }
 
   map(topic: string): Mapped | undefined {
@@ -61,7 +61,7 @@ class Direction {
   private mappedBy({ entry, from, isWhole, maxAgeMillis, suffix, to }: Mapping, name: string): Mapped {
     const topic = isWhole ? to : to + name.slice(from.length) + suffix
     // "a/#" also matches "a". Without its prefix, nothing is left of this topic.
-    return { topic, maxAgeMillis, fault: topic === "" ? "is empty" : this.faultOf(topic), entry }
+    return { topic, maxAgeMillis, error: topic === "" ? "is empty" : this.errorOf(topic), entry }
   }
 }
 
@@ -90,12 +90,12 @@ const mappingOf = (topic: BridgeTopic, from: string, to: string): Mapping => ({
   maxAgeMillis: topic.maxAgeMillis
 })
 
-const faultAtRemote = (limits: RemoteLimits, topic: string): string | undefined => {
-  const fault = topicFault(limits, topic)
-  return fault === undefined ? undefined : `has ${fault}, which ${limits.service || "MQTT"} refuses`
+const errorAtRemote = (limits: RemoteLimits, topic: string): string | undefined => {
+  const error = topicError(limits, topic)
+  return error === undefined ? undefined : `has ${error}, which ${limits.service || "MQTT"} refuses`
 }
 
-const faultHere = (limits: PublishLimits | undefined, topic: string): string | undefined => {
+const errorHere = (limits: PublishLimits | undefined, topic: string): string | undefined => {
   const { maximumTopicLength = 65_535, maximumTopicLevels = Infinity } = limits ?? {}
   if (limits?.refusesControl === true && hasControl(topic)) return `has ${controlCharacter}`
   if (levelsOf(topic) > maximumTopicLevels) return "has more levels than connection.max_topic_levels"
@@ -111,8 +111,8 @@ export class TopicMappings {
       .map((one) => mappingOf(one, one.localPrefix, one.remotePrefix))
     const into = topics.filter(({ direction }) => direction !== "out")
       .map((one) => mappingOf(one, one.remotePrefix, one.localPrefix))
-    this.out = new Direction(out, (topic) => faultAtRemote(limits, topic))
-    this.in = new Direction(into, (topic) => faultHere(here, topic))
+    this.out = new Direction(out, (topic) => errorAtRemote(limits, topic))
+    this.in = new Direction(into, (topic) => errorHere(here, topic))
   }
 
   /** The topic at the remote broker. Undefined: no mapping sends the message there. */

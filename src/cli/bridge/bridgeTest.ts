@@ -27,8 +27,8 @@ export const bridgeTest = Effect.fnUntraced(function* ({ settings }: LoadedSetti
   const bridge = settings.bridges.find(({ name }) => name === asked.name)
   if (bridge === undefined) return yield* exitWith(ExitCode.Usage, [`emqttd: ${unknownBridge(settings, asked.name)}`])
   if (asked.publish !== undefined && !validateTopicName(asked.publish)) {
-    const fault = `--publish: expected a topic without + and #, got ${plain(asked.publish)}`
-    return yield* exitWith(ExitCode.Usage, [`emqttd: ${fault}`])
+    const error = `--publish: expected a topic without + and #, got ${plain(asked.publish)}`
+    return yield* exitWith(ExitCode.Usage, [`emqttd: ${error}`])
   }
   const clientId = clientIdOf(settings, bridge, asked.sameId)
   if (clientId === undefined) {

@@ -1,23 +1,23 @@
 // Reads the options after `emqttd pub`, `sub` or `bench`. Effect's command line cannot read them: a message may begin
 // with "-", `-D` has three or four values, and `-h` and `-p` have another meaning elsewhere in emqttd.
-// Invariant: wrong usage throws a UsageFault with a message that says what to do.
+// Invariant: wrong usage throws a UsageError with a message that says what to do.
 import { nearest } from "../../config/suggest.ts"
 import { bytesOfArgument } from "../exactArguments.ts"
 import type { ClientOption } from "./options.ts"
 
-export class UsageFault extends Error {}
+export class UsageError extends Error {}
 
 /** For a value that MQTT sends as bytes. `option` names it in the error. */
 export const asBytes = (option: string, word: string): Buffer => {
   const bytes = bytesOfArgument(word)
   if (bytes !== undefined) return bytes
-  throw new UsageFault(`${option}: this system changes an argument that is not UTF-8. Send a file with -f`)
+  throw new UsageError(`${option}: this system changes an argument that is not UTF-8. Send a file with -f`)
 }
 
 /** For a value that has to be text. */
 export const asText = (option: string, word: string): string => {
   if (word.isWellFormed()) return word
-  throw new UsageFault(`${option}: the value is not UTF-8`)
+  throw new UsageError(`${option}: the value is not UTF-8`)
 }
 
 /** Options of the mosquitto clients that emqttd does not have. */
@@ -34,13 +34,13 @@ const notHere = new Set([
   "--tls-engine-kpass-sha1"
 ])
 
-const unknown = (word: string, names: Iterable<string>): UsageFault => {
+const unknown = (word: string, names: Iterable<string>): UsageError => {
   if (notHere.has(word)) {
-    return new UsageFault(`${word} is an option of the mosquitto clients that emqttd does not have`)
+    return new UsageError(`${word} is an option of the mosquitto clients that emqttd does not have`)
   }
   const near = word.startsWith("--") ? nearest(word, [...names].filter((name) => name.startsWith("--"))) : undefined
   const kind = word.startsWith("-") ? "unknown option" : "unexpected argument"
-  return new UsageFault(`${kind} ${word}${near === undefined ? "" : `; did you mean ${near}?`}`)
+  return new UsageError(`${kind} ${word}${near === undefined ? "" : `; did you mean ${near}?`}`)
 }
 
 /** `-D` has three values, and four for a user property. */
@@ -51,7 +51,7 @@ export class ClientArguments<Name extends string> {
   private readonly options: { readonly [K in Name]: ClientOption }
   private readonly found = new Map<string, Array<ReadonlyArray<string>>>()
 
-  /** Throws a UsageFault. */
+  /** Throws a UsageError. */
   constructor(options: { readonly [K in Name]: ClientOption }, words: ReadonlyArray<string>) {
     this.options = options
     const byName = new Map(
@@ -68,8 +68,8 @@ export class ClientArguments<Name extends string> {
       const { key, option } = used
       const rest = attached === undefined ? words.slice(at) : [attached]
       const count = valuesOf(option, rest)
-      if (count === 0 && attached !== undefined) throw new UsageFault(`${long} has no value`)
-      if (rest.length < count) throw new UsageFault(`${word} needs a value: ${word} ${option.value}`)
+      if (count === 0 && attached !== undefined) throw new UsageError(`${long} has no value`)
+      if (rest.length < count) throw new UsageError(`${word} needs a value: ${word} ${option.value}`)
       if (attached === undefined) at += count
       this.found.set(key, [...this.found.get(key) ?? [], rest.slice(0, count)])
     }
@@ -112,7 +112,7 @@ export class ClientArguments<Name extends string> {
     if (text === "0") return 0
     if (text === "1") return 1
     if (text === "2") return 2
-    throw new UsageFault(`${this.nameOf(name)} ${text}: expected 0, 1 or 2`)
+    throw new UsageError(`${this.nameOf(name)} ${text}: expected 0, 1 or 2`)
   }
 
   /** Returns the short name of an option, which users know best. */
@@ -126,6 +126,6 @@ export class ClientArguments<Name extends string> {
     const value = Number(text)
     if (form.test(text) && value >= least && value <= most) return value
     const range = most === Infinity ? `${least} or more` : `${least} to ${most}`
-    throw new UsageFault(`${this.nameOf(name)} ${text}: expected ${kind}, ${range}`)
+    throw new UsageError(`${this.nameOf(name)} ${text}: expected ${kind}, ${range}`)
   }
 }

@@ -10,7 +10,7 @@ import { lossText } from "../../stream/reading/lossText.ts"
 import { isStreamFilter, parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
 import type { BrokerClient } from "../../bridge/client/BrokerClient.ts"
 import { reasonText } from "../../bridge/client/BrokerFailed.ts"
-import { UsageFault } from "./ClientArguments.ts"
+import { UsageError } from "./ClientArguments.ts"
 import type { Warn } from "./printError.ts"
 
 /** After this time without a message, the client checks whether the broker has streams at all. */
@@ -32,12 +32,12 @@ const inFilter = (text: string): string => text.includes("+") ? new Date(parseTi
 const rangeOf = (since: string, until: string | undefined): string => {
   const now = Date.now()
   const start = parseStart(since, now)
-  if (start === undefined) throw new UsageFault(`--since ${since}: expected ${startForms}`)
+  if (start === undefined) throw new UsageError(`--since ${since}: expected ${startForms}`)
   if (until === undefined) return inFilter(since)
   const end = parseTime(until, now)
-  if (end === undefined) throw new UsageFault(`--until ${until}: expected now, an age, an ISO time or a Unix time`)
+  if (end === undefined) throw new UsageError(`--until ${until}: expected now, an age, an ISO time or a Unix time`)
   if (start._tag === "Since" && start.since > end) {
-    throw new UsageFault(`--since ${since} is later than --until ${until}`)
+    throw new UsageError(`--since ${since} is later than --until ${until}`)
   }
   return `${inFilter(since)}..${inFilter(until)}`
 }
@@ -60,11 +60,11 @@ export class Replay {
   /** False once the broker has reported a gap. */
   isComplete = true
 
-  /** Throws a UsageFault. */
+  /** Throws a UsageError. */
   constructor(topics: ReadonlyArray<string>, since: string, until: string | undefined, warn: Warn) {
     const prefixed = topics.find((topic) => isStreamFilter(topic) || parseSharedFilter(topic)?.filter !== topic)
     if (prefixed !== undefined) {
-      throw new UsageFault(`-t ${prefixed}: --since and --until need a filter without a prefix`)
+      throw new UsageError(`-t ${prefixed}: --since and --until need a filter without a prefix`)
     }
     const range = rangeOf(since, until)
     this.topics = topics

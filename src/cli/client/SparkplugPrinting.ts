@@ -2,7 +2,7 @@
 // Invariant: a birth that the user has not subscribed to is not printed, and names no message that is older than itself.
 import { decodeSparkplug, type SparkplugPayload } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import type { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
-import { ProtobufFault, ValueCount } from "../../mqtt/sparkplug/readProtobuf.ts"
+import { ProtobufError, ValueCount } from "../../mqtt/sparkplug/readProtobuf.ts"
 import { birthFiltersOf, certificateOf, sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { covers } from "../../mqtt/topicRelations.ts"
@@ -18,8 +18,8 @@ const mostValues = 10_000_000
 const decoded = (payload: Buffer, names?: MetricNames) =>
   decodeSparkplug(unpackSparkplug(payload), names, new ValueCount(mostValues))
 
-const timeOf = (payload: SparkplugPayload | ProtobufFault): number | undefined =>
-  payload instanceof ProtobufFault || payload.timestamp === undefined ? undefined : Number(payload.timestamp)
+const timeOf = (payload: SparkplugPayload | ProtobufError): number | undefined =>
+  payload instanceof ProtobufError || payload.timestamp === undefined ? undefined : Number(payload.timestamp)
 
 export class SparkplugPrinting {
   /** The further subscriptions that bring births, and their retained copies. */
@@ -61,7 +61,7 @@ export class SparkplugPrinting {
     const birth = isBirth ? undefined : this.births.of(birthTopic)
     const named = decoded(payload, birth?.names)
     const result = (timeOf(named) ?? Infinity) < (birth?.at ?? 0) ? decoded(payload) : named
-    if (result instanceof ProtobufFault) {
+    if (result instanceof ProtobufError) {
       this.warn(`the payload on topic ${topic} cannot be read as Sparkplug B: ${result.message}`)
       return payload
     }

@@ -1,5 +1,5 @@
 // Turns options into the address of the broker, TLS settings, the session and the will. `emqttd pub`, `sub` and `bench`
-// use it. Options that do not fit together throw a UsageFault.
+// use it. Options that do not fit together throw a UsageError.
 import { readdirSync, readFileSync, statSync } from "node:fs"
 import { join } from "node:path"
 import type { SecureVersion } from "node:tls"
@@ -13,7 +13,7 @@ import { validateTopicName } from "../../mqtt/Topic.ts"
 import { errorMessage } from "../../platform/errors.ts"
 import { pemBlocks } from "../../platform/pem.ts"
 import { systemCas } from "../../platform/systemCas.ts"
-import { type ClientArguments, UsageFault } from "./ClientArguments.ts"
+import { type ClientArguments, UsageError } from "./ClientArguments.ts"
 import type { benchOptions, pubOptions, subOptions } from "./options.ts"
 import type { Warn } from "./printError.ts"
 import type { PacketProperties } from "./propertiesOf.ts"
@@ -43,7 +43,7 @@ export const urlOf = (url: string | undefined): BrokerUrl | undefined => {
   if (url === undefined) return undefined
   const parts = /^mqtt(s?):\/\/(?:([^:@/]*)(?::([^@/]*))?@)?(\[[^\]/]+\]|[^:/]+)(?::(\d{1,5}))?\/(.+)$/is.exec(url)
   if (parts === null) {
-    throw new UsageFault(`-L ${url}: expected mqtt://[USER[:PASSWORD]@]HOST[:PORT]/TOPIC, or mqtts:// for TLS`)
+    throw new UsageError(`-L ${url}: expected mqtt://[USER[:PASSWORD]@]HOST[:PORT]/TOPIC, or mqtts:// for TLS`)
   }
   const [, secure = "", username, password, host = "", port, topic = ""] = parts
   return {
@@ -107,18 +107,18 @@ const tlsVersionOf = (args: ClientArguments<BrokerOption>): SecureVersion | unde
   const text = args.text("tlsVersion")
   if (text === undefined) return undefined
   const version = tlsVersions.get(text.toLowerCase())
-  if (version === undefined) throw new UsageFault(`--tls-version ${text}: expected tlsv1.3, tlsv1.2 or tlsv1.1`)
+  if (version === undefined) throw new UsageError(`--tls-version ${text}: expected tlsv1.3, tlsv1.2 or tlsv1.1`)
   return version
 }
 
 const tlsOf = (args: ClientArguments<BrokerOption>, isSecure: boolean, warn: Warn): BrokerTls | undefined => {
   const [certificate, key] = [args.text("certificate"), args.text("key")]
-  if ((certificate === undefined) !== (key === undefined)) throw new UsageFault("--cert and --key need each other")
+  if ((certificate === undefined) !== (key === undefined)) throw new UsageError("--cert and --key need each other")
   const oldestVersion = tlsVersionOf(args)
   const ca = casOf(args, warn)
   if (ca === undefined && !args.has("systemCa") && !isSecure) {
     if (certificate === undefined && !args.has("insecure")) return undefined
-    throw new UsageFault("--cert, --key and --insecure need TLS: add --cafile FILE or --tls-use-os-certs")
+    throw new UsageError("--cert, --key and --insecure need TLS: add --cafile FILE or --tls-use-os-certs")
   }
   const read = (file: string | undefined) => file === undefined ? undefined : pemOf(file)
   return { ca, certificate: read(certificate), key: read(key), oldestVersion, isAnyHost: args.has("insecure") }
@@ -149,7 +149,7 @@ const versions: ReadonlyMap<string, ProtocolVersion> = new Map<string, ProtocolV
 export const versionOf = (args: ClientArguments<"version">, otherwise = "311"): ProtocolVersion => {
   const text = args.text("version") ?? otherwise
   const version = versions.get(text)
-  if (version === undefined) throw new UsageFault(`-V ${text}: expected 5, 311 or 31`)
+  if (version === undefined) throw new UsageError(`-V ${text}: expected 5, 311 or 31`)
   return version
 }
 
@@ -157,11 +157,11 @@ const willOf = (args: ClientArguments<SessionName>, properties: PropertyList): C
   const topic = args.text("willTopic")
   if (topic === undefined) {
     if (args.has("willPayload") || args.has("willQoS") || args.has("willRetain") || properties.length > 0) {
-      throw new UsageFault("a will needs --will-topic")
+      throw new UsageError("a will needs --will-topic")
     }
     return undefined
   }
-  if (!validateTopicName(topic)) throw new UsageFault(`--will-topic ${topic}: not a topic name`)
+  if (!validateTopicName(topic)) throw new UsageError(`--will-topic ${topic}: not a topic name`)
   return {
     topic,
     payload: args.bytes("willPayload") ?? Buffer.alloc(0),
@@ -194,14 +194,14 @@ export const sessionOf = (
   // Any property selects MQTT 5, as in the mosquitto clients.
   const version = args.has("property") ? 5 : versionOf(args, defaultVersion)
   const [id, prefix] = [args.text("clientId"), args.text("idPrefix")]
-  if (id !== undefined && prefix !== undefined) throw new UsageFault("use either -i or -I")
+  if (id !== undefined && prefix !== undefined) throw new UsageError("use either -i or -I")
   if (version !== 5 && args.has("password") && !args.has("username") && !args.has("url")) {
-    throw new UsageFault("-P needs -u, except with MQTT 5 (-V 5)")
+    throw new UsageError("-P needs -u, except with MQTT 5 (-V 5)")
   }
   const isPersistent = args.has("persistent")
   const expiry = expiryOf(args, isPersistent)
   if (id === undefined && (version === 5 ? expiry === forever : isPersistent)) {
-    throw new UsageFault("a session that stays needs a client id: add -i ID")
+    throw new UsageError("a session that stays needs a client id: add -i ID")
   }
   const has = (identifier: number) => properties.connect.some(([found]) => found === identifier)
   const own: PropertyList = [

@@ -2,8 +2,8 @@
 // Invariant: payloads are printed unchanged. Therefore all texts here are bytes, in strings of the encoding latin1.
 import { type PropertyEntry, type PropertyList, propertyNames, type PropertyValue } from "../../mqtt/propertyList.ts"
 import { Property } from "../../mqtt/Properties.ts"
-import { JsonFault, readJson } from "../../platform/json/readJson.ts"
-import { UsageFault } from "./ClientArguments.ts"
+import { JsonError, readJson } from "../../platform/json/readJson.ts"
+import { UsageError } from "./ClientArguments.ts"
 import { prettyJson } from "./prettyJson.ts"
 import { strftime } from "./strftime.ts"
 
@@ -109,7 +109,7 @@ const deepestPayload = 1_000
 /** The payload on one line, or undefined if it is not JSON. Numbers stay as they were sent. */
 const jsonPayload = (payload: Buffer): string | undefined => {
   const text = payload.toString()
-  if (text.startsWith("\ufeff") || readJson(text, deepestPayload) instanceof JsonFault) return undefined
+  if (text.startsWith("\ufeff") || readJson(text, deepestPayload) instanceof JsonError) return undefined
   return payload.toString("latin1").replace(/("(?:\\.|[^"\\])*")|\s+/g, "$1")
 }
 
@@ -182,12 +182,12 @@ const partOf = (piece: string): Part => {
     const text = bytesOf(piece)
     return () => text
   }
-  throw new UsageFault(`-F: ${piece} has no meaning`)
+  throw new UsageError(`-F: ${piece} has no meaning`)
 }
 
 const widest = 10_000
 
-/** Throws a UsageFault. */
+/** Throws a UsageError. */
 export const formatOption = (format: string, end: string, isPretty = false): MessageFormat => {
   const all = (format.match(/%-?0?\d*(?:\.\d*)?(?:.|$)|[@\\](?:.|$)|[^%@\\]+/gs) ?? []).map((piece): Part => {
     const part = partOf(piece)

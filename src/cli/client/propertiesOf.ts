@@ -8,7 +8,7 @@ import {
   propertyNames
 } from "../../mqtt/propertyList.ts"
 import { nearest } from "../../config/suggest.ts"
-import { asBytes, asText, UsageFault } from "./ClientArguments.ts"
+import { asBytes, asText, UsageError } from "./ClientArguments.ts"
 
 const message = [
   Property.PayloadFormatIndicator,
@@ -61,10 +61,10 @@ const entryOf = (identifier: number, name: string, values: ReadonlyArray<string>
   if (most === undefined) return [identifier, form === "binary" ? asBytes(option, first) : asText(option, first)]
   const value = Number(first)
   if (/^\d{1,10}$/.test(first) && value <= most) return [identifier, value]
-  throw new UsageFault(`-D: ${name} ${first}: expected a whole number, 0 to ${most}`)
+  throw new UsageError(`-D: ${name} ${first}: expected a whole number, 0 to ${most}`)
 }
 
-/** `groups`: the words after each `-D`. Throws a UsageFault. */
+/** `groups`: the words after each `-D`. Throws a UsageError. */
 export const propertiesOf = (groups: ReadonlyArray<ReadonlyArray<string>>): PacketProperties => {
   const lists: { [packet in PacketName]: Array<PropertyEntry> } = {
     connect: [],
@@ -77,13 +77,13 @@ export const propertiesOf = (groups: ReadonlyArray<ReadonlyArray<string>>): Pack
   for (const [packet = "", name = "", ...values] of groups) {
     const packetName = packet.toLowerCase()
     if (!isPacketName(packetName)) {
-      throw new UsageFault(`-D ${packet}: expected one of ${Object.keys(allowed).join(", ")}`)
+      throw new UsageError(`-D ${packet}: expected one of ${Object.keys(allowed).join(", ")}`)
     }
     const names = new Map(allowed[packetName].map((identifier) => [propertyNames.get(identifier) ?? "", identifier]))
     const identifier = names.get(name)
     if (identifier === undefined) {
       const near = nearest(name, names.keys())
-      throw new UsageFault(
+      throw new UsageError(
         `-D: ${packetName} has no property ${name}${
           near === undefined ? `; it can have ${[...names.keys()].join(", ")}` : `; did you mean ${near}?`
         }`

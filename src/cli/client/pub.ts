@@ -5,7 +5,7 @@ import { publishPropertiesOf } from "../../mqtt/propertyList.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { BrokerClient } from "../../bridge/client/BrokerClient.ts"
 import { reasonText } from "../../bridge/client/BrokerFailed.ts"
-import { type ClientArguments, UsageFault } from "./ClientArguments.ts"
+import { type ClientArguments, UsageError } from "./ClientArguments.ts"
 import { brokerOf, contentOf, sessionOf, urlOf } from "./brokerOf.ts"
 import { propertiesOf } from "./propertiesOf.ts"
 import type { pubOptions } from "./options.ts"
@@ -22,13 +22,13 @@ const sources = ["message", "file", "lines", "input", "empty"] as const
 const requestOf = (args: PubArguments, warn: Warn) => {
   const url = urlOf(args.text("url"))
   const topic = args.text("topic") ?? url?.topic
-  if (topic === undefined) throw new UsageFault("say where to publish: -t TOPIC")
-  if (!validateTopicName(topic)) throw new UsageFault(`-t ${topic}: not a topic name; only filters can have + and #`)
+  if (topic === undefined) throw new UsageError("say where to publish: -t TOPIC")
+  if (!validateTopicName(topic)) throw new UsageError(`-t ${topic}: not a topic name; only filters can have + and #`)
   const [source, ...others] = sources.filter((name) => args.has(name))
   if (source === undefined) {
-    throw new UsageFault("say what to publish: -m TEXT, -f FILE, -n, or -l or -s for standard input")
+    throw new UsageError("say what to publish: -m TEXT, -f FILE, -n, or -l or -s for standard input")
   }
-  if (others.length > 0) throw new UsageFault(`use only one of ${sources.map((name) => args.nameOf(name)).join(", ")}`)
+  if (others.length > 0) throw new UsageError(`use only one of ${sources.map((name) => args.nameOf(name)).join(", ")}`)
   const properties = propertiesOf(args.groups("property"))
   const alias = properties.publish.find(([identifier]) => identifier === Property.TopicAlias)?.[1]
   return {
@@ -56,7 +56,7 @@ const everything = async (input: AsyncIterable<Buffer | string>): Promise<Buffer
 }
 
 /**
- * Returns the exit code. Rejects with a BrokerFailed or a UsageFault, or if a file cannot be read. `warn` gets lines
+ * Returns the exit code. Rejects with a BrokerFailed or a UsageError, or if a file cannot be read. `warn` gets lines
  * for people.
  */
 export const pub = async (args: PubArguments, warn: Warn): Promise<number> => {

@@ -3,7 +3,7 @@
 // mosquitto clients.
 import { errorMessage } from "../../platform/errors.ts"
 import { BrokerFailed, type Failure } from "../../bridge/client/BrokerFailed.ts"
-import { ClientArguments, UsageFault } from "./ClientArguments.ts"
+import { ClientArguments, UsageError } from "./ClientArguments.ts"
 import { printError, type Warn } from "./printError.ts"
 import { benchOptions, type ClientCommandName, type ClientOption, pubOptions, subOptions } from "./options.ts"
 
@@ -103,7 +103,7 @@ export const runClient = async (name: ClientCommandName, words: ReadonlyArray<st
     return await commands[name](words)
   } catch (error) {
     tell(name)(errorMessage(error))
-    if (!(error instanceof UsageFault)) return 1
+    if (!(error instanceof UsageError)) return 1
     printError(`Try 'emqttd ${name} --help'.`)
     return 2
   }

@@ -1,8 +1,8 @@
 // Turns the options of `emqttd sub` into a checked request.
-// Invariant: wrong usage throws a UsageFault here, before there is a connection.
+// Invariant: wrong usage throws a UsageError here, before there is a connection.
 import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import { type ClientArguments, UsageFault } from "./ClientArguments.ts"
+import { type ClientArguments, UsageError } from "./ClientArguments.ts"
 import { brokerOf, sessionOf, urlOf } from "./brokerOf.ts"
 import { propertiesOf } from "./propertiesOf.ts"
 import { formatOption, type MessageFormat, payloadFormat, verboseFormat } from "./messageFormat.ts"
@@ -21,7 +21,7 @@ const filters = (
 ): ReadonlyArray<string> => {
   const all = [...more, ...args.all(name)]
   const bad = all.find((filter) => !validateTopicFilter(filter))
-  if (bad !== undefined) throw new UsageFault(`${args.nameOf(name)} ${bad}: not a topic filter`)
+  if (bad !== undefined) throw new UsageError(`${args.nameOf(name)} ${bad}: not a topic filter`)
   return all
 }
 
@@ -41,7 +41,7 @@ const sparkplugOf = (args: SubArguments, topics: ReadonlyArray<string>, warn: Wa
 const replayOf = (args: SubArguments, topics: ReadonlyArray<string>, warn: Warn): Replay | undefined => {
   if (!args.has("since") && !args.has("until")) return undefined
   const other = (["retainedOnly", "removeRetained"] as const).find((name) => args.has(name))
-  if (other !== undefined) throw new UsageFault(`${args.nameOf(other)} does not work with --since or --until`)
+  if (other !== undefined) throw new UsageError(`${args.nameOf(other)} does not work with --since or --until`)
   return new Replay(topics, args.text("since") ?? "earliest", args.text("until"), warn)
 }
 
@@ -50,10 +50,10 @@ export const subRequest = (args: SubArguments, warn: Warn) => {
   const topics = filters(args, "topic", url === undefined ? [] : [url.topic])
   const unsubscribe = filters(args, "unsubscribe")
   if (topics.length + unsubscribe.length === 0) {
-    throw new UsageFault("say what to subscribe to: -t TOPIC, or -t '#' for all")
+    throw new UsageError("say what to subscribe to: -t TOPIC, or -t '#' for all")
   }
   if (args.has("noRetained") && args.has("retainedOnly")) {
-    throw new UsageFault("-R and --retained-only exclude each other")
+    throw new UsageError("-R and --retained-only exclude each other")
   }
   const count = args.integer("count", 1, Number.MAX_SAFE_INTEGER)
   const properties = propertiesOf(args.groups("property"))

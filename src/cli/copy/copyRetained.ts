@@ -96,14 +96,14 @@ export const copyRetained = Effect.fnUntraced(function* (settings: Settings, ask
       )
       if (summary.refused > 0) yield* Console.log(`refused        ${summary.refused}`)
     }
-    const faults = refused.slice(0, shownRefusals).map(({ reason, topic }) => `not copied: ${plain(topic)}: ${reason}`)
-    if (refused.length > shownRefusals) faults.push(`not copied: ${refused.length - shownRefusals} more`)
+    const errors = refused.slice(0, shownRefusals).map(({ reason, topic }) => `not copied: ${plain(topic)}: ${reason}`)
+    if (refused.length > shownRefusals) errors.push(`not copied: ${refused.length - shownRefusals} more`)
     if (found.missing > 0) {
-      faults.push(
+      errors.push(
         `the other broker has about ${found.missing} more retained messages, but did not send them. Run the command again, ` +
           "copy fewer topics at a time with --topic, or raise max_queued_messages in mosquitto.conf."
       )
     }
-    if (faults.length > 0) return yield* exitWith(ExitCode.Refused, faults.map((fault) => `emqttd: ${fault}`))
+    if (errors.length > 0) return yield* exitWith(ExitCode.Refused, errors.map((error) => `emqttd: ${error}`))
   }))
 })

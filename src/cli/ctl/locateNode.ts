@@ -1,4 +1,4 @@
-// Finds the data directory and the sockets of a local node for `emqttd ctl`, even if other settings have faults.
+// Finds the data directory and the sockets of a local node for `emqttd ctl`, even if other settings have errors.
 // A typing error in the file does not affect a running broker, so it must not break a health check either.
 import { Effect, Result } from "effect"
 import { existsSync } from "node:fs"

@@ -3,7 +3,7 @@
 // Invariants: the settings are valid, because a value that emqttd would refuse becomes a note. A closed gate stays
 // closed, whatever a converter sets before or afterwards.
 import { Result } from "effect"
-import { decodeSettings, formatFault } from "../../config/decodeSettings.ts"
+import { decodeSettings, formatError } from "../../config/decodeSettings.ts"
 import { treeToToml } from "../../config/renderSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { isTree, mergeTrees, type Path, type Tree, valueAt, withoutPaths } from "../../config/SettingsSource.ts"
@@ -184,7 +184,7 @@ export class Conversion {
       if (Result.isSuccess(decoded)) return decoded.success
       const closedBefore = new Set(this.#closed.keys())
       const state = JSON.stringify([this.#tree, closedBefore.size])
-      if (state === before) throw new Error(`The import has made invalid settings: ${decoded.failure.map(formatFault)}`)
+      if (state === before) throw new Error(`The import has made invalid settings: ${decoded.failure.map(formatError)}`)
       before = state
       const paths = decoded.failure.flatMap(({ message, path, origin = path }) => {
         const gate = gateOf(origin.split("."))
@@ -230,16 +230,16 @@ export class Conversion {
 
   #tryAlternatives(): void {
     if (this.#alternatives.length === 0) return
-    const countFaults = () => Result.match(this.#decode(), { onSuccess: () => 0, onFailure: ({ length }) => length })
-    let faults = countFaults()
+    const countErrors = () => Result.match(this.#decode(), { onSuccess: () => 0, onFailure: ({ length }) => length })
+    let errors = countErrors()
     for (const { line, path, value, why } of this.#alternatives.splice(0)) {
-      if (faults === 0) return
+      if (errors === 0) return
       const before = this.#tree
       this.set(path, value)
-      const left = countFaults()
-      if (left < faults) this.note(line, why)
+      const left = countErrors()
+      if (left < errors) this.note(line, why)
       else this.#tree = before
-      faults = Math.min(faults, left)
+      errors = Math.min(errors, left)
     }
   }
 

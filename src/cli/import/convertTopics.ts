@@ -3,7 +3,7 @@
 // Invariant: a topic gets the rewrite rule that the other broker would have chosen, or a note names that rule.
 import { readTerms, type Term } from "../../access/rules/ErlangTerms.ts"
 import type { RewriteRule } from "../../config/sections/rewrite.ts"
-import { rewriteRuleFault, subscriptionFault } from "../../config/topicFaults.ts"
+import { rewriteRuleError, subscriptionError } from "../../config/topicErrors.ts"
 import type { Conversion, ForeignLine } from "./Conversion.ts"
 import type { FlatSetting } from "./flatSettings.ts"
 
@@ -56,9 +56,9 @@ export const convertTopics = (lines: ReadonlyArray<FlatSetting>, to: Conversion)
 export const convertRewriteFile = (file: string, text: string, to: Conversion): Conversion => {
   const lineOf = ({ line }: { readonly line: number }, text: string) => ({ location: `${file}:${line}`, text })
   const sections = [...readTerms(text)].flatMap((term): ReadonlyArray<Section> => {
-    const [filter, list] = term._tag === "Fault" ? [] : argumentsOf(term, "topic")
+    const [filter, list] = term._tag === "Error" ? [] : argumentsOf(term, "topic")
     if (filter?._tag !== "Text" || list?._tag !== "List") {
-      to.note(lineOf(term, "a term"), term._tag === "Fault" ? term.message : `expected {topic, "FILTER", [RULES]}`)
+      to.note(lineOf(term, "a term"), term._tag === "Error" ? term.message : `expected {topic, "FILTER", [RULES]}`)
       return []
     }
     const rules = list.items.flatMap((item) => {
@@ -122,9 +122,9 @@ const writeRewrite = (sections: ReadonlyArray<Section>, to: Conversion): void =>
     else {
       for (const { line, pattern, to: target } of rules) {
         const rule = { action, filter, pattern, to: target }
-        const fault = rewriteRuleFault(rule)
-        if (fault === undefined) converted.push(rule)
-        else to.note(line, `the rule is left out: ${fault.join(": ")}`)
+        const error = rewriteRuleError(rule)
+        if (error === undefined) converted.push(rule)
+        else to.note(line, `the rule is left out: ${error.join(": ")}`)
       }
     }
   }
@@ -153,11 +153,11 @@ const writeSubscriptions = (entries: ReadonlyArray<Entry>, to: Conversion): void
     const filter = line.key.startsWith("emqttd.") ? withOurNames(topic) : topic
     const [qos, retainHandling] = [values.get("qos"), values.get("rh")].map((value) => Number(value ?? 0))
     const noLocal = isOn(values.get("nl"))
-    const fault = [qos, retainHandling].every((value) => value === 0 || value === 1 || value === 2)
-      ? subscriptionFault({ filter, noLocal })?.join(": ")
+    const error = [qos, retainHandling].every((value) => value === 0 || value === 1 || value === 2)
+      ? subscriptionError({ filter, noLocal })?.join(": ")
       : "expected 0, 1 or 2 for its QoS and its retain handling"
-    if (fault !== undefined) {
-      to.note(line, `the subscription is left out: ${fault}`)
+    if (error !== undefined) {
+      to.note(line, `the subscription is left out: ${error}`)
       return []
     }
     if (filter.startsWith("$queue/")) {

@@ -5,7 +5,7 @@ import { lookup } from "node:dns/promises"
 import { existsSync } from "node:fs"
 import { networkInterfaces } from "node:os"
 import { dirname } from "node:path"
-import { accessFaults, certificateFaults } from "../../app/settings/fileFaults.ts"
+import { accessErrors, certificateErrors } from "../../app/settings/fileErrors.ts"
 import { isWithin, networksOf } from "../../config/network.ts"
 import { unixPathOf } from "../../config/sections/listener.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -15,11 +15,11 @@ import type { Conversion } from "./Conversion.ts"
 export const ensureStart = Effect.fnUntraced(function* (to: Conversion) {
   const settings = to.validSettings()
   yield* checkAddresses(to, settings)
-  for (const { key, message } of yield* certificateFaults(settings)) {
+  for (const { key, message } of yield* certificateErrors(settings)) {
     to.close(`listeners.${key.split(".")[1]}`, to.lineOf(key), `${message}; correct the file or its path`)
   }
   // An authenticator may name a listener that is closed by now.
-  for (const { key, message } of yield* accessFaults(to.validSettings())) {
+  for (const { key, message } of yield* accessErrors(to.validSettings())) {
     to.close(
       key === "authorization.sources" ? "authorization" : "authentication",
       to.lineOf(key),

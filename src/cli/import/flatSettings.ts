@@ -64,7 +64,7 @@ export const flattenTerms = (file: string, text: string): ReadonlyArray<FlatSett
     else push(key, value)
   }
   for (const term of readTerms(text)) {
-    if (term._tag === "Fault") found.push(flatSetting(`${file}:${term.line}`, "", ""))
+    if (term._tag === "Error") found.push(flatSetting(`${file}:${term.line}`, "", ""))
     else visit(term, "")
   }
   return found

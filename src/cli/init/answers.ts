@@ -1,6 +1,6 @@
 // Gets the first user and the hosts of the certificate for `emqttd init`, from flags or from questions in a terminal.
 import { Effect, Result } from "effect"
-import { userFault } from "../../access/users/makeUser.ts"
+import { userError } from "../../access/users/makeUser.ts"
 import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
 import { askLine, hasPerson } from "../askLine.ts"
 import { plain } from "../ctl/render.ts"
@@ -26,7 +26,7 @@ const badUsage = (message: string) => exitWith(ExitCode.Usage, [`emqttd: ${plain
 const hostsIn = (list: string) => readHosts(list.split(/[\s,]+/).filter((host) => host !== ""))
 
 const hostsOfFlag = (list: string) =>
-  Effect.catch(Effect.fromResult(hostsIn(list)), (fault) => badUsage(`--hosts: ${fault}`))
+  Effect.catch(Effect.fromResult(hostsIn(list)), (error) => badUsage(`--hosts: ${error}`))
 
 /** Runs before anything is written. */
 export const checkFlags = Effect.fnUntraced(function* ({ hosts, noTls, user }: InitFlags) {
@@ -60,8 +60,8 @@ const askHosts = Effect.gen(function* () {
 export const getAnswers = Effect.fnUntraced(function* (flags: InitFlags): Effect.fn.Return<Answers, ExitWith> {
   const user = flags.user ?? ((yield* askOrEnd("Name of the first user [mqtt]: ")) || "mqtt")
   const password = yield* Effect.catch(askPassword(plain(user)), ({ message }) => badUsage(message))
-  const fault = userFault(user, password)
-  if (fault !== undefined) return yield* badUsage(`the user is not valid: ${fault}`)
+  const error = userError(user, password)
+  if (error !== undefined) return yield* badUsage(`the user is not valid: ${error}`)
   if (flags.noTls) return { user, password, hosts: [] }
   if (flags.hosts !== undefined) return { user, password, hosts: yield* hostsOfFlag(flags.hosts) }
   return { user, password, hosts: flags.user === undefined ? yield* askHosts : ownHosts() }

@@ -10,7 +10,7 @@ import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { tomlValue } from "../../config/renderSettings.ts"
 import { changeValues } from "../../config/stored/changeValues.ts"
 import { shownValue } from "../../config/stored/shownValues.ts"
-import { faultLine, fixedAt, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
+import { errorLine, fixedAt, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
 import { issueCertificate } from "../../listener/certificates/issueCertificate.ts"
 import { planForAccessRules, planForUsers } from "../../manage/activation/plans.ts"
 import { plain } from "../ctl/render.ts"
@@ -33,7 +33,7 @@ const tryValues = (base: LoadedSettings, set: Values) =>
     return { settings: (yield* withStored(base, values)).settings, stored: valuesInEffect(base, values) }
   }).pipe(
     Effect.fromResult,
-    Effect.catch((faults) => exitWith(ExitCode.Usage, faults.map((fault) => `emqttd: ${plain(faultLine(fault))}`)))
+    Effect.catch((errors) => exitWith(ExitCode.Usage, errors.map((error) => `emqttd: ${plain(errorLine(error))}`)))
   )
 
 /** Returns the uploads for the store, and the settings of the listener. */
@@ -84,10 +84,10 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
 export const init = (flags: InitFlags, shared: SharedFlags) =>
   Effect.scoped(setUp(flags, shared)).pipe(
     Effect.flatMap(Console.log),
-    Effect.catchTag("SettingsInvalid", ({ faults }) =>
+    Effect.catchTag("SettingsInvalid", ({ errors }) =>
       exitWith(
-        faults.every((fault) => fault.startsWith("--")) ? ExitCode.Usage : ExitCode.Configuration,
-        faults
+        errors.every((error) => error.startsWith("--")) ? ExitCode.Usage : ExitCode.Configuration,
+        errors
       )),
     Effect.catchTag(
       ["AuthenticatorFailure", "DataDirectoryUnusable", "StoreFailure"],

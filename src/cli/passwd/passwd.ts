@@ -2,7 +2,7 @@
 // Invariants: a reader always finds a complete file, the old one or the new one. All other lines keep their text. The
 // password itself is neither printed nor stored, only its hash.
 import { Console, Effect, Result } from "effect"
-import { userNameFault, userOnLine } from "../../access/authentication/authenticators/passwordFileParser.ts"
+import { userNameError, userOnLine } from "../../access/authentication/authenticators/passwordFileParser.ts"
 import {
   type Algorithm,
   formatPasswordHash,
@@ -28,8 +28,8 @@ export interface PasswdAsked {
 
 const minIterations = 1_000
 
-const usageFault = ({ algorithm, batch, iterations, password, remove, superuser, user }: PasswdAsked) => {
-  const named = userNameFault(user)
+const usageError = ({ algorithm, batch, iterations, password, remove, superuser, user }: PasswdAsked) => {
+  const named = userNameError(user)
   if (named !== undefined) return named
   if (remove && (batch || superuser)) return "-D deletes a user. It takes only a file and a user."
   if (batch !== (password !== undefined)) {
@@ -60,8 +60,8 @@ const readLines = Effect.fnUntraced(function* (file: string) {
   const read = yield* Effect.result(readTextFile(file))
   if (Result.isSuccess(read)) {
     const lines = linesOf(read.success)
-    const fault = faultIn(file, lines)
-    return fault === undefined ? lines : yield* exitWith(ExitCode.Configuration, [said(fault)])
+    const error = errorIn(file, lines)
+    return error === undefined ? lines : yield* exitWith(ExitCode.Configuration, [said(error)])
   }
   const { message, why } = read.failure
   if (why === "missing") return undefined
@@ -72,7 +72,7 @@ const readLines = Effect.fnUntraced(function* (file: string) {
  * Finds lines that are neither a user, a comment nor empty. The broker would refuse such a file, so this command does
  * not change it.
  */
-const faultIn = (file: string, lines: ReadonlyArray<string>): string | undefined => {
+const errorIn = (file: string, lines: ReadonlyArray<string>): string | undefined => {
   for (const [index, line] of lines.entries()) {
     if (line.trim() === "" || line.startsWith("#")) continue
     const name = userOnLine(line)
@@ -117,9 +117,9 @@ const makeLine = Effect.fnUntraced(function* (asked: PasswdAsked) {
 })
 
 export const passwd = Effect.fnUntraced(function* (asked: PasswdAsked) {
-  const bad = usageFault(asked)
+  const bad = usageError(asked)
   if (bad !== undefined) return yield* exitWith(ExitCode.Usage, [said(bad)])
-  // Reports a faulty file before the user types a password. The file may change meanwhile, so `change` reads it again.
+  // Reports an invalid file before the password prompt. The file may change meanwhile, so `change` reads it again.
   yield* readLines(asked.file)
   const change = asked.remove ? withoutUser(asked) : withLine(asked, yield* makeLine(asked))
   const { report } = yield* replaceFile(asked.file, change).pipe(

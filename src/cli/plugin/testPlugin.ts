@@ -65,7 +65,7 @@ export const testPlugin = Effect.fnUntraced(function* ({ settings }: LoadedSetti
   }
   const host = yield* Effect.catch(
     ThreadHost.open(() => start, { deed: (deed) => console.log(deedLine(deed)) }),
-    (fault) => exitWith(ExitCode.Configuration, [`emqttd: ${file}: ${fault.message}`])
+    (error) => exitWith(ExitCode.Configuration, [`emqttd: ${file}: ${error.message}`])
   )
   const { info } = host
   if (!info.hooks.includes("onMessage") || !info.topics.some((filter) => matches(filter, topic))) {

@@ -1,9 +1,9 @@
 // Runs the SQL of a message rule on one message, without a broker.
 import { Console, Effect } from "effect"
 import { readTextFile } from "../../config/readTextFile.ts"
-import { eventFault, eventOf, isEventSource } from "../../messageRules/eventSources.ts"
+import { eventError, eventOf, isEventSource } from "../../messageRules/eventSources.ts"
 import { newMessageId } from "../../messageRules/RunningRule.ts"
-import { type ParsedRule, parseRule, type RuleFault, type RuleMistake } from "../../messageRules/sql/parseRule.ts"
+import { type ParsedRule, parseRule, type RuleError, type RuleMistake } from "../../messageRules/sql/parseRule.ts"
 import { columnsOf } from "../../messageRules/sql/Scope.ts"
 import { isMap, jsonOf, parseJson, type ValueMap } from "../../messageRules/sql/Value.ts"
 import { parseTemplate, type Template } from "../../messageRules/template.ts"
@@ -29,8 +29,8 @@ export interface RuleTest {
 
 const usageError = (message: string) => exitWith(ExitCode.Usage, [message])
 
-/** The fault, its line of the message rule, and a sign below its position. */
-const pointedOut = (sql: string, { column, line, message }: RuleFault): string =>
+/** The error, its line of the message rule, and a sign below its position. */
+const pointedOut = (sql: string, { column, line, message }: RuleError): string =>
   `${line}:${column}: ${message}\n${sql.split("\n")[line - 1] ?? ""}\n${" ".repeat(column - 1)}^`
 
 /** A topic that the filter matches, such as "sensors/1/temp" for "sensors/+/temp". */
@@ -77,7 +77,7 @@ export const ruleTest = Effect.fn("ruleTest")(function* (asked: RuleTest) {
     : asked.sql
   const rule = parseRule(sql)
   if ("message" in rule) return yield* usageError(pointedOut(sql, rule))
-  const unknown = eventFault(rule.sources)
+  const unknown = eventError(rule.sources)
   if (unknown !== undefined) return yield* usageError(unknown)
   const template = asked.template === undefined ? undefined : yield* Effect.catch(
     Effect.fromResult(parseTemplate(asked.template)),

@@ -45,21 +45,21 @@ const suffix = Effect.map(
 /** A store that cannot be read does not keep the others from being checked. */
 export const check = Effect.fnUntraced(function* (settings: Settings) {
   if (keepsNothing(settings)) return yield* nothingKept
-  const faults: Array<string> = []
+  const errors: Array<string> = []
   for (const store of yield* orExit(findStores(settings))) {
-    faults.push(...(yield* Effect.catch(checkStore(store), ({ message }) => Effect.succeed([message]))))
+    errors.push(...(yield* Effect.catch(checkStore(store), ({ message }) => Effect.succeed([message]))))
   }
-  if (faults.length > 0) return yield* exitWith(ExitCode.InputOutput, faults.map((fault) => `emqttd: ${fault}`))
+  if (errors.length > 0) return yield* exitWith(ExitCode.InputOutput, errors.map((error) => `emqttd: ${error}`))
 })
 
-/** Returns the faults. */
+/** Returns the errors. */
 const checkStore = Effect.fnUntraced(function* (store: WorkerStore) {
   const reader = yield* openReader(store)
   let rows = -1
   yield* exportStore(reader, (lines) => Effect.sync(() => rows += lines.length))
-  const faults = [...(yield* reader.faults), ...[...reader.damaged].map((row) => `damaged row: ${row}`)]
-  if (faults.length === 0) yield* Console.log(`ok: ${reader.description}: ${rows} rows read`)
-  return faults.map((fault) => `${reader.description}: ${fault}`)
+  const errors = [...(yield* reader.errors), ...[...reader.damaged].map((row) => `damaged row: ${row}`)]
+  if (errors.length === 0) yield* Console.log(`ok: ${reader.description}: ${rows} rows read`)
+  return errors.map((error) => `${reader.description}: ${error}`)
 }, Effect.scoped)
 
 const lossText = (loss: Loss): string => {
@@ -172,7 +172,7 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
     const found: Array<string> = []
     for (const { reader, worker } of stores) {
       yield* exportStore(reader, write, stores.map((store) => store.worker))
-      const errors = yield* reader.faults
+      const errors = yield* reader.errors
       const losses = errors.length === 0 ? reader.newLosses : [...reader.newLosses, newLoss("log", [])]
       yield* write(losses.map((loss) => recordLine(writeLoss(loss))))
       for (const row of [...reader.damaged, ...errors.map((error) => `unknown rows (${error})`)]) {

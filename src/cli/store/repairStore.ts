@@ -17,7 +17,7 @@ import { openReader } from "../../store/workers/workerStores.ts"
 /** `member` has the settings of the store's worker. Returns all losses that no operator has accepted yet. */
 export const repairStore = Effect.fnUntraced(function* (store: WorkerStore, member: Settings, log: LogSink) {
   // The reader also fails if there is no store, where the engine would create one.
-  const [error] = yield* Effect.scoped(Effect.flatMap(openReader(store), ({ faults }) => faults)).pipe(
+  const [error] = yield* Effect.scoped(Effect.flatMap(openReader(store), ({ errors }) => errors)).pipe(
     Effect.catchIf(({ kind }) => kind === "damaged", ({ message }) => Effect.succeed([message]))
   )
   if (store.store.engine === "sqlite" && error !== undefined) yield* rebuildFile(store, error, log)

@@ -6,7 +6,7 @@ import { Deferred, Effect, Queue } from "effect"
 import * as fs from "node:fs"
 import { serviceEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import { workersFault, workersFile } from "../../config/workerSettings.ts"
+import { workersError, workersFile } from "../../config/workerSettings.ts"
 import { replaceDataFile } from "../../platform/dataFiles.ts"
 import { errorCode } from "../../platform/errors.ts"
 import { claimDataDirectory } from "../dataDirectory.ts"
@@ -46,8 +46,8 @@ export const runWorkers = (
   Effect.gen(function* () {
     const { settings } = loaded
     const { dataDir, shutdownDelayMillis, shutdownTimeoutMillis, workers } = settings.node
-    const fault = workersFault(settings)
-    if (fault !== undefined) return yield* exitWith(ExitCode.Configuration, [`emqttd: ${fault}`])
+    const error = workersError(settings)
+    if (error !== undefined) return yield* exitWith(ExitCode.Configuration, [`emqttd: ${error}`])
     yield* claimDataDirectory(dataDir)
     const withData = yield* fitStoresToWorkers(loaded)
     // A new worker does not know that the others have sessions. It would not wait until they have read their stores.

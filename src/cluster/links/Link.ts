@@ -213,8 +213,8 @@ export class Link {
         this.bytesReceived += chunk.length
         this.cutter.push(chunk)
       }
-    } catch (fault) {
-      this.broken(fault)
+    } catch (error) {
+      this.broken(error)
     }
     if (this.paused && this.inboxed <= inboxBytes / 4) {
       this.paused = false
@@ -474,10 +474,10 @@ export class Link {
     this.flush()
   }
 
-  private broken(fault: unknown): void {
+  private broken(error: unknown): void {
     // This is a defect of this node, and the other node must not get the blame.
-    if (fault instanceof BrokenInvariant) throw fault
-    const detail = fault instanceof Error ? fault.message : String(fault)
+    if (error instanceof BrokenInvariant) throw error
+    const detail = error instanceof Error ? error.message : String(error)
     if (this.phase === "up") {
       this.owner.misunderstood(this, detail)
       return this.close(`invalid bytes: ${detail}`, this.lastHeard)

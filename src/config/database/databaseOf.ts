@@ -4,7 +4,7 @@
 // URL stay in the folder `files`. An error begins with the key, and has no secret.
 import { Result } from "effect"
 import * as path from "node:path"
-import { pathFault } from "../guard/filesFolder.ts"
+import { pathError } from "../guard/filesFolder.ts"
 import type { Dialling } from "../sections/outbound.ts"
 import { schemaOf } from "../storeUrl.ts"
 import { readParameters, type Requested, type SslMode, stricter, type TlsFile, tlsFiles } from "./readParameters.ts"
@@ -150,7 +150,7 @@ const filesOf = ({ files, warnings }: Requested, settings: UrlSettings): Result.
     if (settings.dialLimits === undefined) return Result.succeed(named.path)
     const { folder } = settings.dialLimits
     if (folder === undefined) return Result.fail(`${named.parameter}: use the setting ${file}`)
-    const error = pathFault(folder, named.path, "pem")
+    const error = pathError(folder, named.path, "pem")
     return error === undefined
       ? Result.succeed(path.join(folder, named.path))
       : Result.fail(`${named.parameter}: ${error}`)

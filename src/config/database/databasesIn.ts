@@ -2,7 +2,7 @@
 // An error stops a start or a change. But a URL that an earlier release has stored stays in the settings, and each of its
 // connections fails. So the other stored settings stay in force, and a message rule keeps its queue until the repair.
 import { Result } from "effect"
-import type { KeyFault } from "../guard/tablesOf.ts"
+import type { KeyError } from "../guard/tablesOf.ts"
 import { databaseTypes } from "../sections/databases.ts"
 import type { Settings } from "../Settings.ts"
 import { type Database, databaseOf, storeDatabaseOf, type UrlSettings } from "./databaseOf.ts"
@@ -28,7 +28,7 @@ const urlsIn = (settings: Settings): ReadonlyArray<Found> => {
 export const databasesIn = (settings: Settings): ReadonlyArray<Database> =>
   urlsIn(settings).flatMap(([, found]) => Result.isSuccess(found) ? [found.success] : [])
 
-export const databaseErrors = (settings: Settings): ReadonlyArray<KeyFault> =>
+export const databaseErrors = (settings: Settings): ReadonlyArray<KeyError> =>
   urlsIn(settings).flatMap(([key, found]) =>
     Result.isFailure(found) ? [{ key, message: found.failure.slice(`${key}: `.length) }] : []
   )

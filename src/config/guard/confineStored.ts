@@ -11,13 +11,13 @@ import { hidden } from "../shownAddress.ts"
 import { isFileOnly, type Section } from "../table.ts"
 import { workerSettings } from "../workerSettings.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
-import { filesFolder, filesFolderName, pathFault } from "./filesFolder.ts"
+import { filesFolder, filesFolderName, pathError } from "./filesFolder.ts"
 import {
   decidesTrust,
   entriesOf,
   type Entry,
   isAddress,
-  type KeyFault,
+  type KeyError,
   pathsOf,
   secretsBehind,
   tablesOf,
@@ -36,7 +36,7 @@ const isFileOnlyKey = (key: string): boolean => {
 
 const revealed = (value: unknown): unknown => Redacted.isRedacted(value) ? Redacted.value(value) : value
 
-const valueFault = (entry: Entry, folder: string): string | undefined => {
+const valueError = (entry: Entry, folder: string): string | undefined => {
   const { isSecret, use } = entry.setting.codec
   const texts = textsOf([entry.value].flat().map(revealed))
   if (isSecret && texts.some(namesFile)) return `file://: ${fileOnly}`
@@ -45,11 +45,11 @@ const valueFault = (entry: Entry, folder: string): string | undefined => {
   if (entry.setting.key === "headers" && texts.some((text) => /^\s*host\s*:/i.test(text))) return `Host: ${fileOnly}`
   if (use?.kind === "listen" && texts.some((text) => unixPathOf(text) !== undefined)) return `unix: ${fileOnly}`
   if (use === undefined || !("mapPaths" in use)) return undefined
-  return pathsOf(entry).map((given) => pathFault(folder, given, use.kind)).find((fault) => fault !== undefined)
+  return pathsOf(entry).map((given) => pathError(folder, given, use.kind)).find((error) => error !== undefined)
 }
 
 /** The file of this node may have a secret that the node which took the change has not seen. */
-const foreignSecrets = (table: ReadonlyArray<Entry>, stored: ReadonlySet<string>): ReadonlyArray<KeyFault> =>
+const foreignSecrets = (table: ReadonlyArray<Entry>, stored: ReadonlySet<string>): ReadonlyArray<KeyError> =>
   table.filter((entry) => stored.has(entry.key) && choosesServer(entry, table)).flatMap((cause) =>
     secretsBehind(cause, table).filter(({ key }) => !stored.has(key)).map(({ key }) => ({
       key: cause.key,
@@ -70,26 +70,26 @@ const resolved = ({ setting: { codec: { use } }, value }: Entry, folder: string)
     : use.mapPaths(value, (given) => path.join(use.kind === "output" ? filesFolderName : folder, given))
 
 /**
- * Returns the settings that the broker may use, or all faults. `storedKeys` are the keys whose stored value is in force,
- * such as "sinks.history.url". `decoded` are the settings of the node, before `workerSettings`.
+ * Returns the settings that the broker may use, or all errors. `storedKeys` are the keys whose stored value is in
+ * force, such as "sinks.history.url". `decoded` are the settings of the node, before `workerSettings`.
  */
 export const confineStored = (
   decoded: Settings,
   storedKeys: Iterable<string>
-): Result.Result<Settings, ReadonlyArray<KeyFault>> => {
+): Result.Result<Settings, ReadonlyArray<KeyError>> => {
   const stored = new Set(storedKeys)
   if (stored.size === 0) return Result.succeed(decoded)
   const folder = filesFolder(decoded.node.dataDir)
   const tables = tablesOf(decoded)
-  const faults = [
+  const errors = [
     ...[...stored].filter(isFileOnlyKey).map((key) => ({ key, message: fileOnly })),
     ...tables.flat().flatMap((entry) => {
-      const message = stored.has(entry.key) && !isFileOnlyKey(entry.key) ? valueFault(entry, folder) : undefined
+      const message = stored.has(entry.key) && !isFileOnlyKey(entry.key) ? valueError(entry, folder) : undefined
       return message === undefined ? [] : [{ key: entry.key, message }]
     }),
     ...tables.flatMap((table) => foreignSecrets(table, stored))
   ]
-  if (faults.length > 0) return Result.fail(faults)
+  if (errors.length > 0) return Result.fail(errors)
   const dialLimits = { ...dialLimitsOf(workerSettings(decoded)), folder }
   const confined = (name: string, section: Section, table: object): object => {
     const entries = entriesOf(name, section, table).filter(({ key }) => stored.has(key))

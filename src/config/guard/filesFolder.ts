@@ -1,5 +1,5 @@
 // The folder `files` in the data directory. All paths of stored settings begin there, and uploads are written to it.
-// Invariant: a path that passes `pathFault` stays in the folder, also after its links are resolved.
+// Invariant: a path that passes `pathError` stays in the folder, also after its links are resolved.
 import { lstatSync, realpathSync } from "node:fs"
 import * as path from "node:path"
 import { errorCode } from "../../platform/errors.ts"
@@ -31,7 +31,7 @@ const realPath = (file: string): string =>
     : realpathSync(file)
 
 /** Returns why a stored setting may not have this path. */
-export const pathFault = (folder: string, given: string, kind: FileUse): string | undefined => {
+export const pathError = (folder: string, given: string, kind: FileUse): string | undefined => {
   const location = `the folder "${filesFolderName}" of the data directory`
   if (!isPlainPath(given)) {
     const example = kind === "pem" ? "the name of an upload (emqttd ctl files add FILE)" : `"name.txt"`

@@ -6,8 +6,8 @@ import { valueAt } from "../SettingsSource.ts"
 import { hidden } from "../shownAddress.ts"
 import type { Section, Setting } from "../table.ts"
 
-/** A fault of one setting. */
-export interface KeyFault {
+/** An error in one setting. */
+export interface KeyError {
   /** As in "bridges.cloud.password". */
   readonly key: string
   readonly message: string

@@ -54,7 +54,7 @@ const fields = {
   start: setting("start", choice(["automatic", "lazy", "manual"]), "automatic")`
     "automatic": always connected. "lazy": connected only while messages wait for the remote broker, so it receives
     nothing in between. "manual": connected after \`emqttd ctl bridges start\`.`,
-  // bridgeFaults.ts checks each address and says what is wrong with it.
+  // bridgeErrors.ts checks each address and says what is wrong with it.
   addresses: setting("addresses", addressList("addresses, as in mqtts://broker.example:8883"), [])`
     Where the remote broker is, as in ["mqtts://broker.example"]: mqtt:// (port 1883), mqtts:// (with TLS, port 8883),
     ws:// or wss:// (WebSocket, ports 80 and 443, path /mqtt), a host, and a port if it is another one. Required. If
@@ -139,7 +139,7 @@ const fields = {
     Bytes of these messages on disk, {range}.`,
   whenFull: setting("when_full", whenFull, "drop_oldest")`
     "drop_oldest", "drop_newest" or "drop_oldest_qos0_first", as in [queue].`,
-  // bridgeFaults.ts reports entries without a filter.
+  // bridgeErrors.ts reports entries without a filter.
   topics: tableList("topics", listOfTopics, topicFields)`
     The topics of the bridge, one table for each entry, at most 1,000. The part that the filter matches follows
     local_prefix here, and remote_prefix at the remote broker.`

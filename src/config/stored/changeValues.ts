@@ -1,9 +1,9 @@
 // Applies `set` and `unset` to the stored values. It checks the keys and the size. withStored.ts checks the values. Pure.
 import { Result, Schema } from "effect"
 import { isDeepStrictEqual } from "node:util"
-import { JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { JsonError, readJson } from "../../platform/json/readJson.ts"
 import { suggestionFor } from "../decodeSettings.ts"
-import type { KeyFault } from "../guard/tablesOf.ts"
+import type { KeyError } from "../guard/tablesOf.ts"
 import { parseToml } from "../parseToml.ts"
 import { isTree } from "../SettingsSource.ts"
 import { isWithinTable, leavesOf, sectionOf, settingAt, tableOf } from "./keys.ts"
@@ -25,7 +25,7 @@ export interface ChangedValues {
 /** The limit for all values together, as JSON. A revision must fit into a request to another node. */
 const mostBytes = 128 * 1024
 const mostKeys = 4_000
-const tooLarge: KeyFault = {
+const tooLarge: KeyError = {
   key: "",
   message: "the stored settings may have at most 128 KiB and 4,000 keys. Move some into the settings file"
 }
@@ -38,7 +38,7 @@ const isJson = Schema.is(Schema.Json)
 export const changeValues = (
   former: StoredValues,
   { set = {}, unset = [] }: Change
-): Result.Result<ChangedValues, ReadonlyArray<KeyFault>> => {
+): Result.Result<ChangedValues, ReadonlyArray<KeyError>> => {
   if (JSON.stringify([set, unset]).length > 2 * mostBytes) return Result.fail([tooLarge])
   const given = [...leavesOf(Object.fromEntries(Object.entries(set).map(([key, one]) => [key, parsed(key, one)])))]
   if (given.length + unset.length > mostKeys) return Result.fail([tooLarge])
@@ -73,7 +73,7 @@ const isWellFormed = (key: string): boolean =>
 const isKnown = (key: string): boolean =>
   isWellFormed(key) && sectionOf(key) !== undefined && (key === tableOf(key) || settingAt(key) !== undefined)
 
-const unknownKey = (whole: string): KeyFault => {
+const unknownKey = (whole: string): KeyError => {
   const key = whole.length > 200 ? `${whole.slice(0, 200)}…` : whole
   if (!isWellFormed(key)) {
     return { key, message: "expected names of up to 64 letters a-z, digits, - and _, with dots between them" }
@@ -88,7 +88,7 @@ const parsed = (key: string, value: unknown): unknown => {
   const kind = settingAt(key)?.codec.shape.kind
   if (typeof value !== "string" || kind === "text" || kind === "path" || !/^\s*[[{]/.test(value)) return value
   const json = readJson(value, 8)
-  if (isJson(json) && !(json instanceof JsonFault)) return json
+  if (isJson(json) && !(json instanceof JsonError)) return json
   return Result.getOrUndefined(parseToml(`value = ${value}`))?.tree["value"] ?? value
 }
 

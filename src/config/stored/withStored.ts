@@ -4,7 +4,7 @@ import { Result } from "effect"
 import { settingsWarnings } from "../settingsWarnings.ts"
 import { decodeSettings } from "../decodeSettings.ts"
 import { confineStored } from "../guard/confineStored.ts"
-import type { KeyFault } from "../guard/tablesOf.ts"
+import type { KeyError } from "../guard/tablesOf.ts"
 import { namesListeners } from "../listenerDefaults.ts"
 import type { LoadedSettings } from "../loadSettings.ts"
 import { defaultWebSocketListener, type Settings } from "../Settings.ts"
@@ -43,14 +43,14 @@ const webSocketSource: SettingsSource = { tree: { listeners: { ws: {} } }, origi
 export const withStored = (
   base: LoadedSettings,
   all: StoredValues
-): Result.Result<LoadedSettings, ReadonlyArray<KeyFault>> => {
+): Result.Result<LoadedSettings, ReadonlyArray<KeyError>> => {
   const values = valuesInEffect(base, all)
   if (values.size === 0 && base.needsStored === undefined) return Result.succeed(base)
   const stored = storedSource(values)
   const sources = [...(keepsWebSocket(base, values) ? [webSocketSource] : []), stored, ...base.sources]
   const originOf: LoadedSettings["originOf"] = (path) => base.originOf(path) ?? stored.originOf(path)
   return decodeSettings(sources, { storedKeys: [...values.keys()] }).pipe(
-    Result.mapError((faults) => faults.map(({ message, path }): KeyFault => ({ key: path, message }))),
+    Result.mapError((errors) => errors.map(({ message, path }): KeyError => ({ key: path, message }))),
     Result.flatMap((decoded) => confineStored(decoded, values.keys())),
     Result.map((confined) => {
       const settings = workerSettings(originOf(["listeners", "ws"]) === undefined ? withUnasked(confined) : confined)
@@ -66,4 +66,4 @@ const withUnasked = (settings: Settings): Settings => ({
 })
 
 /** One line, such as "listeners.tls.port: expected …". */
-export const faultLine = ({ key, message }: KeyFault): string => key === "" ? message : `${key}: ${message}`
+export const errorLine = ({ key, message }: KeyError): string => key === "" ? message : `${key}: ${message}`

@@ -31,7 +31,7 @@ interface Claims {
   readonly credentials: Credentials
 }
 
-/** The client gets the same answer for every fault. The log has the reason. */
+/** The client gets the same answer for every error. The log has the reason. */
 const failed: EnhancedStep = { _tag: "Refused", reasonCode: ReasonCode.NotAuthorized, reason: "not authenticated" }
 
 export class EnhancedAuth {
@@ -107,8 +107,8 @@ export class EnhancedAuth {
     if (step._tag === "Challenge") return this.send(ReasonCode.ContinueAuthentication, step.data)
     this.exchange = undefined
     this.dueAt = Infinity
-    const fault = step._tag === "Failure" ? step.reason : this.faultOf(step.userName)
-    if (step._tag === "Failure" || fault !== undefined) return this.fail(step.userName, fault)
+    const error = step._tag === "Failure" ? step.reason : this.errorOf(step.userName)
+    if (step._tag === "Failure" || error !== undefined) return this.fail(step.userName, error)
     const { counters, scram } = this.services
     counters.authentications_allowed_total++
     if (this.name !== undefined) return this.send(ReasonCode.Success, step.data)
@@ -125,7 +125,7 @@ export class EnhancedAuth {
   }
 
   /** Called after a correct proof. Returns a reason for refusal if the proved name differs from the client's name. */
-  private faultOf(name: string): string | undefined {
+  private errorOf(name: string): string | undefined {
     const { connect: { username }, credentials: { clientId } } = this.claims
     // [MQTT5-4.12.1-2] A client keeps the name of its CONNECT.
     if (this.name !== undefined) return name === this.name ? undefined : "another name than at CONNECT"

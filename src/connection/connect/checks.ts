@@ -207,7 +207,7 @@ function checkWillDestination(attempt: ConnectAttempt): CheckResult {
   const { connect, connect: { will }, connection: { services: { rewriter, scheduler } } } = attempt
   if (will === undefined) return undefined
   const destination = rewriter.destinationOf(will.topic, attempt.subject, scheduler.now)
-  if ("fault" in destination) return refuse(ReasonCode.TopicNameInvalid, `the will topic: ${destination.fault}`)
+  if ("error" in destination) return refuse(ReasonCode.TopicNameInvalid, `the will topic: ${destination.error}`)
   const { replaced, topic } = destination
   if (topic === will.topic) return undefined
   attempt.connect = {

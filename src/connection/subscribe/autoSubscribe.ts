@@ -28,7 +28,7 @@ export const autoSubscribe = (client: Parameters<typeof logUnfit>[0]): Subscribe
     const topicFilter = templateOf(topic).fill(client.subject)
     if (typeof topicFilter === "string") return [{ ...options, topicFilter }]
     counters.subscriptions_refused_total++
-    logUnfit(client, filter, `auto_subscribe: ${topicFilter.fault}`)
+    logUnfit(client, filter, `auto_subscribe: ${topicFilter.error}`)
     return []
   })
   return subscriptions.length === 0 ? undefined : {

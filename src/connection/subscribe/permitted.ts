@@ -89,8 +89,8 @@ const ofBridge = (request: SubscriptionRequest): SubscriptionRequest => ({
 const notAsked: Decision = { allowed: true, file: undefined, line: 0, by: "no access rule" }
 
 const decisionOn = (request: SubscriptionRequest, permissions: Permissions): Decision => {
-  const { denied, qos, replaced, streamFault, topicFilter } = request
-  if (denied === true || streamFault !== undefined) return notAsked
+  const { denied, qos, replaced, streamError, topicFilter } = request
+  if (denied === true || streamError !== undefined) return notAsked
   if (replaced === undefined) return permissions.subscribe(topicFilter, qos)
   // A rewrite gives no right, so both filters have to be allowed.
   const before = permissions.subscribe(replaced, qos)

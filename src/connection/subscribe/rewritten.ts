@@ -2,7 +2,7 @@
 // Invariant: the prefixes of shared and local subscriptions and of streams stay in front. The rules do not see them.
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
-import type { TopicFault } from "../../config/TopicTemplate.ts"
+import type { TopicError } from "../../config/TopicTemplate.ts"
 import type { Subscribe, SubscriptionRequest, Unsubscribe } from "../../mqtt/Packet.ts"
 import { parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { SessionHandle } from "../../session/ClientConnection.ts"
@@ -42,7 +42,7 @@ const toSubscribe = (request: SubscriptionRequest, client: Client): Subscription
   const written = request.topicFilter
   const topicFilter = newFilter(written, client)
   if (typeof topicFilter !== "string") {
-    logUnfit(client, written, `it cannot be rewritten: ${topicFilter.fault}`)
+    logUnfit(client, written, `it cannot be rewritten: ${topicFilter.error}`)
     return { ...request, denied: true }
   }
   if (topicFilter === written) return request
@@ -65,7 +65,7 @@ const innerFilter = (topicFilter: string, { services: { streams } }: Client): st
 }
 
 /** Invalid filters, and those that are refused by name, stay as they are and are refused later. */
-const newFilter = (topicFilter: string, client: Client): string | TopicFault => {
+const newFilter = (topicFilter: string, client: Client): string | TopicError => {
   const { services: { rewriter, settings }, subject } = client
   const inner = innerFilter(topicFilter, client)
   if (!validateTopicFilter(inner) || settings.access.refusedSubscriptions.includes(topicFilter)) return topicFilter

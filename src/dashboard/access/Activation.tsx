@@ -8,7 +8,7 @@ import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
 import { question } from "../widgets/Dialog.tsx"
-import { tell, tellFault } from "../widgets/notices.tsx"
+import { showError, tell } from "../widgets/notices.tsx"
 import { Text } from "../widgets/Text.tsx"
 
 const t = texts.activation
@@ -62,8 +62,8 @@ export const offerActivation = async (subject: Subject): Promise<void> => {
   try {
     const activation = await ask<Activation>(`activation/${subject}`)
     if (!activation.active) await confirm(subject, activation)
-  } catch (fault) {
-    throw new Error(t.addedOnly(messageOf(fault)), { cause: fault })
+  } catch (error) {
+    throw new Error(t.addedOnly(messageOf(error)), { cause: error })
   }
 }
 
@@ -72,7 +72,7 @@ export const InactiveNote = ({ subject }: { readonly subject: Subject }) => {
   return activation === undefined || activation.active ? null : (
     <p class="note warn">
       {t[subject].inactive}{" "}
-      {mayChange() && <button onClick={() => confirm(subject, activation).catch(tellFault)}>{t[subject].button}
+      {mayChange() && <button onClick={() => confirm(subject, activation).catch(showError)}>{t[subject].button}
       </button>}
     </p>
   )

@@ -35,8 +35,8 @@ export const accessTexts = {
     turnOn: "Turn on",
     reload: "Reload settings",
     disconnects: (clients: number) => `This disconnects ${counted(clients, "client")} now.`,
-    notEverywhere: (faults: string) => `The change is stored, but not in force on every node. ${faults}`,
-    addedOnly: (fault: string) => `It was added, but it may have no effect yet. ${fault}`,
+    notEverywhere: (errors: string) => `The change is stored, but not in force on every node. ${errors}`,
+    addedOnly: (error: string) => `It was added, but it may have no effect yet. ${error}`,
     users: {
       inactive: "These users cannot log in yet.",
       button: "Let them log in",

@@ -11,7 +11,7 @@ import { TopicLink } from "../topics/TopicLink.tsx"
 import { Properties } from "../widgets/Card.tsx"
 import { CopyCommand, ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
-import { Badge, Fault, type Tone } from "../widgets/notices.tsx"
+import { Alert, Badge, type Tone } from "../widgets/notices.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
 import { Trace } from "./Trace.tsx"
@@ -27,7 +27,7 @@ const toneOf = ({ event, reason }: ClientEvent): Tone => {
 
 export const ClientDetails = ({ id }: { readonly id: string }) => {
   const path = `clients/${inPath(id)}`
-  const { fault, status, value: client } = useLive<Details>(path)
+  const { error, status, value: client } = useLive<Details>(path)
   const ofClient = useLive<Events>(`${path}/events`).value?.events
   const ofAddress = useLive<Events>(`addresses/${inPath(id)}/events`).value?.events ?? []
   const [isWatched, setWatched] = useState(false)
@@ -59,7 +59,7 @@ export const ClientDetails = ({ id }: { readonly id: string }) => {
           <BanFields />
         </Action>
       </div>
-      {status !== 404 && <Fault of={fault} />}
+      {status !== 404 && <Alert of={error} />}
       {isWatched && <Trace of={isAddress ? { address: id } : { client: id }} />}
       {client && <Connection client={client} />}
       <div class="row bar">

@@ -4,23 +4,23 @@ import type { TraceLine } from "../../trace/TraceQueue.ts"
 import { login, withQuery } from "../state/api.ts"
 import { useAnswers } from "../state/live.ts"
 import { texts } from "../texts.ts"
-import { Fault } from "../widgets/notices.tsx"
+import { Alert } from "../widgets/notices.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
 
 const kept = 100
 
 export const Trace = ({ of }: { readonly of: { readonly client: string } | { readonly address: string } }) => {
   const [lines, setLines] = useState<ReadonlyArray<TraceLine>>([])
-  const [fault, setFault] = useState<string>()
+  const [error, setError] = useState<string>()
   const path = withQuery("trace", { ...of, payload: login.value?.payloads ? "text" : "size" })
-  useAnswers<ReadonlyArray<TraceLine>>(path, ({ fault, value = [] }) => {
-    setFault(fault)
+  useAnswers<ReadonlyArray<TraceLine>>(path, ({ error, value = [] }) => {
+    setError(error)
     setLines((before) => [...[...value].reverse(), ...before].slice(0, kept))
   })
   return (
     <>
       <h3>{texts.client.packets}</h3>
-      <Fault of={fault} />
+      <Alert of={error} />
       <ol class="events scroll" tabIndex={0}>
         {lines.map(({ at, kind, name, text }, index) => (
           <li key={index} class="idle">

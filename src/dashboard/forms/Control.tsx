@@ -88,7 +88,7 @@ const Choices = ({ chosen, declaration, enter, ties }: ControlProps & { readonly
 const usualColumns = 3
 
 const Rows = (
-  { declaration: { fields = [] }, enter, faultyParts, rows, ties }: ControlProps & { readonly rows: ReadonlyArray<Row> }
+  { declaration: { fields = [] }, enter, errorPaths, rows, ties }: ControlProps & { readonly rows: ReadonlyArray<Row> }
 ) => {
   const [showsAll, setShowsAll] = useState(rows.some((row) => fields.slice(usualColumns).some(({ key }) => row[key])))
   const shown = showsAll ? fields : fields.slice(0, usualColumns)
@@ -99,7 +99,7 @@ const Rows = (
           {shown.map((field, column) => {
             const id = `${ties.id}-${at}-${column}`
             const isSuspect = column === 0 && (rows.length === 1 || isBlank([row]))
-            const isInvalid = faultyParts?.includes(`${at}.${field.key}`) ||
+            const isInvalid = errorPaths?.includes(`${at}.${field.key}`) ||
               (isSuspect && ties["aria-invalid"] === true)
             const update = (entry: Entry) =>
               enter(rows.map((one) => one === row ? { ...row, [field.key]: String(entry) } : one))

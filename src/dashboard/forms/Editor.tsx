@@ -1,9 +1,9 @@
 // The frame of every form for settings: its fields, its testers, the same change as text, and its buttons. A dry run
-// follows each pause in typing, so faults and effects appear before the user saves.
+// follows each pause in typing, so errors and effects appear before the user saves.
 import type { ComponentChildren } from "preact"
 import { useLayoutEffect, useRef, useState } from "preact/hooks"
 import type { ConfigChanged, ConfigDiff } from "../../manage/config/api.ts"
-import type { KeyFault } from "../../manage/faults.ts"
+import type { KeyError } from "../../manage/errors.ts"
 import { ask, mayChange, messageOf, Refusal } from "../state/api.ts"
 import { go, guardRoute, route } from "../state/route.ts"
 import { texts } from "../texts.ts"
@@ -11,13 +11,13 @@ import { Card } from "../widgets/Card.tsx"
 import { Command } from "../widgets/Copy.tsx"
 import { question } from "../widgets/Dialog.tsx"
 import { Switch } from "../widgets/Form.tsx"
-import { Fault } from "../widgets/notices.tsx"
+import { Alert } from "../widgets/notices.tsx"
 import { Text } from "../widgets/Text.tsx"
 import { useBasis } from "./basis.tsx"
 import { commandOf, hasSecret, tomlOf } from "./changeText.ts"
 import { Differences } from "./Differences.tsx"
 import { type Basis, type Change, changeOf, type Draft, isWithin, namesOf, pathOf } from "./draft.ts"
-import { faultsContext } from "./Fields.tsx"
+import { errorsContext } from "./Fields.tsx"
 import { type Confirmation, Effects, saveChange } from "./saveChange.tsx"
 import { TestShortcut } from "./Tester.tsx"
 import { useDryRun } from "./useDryRun.ts"
@@ -38,13 +38,13 @@ interface Props {
   readonly children: ComponentChildren
 }
 
-const nameFaults = (basis: Basis, draft: Draft): ReadonlyArray<KeyFault> => {
+const nameErrors = (basis: Basis, draft: Draft): ReadonlyArray<KeyError> => {
   if (!draft.isNew) return []
   if (!/^[\w-]+$/.test(draft.name)) return [{ key: pathOf(draft), message: t.wrongName }]
   return namesOf(basis, draft.table.name).includes(draft.name) ? [{ key: pathOf(draft), message: t.takenName }] : []
 }
 
-const faultsOf = (thrown: unknown): ReadonlyArray<KeyFault> => {
+const errorsOf = (thrown: unknown): ReadonlyArray<KeyError> => {
   if (thrown === undefined) return []
   return thrown instanceof Refusal && thrown.faults.length > 0
     ? thrown.faults
@@ -65,18 +65,18 @@ export const Editor = ({ children, drafts, isWaiting = false, only, removal, tes
   const change = changeOf(basis, drafts)
   const entries = JSON.stringify(change)
   const isChanged = change.unset.length + Object.keys(change.set).length > 0
-  const wrongNames = drafts.flatMap((draft) => nameFaults(basis, draft))
+  const wrongNames = drafts.flatMap((draft) => nameErrors(basis, draft))
   const isComplete = isChanged && wrongNames.length === 0
   const dryRun = useDryRun<ConfigChanged>(
     "PATCH",
     "config",
     isComplete && isWritable ? { ...change, dry_run: true } : undefined
   )
-  const faults = [
+  const errors = [
     ...wrongNames,
-    ...faultsOf((attempt?.entries === entries ? attempt.thrown : undefined) ?? dryRun.fault)
+    ...errorsOf((attempt?.entries === entries ? attempt.thrown : undefined) ?? dryRun.error)
   ]
-  const hasField = ({ key }: KeyFault) =>
+  const hasField = ({ key }: KeyError) =>
     only === undefined
       ? drafts.some((draft) =>
         (draft.isNew && key === pathOf(draft)) ||
@@ -144,9 +144,9 @@ export const Editor = ({ children, drafts, isWaiting = false, only, removal, tes
             <Text of={mayChange() ? basis.config.read_only_because ?? "" : t.notForViewers} />
           </p>
         )}
-        <faultsContext.Provider value={{ faults, isAttempted: attempt !== undefined }}>
+        <errorsContext.Provider value={{ errors, isAttempted: attempt !== undefined }}>
           <fieldset disabled={!mayChange()}>{children}</fieldset>
-        </faultsContext.Provider>
+        </errorsContext.Provider>
         {isWritable && (
           <div class="foot">
             {missed && (
@@ -155,9 +155,9 @@ export const Editor = ({ children, drafts, isWaiting = false, only, removal, tes
                 <Differences of={missed.difference} />
               </div>
             )}
-            {faults.filter((fault) => !hasField(fault) && (attempt !== undefined || !subject.isNew)).map((
+            {errors.filter((error) => !hasField(error) && (attempt !== undefined || !subject.isNew)).map((
               { key, message }
-            ) => <Fault key={key + message} of={key === "" ? message : `${key}: ${message}`} />)}
+            ) => <Alert key={key + message} of={key === "" ? message : `${key}: ${message}`} />)}
             <div class="row">
               {isRemovable && (
                 <button

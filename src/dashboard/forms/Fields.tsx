@@ -1,7 +1,7 @@
 // The fields of a table of settings. All that they show comes from its declaration: control, explanation and default.
 import { type ComponentChildren, createContext } from "preact"
 import { useContext, useId, useState } from "preact/hooks"
-import type { KeyFault } from "../../manage/faults.ts"
+import type { KeyError } from "../../manage/errors.ts"
 import { texts } from "../texts.ts"
 import { Icon } from "../widgets/Icon.tsx"
 import { Text } from "../widgets/Text.tsx"
@@ -14,26 +14,26 @@ import { fieldOf, hidden, isBlank, isEmpty, isWithin, pathOf } from "./draft.ts"
 
 const t = texts.editor
 
-/** A field of a new table shows no fault until the user has typed into it, or has tried to save. */
-export const faultsContext = createContext({ faults: [] as ReadonlyArray<KeyFault>, isAttempted: false })
+/** A field of a new table shows no error until the user has typed into it, or has tried to save. */
+export const errorsContext = createContext({ errors: [] as ReadonlyArray<KeyError>, isAttempted: false })
 
-const useFaults = (draft: OpenDraft) => {
-  const { faults, isAttempted } = useContext(faultsContext)
-  return (name: string): ReadonlyArray<KeyFault> =>
+const useErrors = (draft: OpenDraft) => {
+  const { errors, isAttempted } = useContext(errorsContext)
+  return (name: string): ReadonlyArray<KeyError> =>
     draft.isNew && !isAttempted && !draft.isEntered(name)
       ? []
-      : faults.filter(({ key }) => isWithin(key, `${pathOf(draft)}.${name}`))
+      : errors.filter(({ key }) => isWithin(key, `${pathOf(draft)}.${name}`))
 }
 
 interface RowProps {
   readonly label: string
-  readonly faults?: ReadonlyArray<string>
+  readonly errors?: ReadonlyArray<string>
   readonly help?: ComponentChildren
   /** Gets the attributes that tie the control to its label and to the texts below it. */
   readonly children: (ties: ControlProps["ties"]) => ComponentChildren
 }
 
-export const FieldRow = ({ children, faults = [], help, label }: RowProps) => {
+export const FieldRow = ({ children, errors = [], help, label }: RowProps) => {
   const id = useId()
   return (
     <div class="setting">
@@ -43,12 +43,12 @@ export const FieldRow = ({ children, faults = [], help, label }: RowProps) => {
           id,
           "aria-labelledby": `${id}-label`,
           "aria-describedby": `${id}-help`,
-          "aria-invalid": faults.length > 0
+          "aria-invalid": errors.length > 0
         })}
         <div id={`${id}-help`} class="help">
-          {faults.map((fault) => (
-            <p key={fault} class="fault" role="alert">
-              <Text of={fault} most={1_000} />
+          {errors.map((error) => (
+            <p key={error} class="error" role="alert">
+              <Text of={error} most={1_000} />
             </p>
           ))}
           {help}
@@ -60,9 +60,9 @@ export const FieldRow = ({ children, faults = [], help, label }: RowProps) => {
 
 /** Only a new table has this field. */
 export const NameField = ({ label = texts.columns.name, of }: { readonly of: OpenDraft; readonly label?: string }) => {
-  const faults = useContext(faultsContext).faults.filter(({ key }) => key === pathOf(of)).map(({ message }) => message)
+  const errors = useContext(errorsContext).errors.filter(({ key }) => key === pathOf(of)).map(({ message }) => message)
   return !of.isNew ? null : (
-    <FieldRow label={label} faults={faults}>
+    <FieldRow label={label} errors={errors}>
       {(ties) => (
         <input
           {...ties}
@@ -83,16 +83,16 @@ interface FieldProps {
   readonly explanation?: ReadonlyArray<string>
   /** Replaces the control that follows from the kind of the setting. */
   readonly control?: (props: ControlProps) => ComponentChildren
-  /** Faults that a tester has found. They replace those of the dry run. */
-  readonly faults?: ReadonlyArray<string>
+  /** Errors that a tester has found. They replace those of the dry run. */
+  readonly errors?: ReadonlyArray<string>
   readonly isExplained?: boolean
 }
 
 export const SettingField = (
-  { control, example, explanation, faults = [], isExplained = false, label, name, of }: FieldProps
+  { control, example, explanation, errors = [], isExplained = false, label, name, of }: FieldProps
 ) => {
   const basis = useBasis()
-  const found = useFaults(of)(name)
+  const found = useErrors(of)(name)
   const declaration = of.table.settings.find(({ key }) => key === name)
   if (declaration === undefined) return null
   const { entry, fallback, fixed, key } = fieldOf(basis, of, declaration)
@@ -130,11 +130,11 @@ export const SettingField = (
     </>
   )
   const enter: ControlProps["enter"] = (next, others) => of.enter({ ...others, [name]: next })
-  const faultyParts = found.map((fault) => fault.key.slice(key.length + 1))
+  const errorPaths = found.map((error) => error.key.slice(key.length + 1))
   return (
     <FieldRow
       label={label ?? labelOf(name)}
-      faults={faults.length > 0 ? faults : [...new Set(found.map(({ message }) => message))]}
+      errors={errors.length > 0 ? errors : [...new Set(found.map(({ message }) => message))]}
       help={help}
     >
       {(ties) => {
@@ -145,7 +145,7 @@ export const SettingField = (
             </output>
           )
         }
-        const props = { declaration, entry, example, fallback, faultyParts, ties, enter }
+        const props = { declaration, entry, example, fallback, errorPaths, ties, enter }
         return control ? control(props) : <Control {...props} />
       }}
     </FieldRow>
@@ -202,14 +202,14 @@ interface MoreProps {
   readonly title?: string
 }
 
-/** Folds all other fields away. They open by themselves if one of them has a fault. */
+/** Folds all other fields away. They open by themselves if one of them has an error. */
 export const MoreFields = ({ besides, of, title = t.moreSettings }: MoreProps) => {
   const basis = useBasis()
-  const faultsAt = useFaults(of)
+  const errorsAt = useErrors(of)
   const [isOpen, setOpen] = useState(false)
   const others = of.table.settings.filter(({ key }) => !besides.includes(key))
   const set = others.filter((one) => !isBlank(fieldOf(basis, of, one).entry)).length
-  const isShown = isOpen || others.some(({ key }) => faultsAt(key).length > 0)
+  const isShown = isOpen || others.some(({ key }) => errorsAt(key).length > 0)
   return others.length === 0
     ? null
     : (

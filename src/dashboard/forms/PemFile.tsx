@@ -34,7 +34,7 @@ const upload = async (file: File): Promise<ListedFile> => {
 
 export const PemFile = ({ declaration: { key }, enter, entry, ties }: ControlProps & { readonly entry: string }) => {
   const chooser = useRef<HTMLInputElement>(null)
-  const [fault, setFault] = useState<string>()
+  const [error, setError] = useState<string>()
   const files = useLive<FilesList>("files").value?.files ?? []
   const wanted = pemContents.get(key)
   const offered = key === "certificate" || key === "key" ? files.filter((file) => !isOwnCa(file)) : files
@@ -48,9 +48,9 @@ export const PemFile = ({ declaration: { key }, enter, entry, ties }: ControlPro
   }
   const choose = (input: HTMLInputElement) => {
     const file = input.files?.[0]
-    setFault(undefined)
+    setError(undefined)
     if (file !== undefined) {
-      upload(file).then((stored) => select(stored.name, stored), (thrown) => setFault(messageOf(thrown)))
+      upload(file).then((stored) => select(stored.name, stored), (thrown) => setError(messageOf(thrown)))
     }
     // The browser would not report the same file again.
     input.value = ""
@@ -68,9 +68,9 @@ export const PemFile = ({ declaration: { key }, enter, entry, ties }: ControlPro
         </button>
         <input ref={chooser} type="file" name={key} hidden onChange={(event) => choose(event.currentTarget)} />
       </div>
-      {fault !== undefined && (
-        <p class="help fault" role="alert">
-          <Text of={fault} />
+      {error !== undefined && (
+        <p class="help error" role="alert">
+          <Text of={error} />
         </p>
       )}
       {certificate && (

@@ -5,7 +5,7 @@ import type { DryRunStep } from "../../manage/trials/api.ts"
 import { messageOf, send } from "../state/api.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
-import { Badge, Fault } from "../widgets/notices.tsx"
+import { Alert, Badge } from "../widgets/notices.tsx"
 import { Text } from "../widgets/Text.tsx"
 import { useBasis } from "./basis.tsx"
 import { changeOf, type Draft } from "./draft.ts"
@@ -18,24 +18,24 @@ interface Props<Answer> {
   readonly of: Draft
   /** Further fields of the request. */
   readonly more?: object
-  /** True if a field that the request leaves out has a fault. Then the test cannot pass. */
-  readonly hasFault?: boolean | undefined
+  /** True if a field that the request leaves out has an error. Then the test cannot pass. */
+  readonly hasError?: boolean | undefined
   readonly children: (answer: Answer) => ComponentChildren
 }
 
 export const Tester = <Answer extends { readonly ok: boolean }>(
-  { children, hasFault, more, of, path, words }: Props<Answer>
+  { children, hasError, more, of, path, words }: Props<Answer>
 ) => {
   const body = { name: of.name, ...changeOf(useBasis(), [of]), ...more }
-  const asked = JSON.stringify([body, hasFault])
-  const [last, setLast] = useState<{ readonly asked: string; readonly answer?: Answer; readonly fault?: string }>()
+  const asked = JSON.stringify([body, hasError])
+  const [last, setLast] = useState<{ readonly asked: string; readonly answer?: Answer; readonly error?: string }>()
   const [isBusy, setBusy] = useState(false)
   const run = async () => {
     setBusy(true)
     setLast(undefined)
     const result = await send<Answer>("POST", path, body).then(
       (answer) => ({ answer }),
-      (thrown) => ({ fault: messageOf(thrown) })
+      (thrown) => ({ error: messageOf(thrown) })
     )
     setLast({ asked, ...result })
     setBusy(false)
@@ -44,7 +44,7 @@ export const Tester = <Answer extends { readonly ok: boolean }>(
     if (isBusy) return <Badge tone="idle">{t.running}</Badge>
     if (last === undefined) return null
     if (last.asked !== asked) return <Badge tone="idle">{t.outdated}</Badge>
-    return last.answer?.ok && !hasFault ? <Badge tone="good">{t.passed}</Badge> : <Badge tone="bad">{t.failed}</Badge>
+    return last.answer?.ok && !hasError ? <Badge tone="good">{t.passed}</Badge> : <Badge tone="bad">{t.failed}</Badge>
   }
   const tools = (
     <>
@@ -55,8 +55,8 @@ export const Tester = <Answer extends { readonly ok: boolean }>(
   return (
     <Card title={words.title} tools={tools}>
       {last === undefined && <p class="inset quiet small">{words.hint}</p>}
-      <Fault of={last?.fault} />
-      {last?.answer && hasFault && <Fault of={t.faultyForm} />}
+      <Alert of={last?.error} />
+      {last?.answer && hasError && <Alert of={t.invalidForm} />}
       {last?.answer && children(last.answer)}
     </Card>
   )

@@ -5,7 +5,7 @@ import type { Config, ConfigSchema } from "../../manage/config/api.ts"
 import { ask, mayChange, messageOf } from "../state/api.ts"
 import type { Answer } from "../state/live.ts"
 import { texts } from "../texts.ts"
-import { Fault } from "../widgets/notices.tsx"
+import { Alert } from "../widgets/notices.tsx"
 import { type Basis, type Draft, freeName, textIn } from "./draft.ts"
 
 interface Loaded extends Basis {
@@ -30,10 +30,10 @@ const load = async (): Promise<Basis> => {
 }
 
 export const WithBasis = ({ children }: { readonly children: ComponentChildren }) => {
-  const [{ fault, value }, setAnswer] = useState<Answer<Basis>>({})
+  const [{ error, value }, setAnswer] = useState<Answer<Basis>>({})
   const renew = async () => setAnswer({ value: await load() })
-  useEffect(() => void renew().catch((thrown) => setAnswer({ fault: messageOf(thrown) })), [])
-  if (fault !== undefined) return <Fault of={fault} />
+  useEffect(() => void renew().catch((thrown) => setAnswer({ error: messageOf(thrown) })), [])
+  if (error !== undefined) return <Alert of={error} />
   if (value === undefined) return <p class="empty" aria-busy>{texts.page.loading}</p>
   const isWritable = mayChange() && value.config.writable
   return <context.Provider value={{ ...value, isWritable, renew }}>{children}</context.Provider>

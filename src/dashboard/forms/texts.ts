@@ -53,7 +53,7 @@ export const formTexts = {
     passed: "Passed",
     failed: "Failed",
     outdated: "Changed since",
-    faultyForm: "The form has a fault. Correct the red field, and test again.",
+    invalidForm: "The form has an error. Correct the red field, and test again.",
     steps: new Map([
       ["settings", "Settings"],
       ["name", "Name"],
@@ -137,7 +137,7 @@ export const formTexts = {
   },
   results: {
     title: "Results for recent messages",
-    faulty: "The results appear when the message rule has no fault.",
+    invalid: "The results appear when the message rule has no error.",
     none: (filters: ReadonlyArray<string>) =>
       filters.length === 0 ? "This message rule reads no topic." : `Waiting for a message on ${filters.join(", ")}.`,
     noResult: "no result",

@@ -4,7 +4,7 @@ import { send } from "../state/api.ts"
 
 export interface DryRun<A> {
   readonly value?: A
-  readonly fault?: unknown
+  readonly error?: unknown
   /** True if the answer is for earlier entries. */
   readonly isStale: boolean
 }
@@ -19,13 +19,13 @@ export const useDryRun = <A>(
   repeatMillis?: number
 ): DryRun<A> => {
   const asked = JSON.stringify(body)
-  const [answer, setAnswer] = useState<{ readonly asked?: string; readonly value?: A; readonly fault?: unknown }>({})
+  const [answer, setAnswer] = useState<{ readonly asked?: string; readonly value?: A; readonly error?: unknown }>({})
   useEffect(() => {
     if (body === undefined) return
     let isWanted = true
     const run = async () => {
       if (!document.hidden || repeatMillis === undefined) {
-        const result = await send<A>(method, path, body).then((value) => ({ value }), (fault: unknown) => ({ fault }))
+        const result = await send<A>(method, path, body).then((value) => ({ value }), (error: unknown) => ({ error }))
         if (!isWanted) return
         setAnswer({ asked, ...result })
       }

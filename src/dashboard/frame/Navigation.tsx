@@ -1,6 +1,6 @@
 // The list of the parts. It stays at the side of a wide screen. On a narrow one, a button in the state line opens it.
 import type { Attention } from "../../manage/overview/api.ts"
-import { isFault } from "../overview/Attention.tsx"
+import { isError } from "../overview/Attention.tsx"
 import { login, logOut } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { go, type PartName, route } from "../state/route.ts"
@@ -9,7 +9,7 @@ import { isDark, switchTheme } from "../state/theme.ts"
 import { useKey } from "../state/useKey.ts"
 import { texts } from "../texts.ts"
 import { Icon } from "../widgets/Icon.tsx"
-import { tellFault } from "../widgets/notices.tsx"
+import { showError } from "../widgets/notices.tsx"
 
 const t = texts.navigation
 
@@ -55,7 +55,7 @@ export const Navigation = () => {
         <button
           class="plain"
           title={texts.state.loggedIn(login.value?.role ?? "")}
-          onClick={() => logOut().catch(tellFault)}
+          onClick={() => logOut().catch(showError)}
         >
           {texts.state.logOut}
         </button>
@@ -76,7 +76,7 @@ const ConcernCount = () => {
   const concerns = useLive<Attention>("attention").value?.concerns ?? []
   return concerns.length === 0 ? null : (
     <span
-      class={`count ${concerns.some(isFault) ? "bad" : "warn"}`}
+      class={`count ${concerns.some(isError) ? "bad" : "warn"}`}
       role="img"
       aria-label={t.concerns(concerns.length)}
     >

@@ -4,7 +4,7 @@ import type { JointStatus } from "../../manage/node/api.ts"
 import type { Attention } from "../../manage/overview/api.ts"
 import { withMarks } from "../format/names.ts"
 import { spanText } from "../format/numbers.ts"
-import { isFault, openConcern } from "../overview/Attention.tsx"
+import { isError, openConcern } from "../overview/Attention.tsx"
 import { outage, useLive } from "../state/live.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
@@ -14,7 +14,7 @@ import { MenuButton } from "./Navigation.tsx"
 
 const t = texts.state
 
-const stateOf = (status: JointStatus | undefined, hasFault: boolean): readonly [Tone, string] => {
+const stateOf = (status: JointStatus | undefined, hasError: boolean): readonly [Tone, string] => {
   if (outage.value !== undefined) return ["bad", t.offline]
   if (status === undefined) return ["idle", texts.page.loading]
   const { health, missing = [], overload, store } = status
@@ -22,14 +22,14 @@ const stateOf = (status: JointStatus | undefined, hasFault: boolean): readonly [
   if (store.failure !== "") return ["bad", t.storeFails]
   if (overload.length > 0) return ["bad", t.refuses]
   if (missing.length > 0) return ["warn", t.missing(missing.length)]
-  return hasFault ? ["warn", t.troubled] : ["good", t.healthy]
+  return hasError ? ["warn", t.troubled] : ["good", t.healthy]
 }
 
 export const StateLine = () => {
   const status = useLive<JointStatus>("status").value
-  const fault = useLive<Attention>("attention").value?.concerns.find(isFault)
+  const error = useLive<Attention>("attention").value?.concerns.find(isError)
   const broken = useShared(outage)
-  const [tone, words] = stateOf(status, fault !== undefined)
+  const [tone, words] = stateOf(status, error !== undefined)
   useEffect(() => {
     // A hidden tab gets no updates, so the title does not show the state.
     document.title = withMarks(status?.node ?? "emqttd")
@@ -45,12 +45,12 @@ export const StateLine = () => {
           <Badge tone={tone}>
             <Text of={words} />
           </Badge>
-          {fault && !broken && (
-            <button class="link wide-only" onClick={() => openConcern(fault)}>
-              {texts.attention.kinds[fault.kind]} <Name of={fault.subject} />
-              {fault.since !== null && (
+          {error && !broken && (
+            <button class="link wide-only" onClick={() => openConcern(error)}>
+              {texts.attention.kinds[error.kind]} <Name of={error.subject} />
+              {error.since !== null && (
                 <>
-                  , {texts.attention.since} <Time at={fault.since} />
+                  , {texts.attention.since} <Time at={error.since} />
                 </>
               )}
             </button>

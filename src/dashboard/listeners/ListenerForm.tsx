@@ -54,7 +54,7 @@ export const ListenerForm = ({ name }: FormProps) => {
 const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
   const proposed = useLive<Certificates>("certificates").value?.hosts ?? []
   const [typed, setTyped] = useState<string>()
-  const [{ fault, isBusy, made }, setState] = useState<{ made?: CertificateMade; fault?: string; isBusy?: true }>({})
+  const [{ error, isBusy, made }, setState] = useState<{ made?: CertificateMade; error?: string; isBusy?: true }>({})
   const hosts = typed ?? [...new Set([location.hostname.replace(/^\[|]$/g, ""), ...proposed])].join(", ")
   const create = async () => {
     setState({ isBusy: true })
@@ -66,7 +66,7 @@ const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
       of.enter({ certificate: made.certificate, key: made.key })
       setState({ made })
     } catch (thrown) {
-      setState({ fault: messageOf(thrown) })
+      setState({ error: messageOf(thrown) })
     }
   }
   const help = made
@@ -77,7 +77,7 @@ const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
     )
     : <p>{texts.files.createHint}</p>
   return (
-    <FieldRow label={texts.files.hosts} faults={fault === undefined ? [] : [fault]} help={help}>
+    <FieldRow label={texts.files.hosts} errors={error === undefined ? [] : [error]} help={help}>
       {(ties) => (
         <div class="with-button">
           <input {...ties} {...plainText} value={hosts} onInput={(event) => setTyped(event.currentTarget.value)} />

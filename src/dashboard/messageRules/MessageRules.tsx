@@ -42,7 +42,7 @@ const actionFor = ({ name, set_aside }: ListedMessageRule) =>
 const Lists = () => {
   const answer = useLive<MessageRulesList>("message-rules")
   const rules = answer.value?.rules
-  const { fault, value: config } = useLive<Config>("config")
+  const { error, value: config } = useLive<Config>("config")
   const values = new Map(config && [...config.stored, ...config.fixed].map(({ key, value }) => [key, value]))
   const textAt = (key: string) => String(values.get(key) ?? "")
   const sinks = config &&
@@ -91,7 +91,7 @@ const Lists = () => {
       >
         <Table
           stacks
-          answer={fault === undefined ? {} : { fault }}
+          answer={error === undefined ? {} : { error }}
           rows={sinks}
           keyOf={(row) => row.name}
           empty={texts.sinks.none}

@@ -7,7 +7,7 @@ import { messageOf } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
-import { Fault } from "../widgets/notices.tsx"
+import { Alert } from "../widgets/notices.tsx"
 import { Text } from "../widgets/Text.tsx"
 
 const t = texts.results
@@ -32,7 +32,7 @@ interface Props {
   readonly onExample: (example: Example | undefined) => void
 }
 
-export const Results = ({ onExample, dryRun: { fault, value } }: Props) => {
+export const Results = ({ onExample, dryRun: { error, value } }: Props) => {
   // This request makes the broker remember the latest message of each topic.
   useLive("topics/tree")
   const [typed, setTyped] = useState<Partial<Example>>({})
@@ -41,12 +41,12 @@ export const Results = ({ onExample, dryRun: { fault, value } }: Props) => {
   useEffect(() => onExample(topic === "" || payload === "" ? undefined : { topic, payload }), [topic, payload])
   const enter = (part: Partial<Example>) => setTyped({ ...typed, ...part })
   const empty = () =>
-    value === undefined ? texts.page.loading : value.faults.length > 0 ? t.faulty : t.none(value.topic_filters)
+    value === undefined ? texts.page.loading : value.faults.length > 0 ? t.invalid : t.none(value.topic_filters)
   return (
     <Card title={t.title}>
       <Warnings of={value?.warnings.filter(({ key }) => key === "sql")} />
-      {fault !== undefined
-        ? <Fault of={messageOf(fault)} />
+      {error !== undefined
+        ? <Alert of={messageOf(error)} />
         : value?.messages.length
         ? (
           <ol class="results scroll" tabIndex={0}>

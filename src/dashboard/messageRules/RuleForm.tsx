@@ -86,15 +86,15 @@ export const RuleForm = ({ name }: FormProps) => {
     mayChange() ? { ...tried, template: templateText } : undefined,
     repeatMillis
   )
-  const faultsAt = (key: RuleRemark["key"]) =>
+  const errorsAt = (key: RuleRemark["key"]) =>
     dryRun.value?.faults.filter((one) => one.key === key).map(remarkText) ?? []
-  const hasFault = proposal.fault !== undefined || Boolean(dryRun.value?.faults.length)
+  const hasError = proposal.error !== undefined || Boolean(dryRun.value?.faults.length)
   const templateWarnings = isProposed ? [] : dryRun.value?.warnings.filter(({ key }) => key === "template")
 
   const testers = (
     <>
       <Results dryRun={dryRun} onExample={setExample} />
-      {sink && <SinkTest of={sink} template={templateText} hasFault={hasFault} />}
+      {sink && <SinkTest of={sink} template={templateText} hasError={hasError} />}
     </>
   )
   const sinkControl = ({ ties }: ControlProps) => (
@@ -119,7 +119,7 @@ export const RuleForm = ({ name }: FormProps) => {
     >
       {name !== undefined && <PresentState name={name} />}
       <NameField of={rule} />
-      <SettingField of={rule} name="sql" control={sqlControl} faults={faultsAt("sql")} />
+      <SettingField of={rule} name="sql" control={sqlControl} errors={errorsAt("sql")} />
       <SettingField of={rule} name="sink" label={t.target} control={sinkControl} explanation={[]} />
       {sink === fresh && (
         <div class="nested">
@@ -144,7 +144,7 @@ export const RuleForm = ({ name }: FormProps) => {
         <TableField
           name={table}
           rename={setTable}
-          proposal={faultsAt("sql").length > 0 ? { isStale: false } : proposal}
+          proposal={errorsAt("sql").length > 0 ? { isStale: false } : proposal}
           template={templateText}
           adopt={(template) => typed.enter({ template })}
         />
@@ -153,7 +153,7 @@ export const RuleForm = ({ name }: FormProps) => {
         of={rule}
         name="template"
         control={isDatabase ? sqlControl : textControl}
-        faults={faultsAt("template")}
+        errors={errorsAt("template")}
       />
       <div class="inset-notes">
         <Warnings of={templateWarnings} />
@@ -178,7 +178,7 @@ interface TableProps {
   readonly adopt: (template: string) => void
 }
 
-const TableField = ({ adopt, name, proposal: { fault, value }, rename, template }: TableProps) => {
+const TableField = ({ adopt, name, proposal: { error, value }, rename, template }: TableProps) => {
   const guessed = value?.columns.filter((column) => column.guessed).map((column) => column.name) ?? []
   const help = value && (
     <>
@@ -194,7 +194,7 @@ const TableField = ({ adopt, name, proposal: { fault, value }, rename, template 
     </>
   )
   return (
-    <FieldRow label={t.table} faults={fault === undefined ? [] : [messageOf(fault)]} help={help}>
+    <FieldRow label={t.table} errors={error === undefined ? [] : [messageOf(error)]} help={help}>
       {(ties) => <input {...ties} {...plainText} value={name} onInput={(event) => rename(event.currentTarget.value)} />}
     </FieldRow>
   )

@@ -40,11 +40,11 @@ export const SinkFields = ({ of }: { readonly of: OpenDraft }) => {
 interface TestProps {
   readonly of: Draft
   readonly template?: string
-  readonly hasFault?: boolean
+  readonly hasError?: boolean
 }
 
-export const SinkTest = ({ hasFault, of, template }: TestProps) => (
-  <Tester<SinkDryRun> words={t.test} path="trials/sink" of={of} more={template ? { template } : {}} hasFault={hasFault}>
+export const SinkTest = ({ hasError, of, template }: TestProps) => (
+  <Tester<SinkDryRun> words={t.test} path="trials/sink" of={of} more={template ? { template } : {}} hasError={hasError}>
     {({ steps }) => <Steps of={steps} />}
   </Tester>
 )

@@ -28,7 +28,7 @@ const partOfKind: Readonly<Record<Concern["kind"], PartName>> = {
 }
 
 /** True if a part of the broker does not work. The other concerns are about clients, or warn of future problems. */
-export const isFault = ({ kind }: Concern): boolean =>
+export const isError = ({ kind }: Concern): boolean =>
   ["store", "limit", "member", "bridge", "message_rule", "plugin"].includes(kind)
 
 export const openConcern = ({ client_id, kind, subject }: Concern): void =>
@@ -51,7 +51,7 @@ export const Attention = () => {
       <ul class="concerns">
         {concerns.slice(0, showsAll ? undefined : shownAtFirst).map((concern, index) => (
           <li key={concern.kind === "certificate" ? index : `${concern.kind} ${concern.subject}`}>
-            <Badge tone={isFault(concern) ? "bad" : "warn"}>{t.kinds[concern.kind]}</Badge>
+            <Badge tone={isError(concern) ? "bad" : "warn"}>{t.kinds[concern.kind]}</Badge>
             <button
               class="link"
               onClick={() =>

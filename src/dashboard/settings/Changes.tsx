@@ -7,7 +7,7 @@ import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
-import { Badge, Fault, tellFault } from "../widgets/notices.tsx"
+import { Alert, Badge, showError } from "../widgets/notices.tsx"
 import { save } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
@@ -15,14 +15,14 @@ import { Text, Time } from "../widgets/Text.tsx"
 const t = texts.changes
 const c = texts.columns
 
-const exportToml = () => ask<ConfigExport>("config/export").then(({ toml }) => save("stored.toml", toml), tellFault)
+const exportToml = () => ask<ConfigExport>("config/export").then(({ toml }) => save("stored.toml", toml), showError)
 
 const restore = ({ id, revision }: RevisionEntry) =>
-  saveChange({ restore: id }, { asks: { words: t.restore, subject: t.revision(revision) } }).catch(tellFault)
+  saveChange({ restore: id }, { asks: { words: t.restore, subject: t.revision(revision) } }).catch(showError)
 
 export const Changes = () => {
   const answer = useLive<Config>("config")
-  const { fault, value } = useLive<ConfigHistory>("config/history")
+  const { error, value } = useLive<ConfigHistory>("config/history")
   const config = answer.value
   return (
     <>
@@ -66,9 +66,9 @@ export const Changes = () => {
         command={ctl("config", "history")}
         tools={<button onClick={exportToml}>{t.export}</button>}
       >
-        <Fault of={fault} />
+        <Alert of={error} />
         {value?.revisions.length === 0 && <p class="empty">{t.none}</p>}
-        <ol class="revisions" aria-busy={value === undefined && fault === undefined}>
+        <ol class="revisions" aria-busy={value === undefined && error === undefined}>
           {value?.revisions.map((entry) => (
             <li key={entry.id}>
               <div class="row">

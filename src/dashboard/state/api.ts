@@ -1,6 +1,6 @@
 // Sends the requests of the page, and knows who is logged in.
 // Invariant: all addresses are relative, so the page works below any path.
-import type { KeyFault, Refused } from "../../manage/faults.ts"
+import type { KeyError, Refused } from "../../manage/errors.ts"
 import type { Login } from "../../web/dashboard/login.ts"
 import { toBase64 } from "../format/payload.ts"
 import { texts } from "../texts.ts"
@@ -12,8 +12,8 @@ export const login = new Shared<Login | null | undefined>(undefined)
 /** Only hides buttons. The broker checks each request itself. */
 export const mayChange = (): boolean => login.value?.role === "administrator"
 
-export const messageOf = (fault: unknown): string =>
-  typeof fault === "object" && fault !== null && "message" in fault ? String(fault.message) : String(fault)
+export const messageOf = (error: unknown): string =>
+  typeof error === "object" && error !== null && "message" in error ? String(error.message) : String(error)
 
 type RefusalBody = Partial<Pick<Refused, "code" | "faults" | "message">>
 
@@ -21,7 +21,7 @@ type RefusalBody = Partial<Pick<Refused, "code" | "faults" | "message">>
 export class Refusal extends Error {
   readonly code: Refused["code"]
   /** The refusal of a change of settings names their keys. */
-  readonly faults: ReadonlyArray<KeyFault>
+  readonly faults: ReadonlyArray<KeyError>
 
   constructor(status: number, { code, faults = [], message }: RefusalBody) {
     super(message ?? texts.page.status(status))

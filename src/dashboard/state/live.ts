@@ -9,7 +9,7 @@ import { Shared } from "./Shared.ts"
 
 export interface Answer<A> {
   readonly value?: A
-  readonly fault?: string
+  readonly error?: string
   readonly status?: number
   /** The number of the stream that brought this answer. Each action of the user begins a new stream. */
   readonly edition?: number
@@ -63,11 +63,11 @@ const connect = async (): Promise<void> => {
       lastEventAt = performance.now()
       outage.set(undefined)
       expectEvent()
-      const answer = status === 200 ? { value: body, status, edition } : { fault: messageOf(body), status, edition }
+      const answer = status === 200 ? { value: body, status, edition } : { error: messageOf(body), status, edition }
       for (const [listener, path] of listeners) if (path === paths[question]) listener(answer)
     }
-  } catch (fault) {
-    if (!(fault instanceof TypeError)) reason = messageOf(fault)
+  } catch (error) {
+    if (!(error instanceof TypeError)) reason = messageOf(error)
   }
   if (!signal.aborted) broken(reason)
 }
@@ -84,7 +84,7 @@ async function* eventsOf({ body }: Response): AsyncIterable<LiveEvent> {
 /** Calls the function for each new answer. `path` is below /api/v1/. */
 export const useAnswers = <A>(path: string, onAnswer: (answer: Answer<A>) => void): void =>
   useLayoutEffect(() => {
-    if (path.length > longestPath) return onAnswer({ fault: texts.page.noPath })
+    if (path.length > longestPath) return onAnswer({ error: texts.page.noPath })
     const listener: Listener = (answer) => onAnswer(answer as Answer<A>)
     listeners.set(listener, path)
     restart()

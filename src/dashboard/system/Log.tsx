@@ -7,7 +7,7 @@ import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Search } from "../widgets/Form.tsx"
-import { Badge, Fault } from "../widgets/notices.tsx"
+import { Alert, Badge } from "../widgets/notices.tsx"
 import { MissingNodes } from "../widgets/Table.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
 
@@ -19,7 +19,7 @@ const textOf = ({ fields, level, message, node }: LogLine): string =>
 export const Log = () => <LogList key={route.value.subject} initial={route.value.subject ?? ""} />
 
 const LogList = ({ initial }: { readonly initial: string }) => {
-  const { fault, value } = useLive<LogLines>("log")
+  const { error, value } = useLive<LogLines>("log")
   const [search, setSearch] = useState(initial)
   const [held, setHeld] = useState<LogLines>()
   const lines = (held ?? value)?.lines.filter((line) => textOf(line).includes(search.toLowerCase())).reverse()
@@ -36,7 +36,7 @@ const LogList = ({ initial }: { readonly initial: string }) => {
       }
     >
       <Search label={t.search} initial={initial} onSearch={setSearch} />
-      <Fault of={fault} />
+      <Alert of={error} />
       <MissingNodes of={value?.missing} />
       {lines?.length === 0 && <p class="empty">{t.none}</p>}
       <ol class="log" aria-busy={lines === undefined}>

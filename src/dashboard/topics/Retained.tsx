@@ -6,7 +6,7 @@ import { mayChange, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { question } from "../widgets/Dialog.tsx"
-import { tellFault } from "../widgets/notices.tsx"
+import { showError } from "../widgets/notices.tsx"
 import { Pager, type Sorting, Table, usePages } from "../widgets/Table.tsx"
 import { TopicLink } from "./TopicLink.tsx"
 
@@ -35,7 +35,7 @@ export const Retained = ({ current, filter }: { readonly filter: string; readonl
       {total > 0 && (
         <div class="row bar">
           <span class="quiet">{t.matching(total)}</span>
-          {mayChange() && <button onClick={() => askToDelete(filter).catch(tellFault)}>{t.removeAll}</button>}
+          {mayChange() && <button onClick={() => askToDelete(filter).catch(showError)}>{t.removeAll}</button>}
         </div>
       )}
       <Table
@@ -58,7 +58,7 @@ export const Retained = ({ current, filter }: { readonly filter: string; readonl
           mayChange() && {
             title: c.actions,
             kind: "actions",
-            cell: (row) => <button onClick={() => askToDelete(row.topic).catch(tellFault)}>{t.remove(1).verb}</button>
+            cell: (row) => <button onClick={() => askToDelete(row.topic).catch(showError)}>{t.remove(1).verb}</button>
           }
         ]}
       />

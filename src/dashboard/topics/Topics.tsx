@@ -9,7 +9,7 @@ import { texts } from "../texts.ts"
 import { Card, Details } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Search, Switch } from "../widgets/Form.tsx"
-import { Fault } from "../widgets/notices.tsx"
+import { Alert } from "../widgets/notices.tsx"
 import { chartedFields, openTopic } from "./address.ts"
 import { ChartCard } from "./chart/ChartCard.tsx"
 import { Retained } from "./Retained.tsx"
@@ -20,13 +20,13 @@ const t = texts.topics
 
 export const Topics = () => {
   const { subject } = useShared(route)
-  const { fault, value } = useLive<StreamsList>("streams")
-  const streams = fault === undefined ? value?.streams : []
+  const { error, value } = useLive<StreamsList>("streams")
+  const streams = error === undefined ? value?.streams : []
   const fields = chartedFields()
   const noPayloads = login.value?.payloads ? undefined : <p class="note">{t.noPayloads}</p>
   return (
     <>
-      <Fault of={fault} />
+      <Alert of={error} />
       {fields.length > 0 && (noPayloads ?? (streams && <ChartCard fields={fields} streams={streams} />))}
       <div class="split">
         <TopicList current={subject} />

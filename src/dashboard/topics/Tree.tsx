@@ -8,7 +8,7 @@ import { numberText } from "../format/numbers.ts"
 import { withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
-import { Fault } from "../widgets/notices.tsx"
+import { Alert } from "../widgets/notices.tsx"
 import { MissingNodes } from "../widgets/Table.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
 import { openTopic } from "./address.ts"
@@ -38,7 +38,7 @@ const previewOf = (topic: string, preview: string): string =>
   preview !== "" && sparkplugTopic(topic) ? texts.payload.kinds.sparkplug : preview.replace(/[\r\n]\s*/g, " ")
 
 export const Tree = ({ current, search }: { readonly search: string; readonly current: string | undefined }) => {
-  const { fault, value } = useLive<Branches>(withQuery("topics/tree", { search }))
+  const { error, value } = useLive<Branches>(withQuery("topics/tree", { search }))
   const [open, setOpen] = useState(() => ancestorsOf(current ?? ""))
   const tree = useRef<HTMLUListElement>(null)
   const toggle = (topic: string) => {
@@ -52,7 +52,7 @@ export const Tree = ({ current, search }: { readonly search: string; readonly cu
   useLayoutEffect(() => {
     if (!tree.current?.querySelector("[tabindex='0']")) itemsOf(tree.current)[0]?.setAttribute("tabindex", "0")
   })
-  if (fault !== undefined) return <Fault of={fault} />
+  if (error !== undefined) return <Alert of={error} />
   if (value === undefined) return <p class="empty" aria-busy>{texts.page.loading}</p>
   return (
     <>
@@ -115,12 +115,12 @@ const Remark = ({ text }: { readonly text: string }) => (
 )
 
 const Level = ({ parent, state }: { readonly parent: string; readonly state: TreeState }) => {
-  const { fault, value } = useLive<Branches>(withQuery("topics/tree", { parent }))
+  const { error, value } = useLive<Branches>(withQuery("topics/tree", { parent }))
   return (
     <ul role="group">
       {value
         ? <Items of={value} skipped={parent.length + 1} state={state} />
-        : <Remark text={fault ?? texts.page.loading} />}
+        : <Remark text={error ?? texts.page.loading} />}
     </ul>
   )
 }

@@ -7,7 +7,7 @@ import { type Content, differences, toBase64 } from "../format/payload.ts"
 import { go } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Properties } from "../widgets/Card.tsx"
-import { Fault, tell } from "../widgets/notices.tsx"
+import { Alert, tell } from "../widgets/notices.tsx"
 import { Json, Payload, save, type ShowField } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Name, Text, Time } from "../widgets/Text.tsx"
@@ -40,7 +40,7 @@ export const Values = ({ followed: { answer, values }, stream, topic }: Props) =
   /** The chosen value and those before it. Undefined means that the page shows the latest value. */
   const [held, setHeld] = useState<ReadonlyArray<Value>>()
   const [value, before] = held ?? values
-  if (answer.fault !== undefined) return <Fault of={answer.fault} />
+  if (answer.error !== undefined) return <Alert of={answer.error} />
   if (value === undefined) return <p class="empty">{answer.value ? t.none : texts.page.loading}</p>
   const loadAll = async () => {
     const whole = await loadPayload(topic, value.id)

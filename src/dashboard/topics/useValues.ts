@@ -65,7 +65,7 @@ export const useValues = (topic: string, wantsWhole: boolean): FollowedValues =>
   useAnswers<TopicValues>(withQuery("topics/values", { topic }), (answer) => {
     queue.last = queue.last.then((known) =>
       withAnswer(known, answer, { topic, wantsWhole })
-        .catch((fault) => ({ ...known, answer: { fault: messageOf(fault) } }))
+        .catch((error) => ({ ...known, answer: { error: messageOf(error) } }))
     )
     void queue.last.then(setFollowed)
   })

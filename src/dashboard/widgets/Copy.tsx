@@ -2,7 +2,7 @@
 import type { ComponentChildren } from "preact"
 import { commandText } from "../format/names.ts"
 import { texts } from "../texts.ts"
-import { tell, tellFault } from "./notices.tsx"
+import { showError, tell } from "./notices.tsx"
 import { Text } from "./Text.tsx"
 
 const copy = async (text: string): Promise<void> => {
@@ -30,7 +30,7 @@ export const Command = ({ children, text }: { readonly text: string; readonly ch
         <Text of={text} most={Infinity} lines />
       </code>
     )}
-    <button type="button" onClick={() => copy(text).catch(tellFault)}>{texts.page.copy}</button>
+    <button type="button" onClick={() => copy(text).catch(showError)}>{texts.page.copy}</button>
   </div>
 )
 
@@ -43,7 +43,7 @@ export const CopyCommand = ({ text }: { readonly text: string }) => (
   <button
     class="plain wide-only"
     title={text}
-    onClick={() => copy(text).catch(tellFault)}
+    onClick={() => copy(text).catch(showError)}
   >
     {texts.page.copyCommand}
   </button>

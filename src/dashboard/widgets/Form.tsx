@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact"
 import { useEffect, useId, useState } from "preact/hooks"
 import { messageOf } from "../state/api.ts"
 import { texts } from "../texts.ts"
-import { Fault } from "./notices.tsx"
+import { Alert } from "./notices.tsx"
 
 /** Returns the content of a field; "" for a box that is not checked. */
 export type Fields = (name: string) => string
@@ -18,15 +18,15 @@ export interface FormProps {
 }
 
 export const Form = ({ cancel, children, isDangerous, isDisabled, run, verb }: FormProps) => {
-  const [fault, setFault] = useState<string>()
+  const [error, setError] = useState<string>()
   const [isBusy, setBusy] = useState(false)
   const submit = async (data: FormData) => {
     setBusy(true)
-    setFault(undefined)
+    setError(undefined)
     try {
       await run((name) => String(data.get(name) ?? ""))
     } catch (thrown) {
-      setFault(messageOf(thrown))
+      setError(messageOf(thrown))
     }
     setBusy(false)
   }
@@ -42,7 +42,7 @@ export const Form = ({ cancel, children, isDangerous, isDisabled, run, verb }: F
         {cancel && <button type="button" onClick={cancel}>{texts.page.cancel}</button>}
         <button class={isDangerous ? "danger" : "primary"} disabled={isDisabled} aria-disabled={isBusy}>{verb}</button>
       </div>
-      <Fault of={fault} />
+      <Alert of={error} />
     </form>
   )
 }

@@ -5,7 +5,7 @@ import { useMemo, useState } from "preact/hooks"
 import { bytesText } from "../format/numbers.ts"
 import { type Content, contentOf, toBase64 } from "../format/payload.ts"
 import { texts } from "../texts.ts"
-import { tellFault } from "./notices.tsx"
+import { showError } from "./notices.tsx"
 import { Text } from "./Text.tsx"
 
 const t = texts.payload
@@ -64,12 +64,12 @@ export const Payload = ({ loadAll, read = contentOf, showField = asItIs, size, s
         {isCut && size <= mostShown && (
           <button
             class="plain"
-            onClick={() => whole().then((all) => setLoaded({ start, all }), tellFault)}
+            onClick={() => whole().then((all) => setLoaded({ start, all }), showError)}
           >
             {t.showAll}
           </button>
         )}
-        <button class="plain" onClick={() => whole().then((all) => save("payload.bin", all), tellFault)}>
+        <button class="plain" onClick={() => whole().then((all) => save("payload.bin", all), showError)}>
           {t.download}
         </button>
       </div>

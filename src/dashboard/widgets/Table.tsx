@@ -7,7 +7,7 @@ import type { Missing } from "../../manage/combining.ts"
 import { numberText } from "../format/numbers.ts"
 import type { Answer } from "../state/live.ts"
 import { texts } from "../texts.ts"
-import { Fault } from "./notices.tsx"
+import { Alert } from "./notices.tsx"
 import { Text } from "./Text.tsx"
 
 export interface Column<Row> {
@@ -61,7 +61,7 @@ export const Table = <Row extends object | number>(
   const listed = isHeld ? [...new Map([...last.current.rows, ...present])].slice(0, mostHeld) : [...present]
   last.current = { rows: new Map(listed), edition: answer?.edition }
 
-  if (answer?.fault !== undefined) return <Fault of={answer.fault} />
+  if (answer?.error !== undefined) return <Alert of={answer.error} />
   if (rows === undefined) return <p class="empty" aria-busy>{texts.page.loading}</p>
   const columns = props.columns.filter((column) => column !== false)
   const heading = ({ kind, sort, title }: Column<Row>) => {

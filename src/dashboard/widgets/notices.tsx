@@ -1,4 +1,4 @@
-// The ways in which the page reports a state, a fault or a success. Each has a word and a shape beside its colour.
+// The ways in which the page reports a state, an error or a success. Each has a word and a shape beside its colour.
 import type { ComponentChildren } from "preact"
 import { useEffect } from "preact/hooks"
 import { messageOf } from "../state/api.ts"
@@ -11,7 +11,7 @@ export const Badge = ({ children, tone }: { readonly tone: Tone; readonly childr
   <span class={`badge ${tone}`}>{children}</span>
 )
 
-export const Fault = ({ of }: { readonly of: string | undefined }) =>
+export const Alert = ({ of }: { readonly of: string | undefined }) =>
   of === undefined ? null : (
     <p class="note bad" role="alert">
       <Text of={of} />
@@ -22,8 +22,8 @@ const toast = new Shared<{ readonly text: string } | undefined>(undefined)
 
 export const tell = (text: string): void => toast.set({ text })
 
-/** Reports the faults of buttons that have no form. */
-export const tellFault = (fault: unknown): void => tell(messageOf(fault))
+/** Reports the errors of buttons that have no form. */
+export const showError = (error: unknown): void => tell(messageOf(error))
 
 export const Toast = () => {
   const shown = useShared(toast)

@@ -27,7 +27,7 @@ export interface WebSocketOptions {
   /** Called when a proxy on this machine names a remote client but its headers are not trusted. */
   readonly onUntrustedProxy: () => void
   /** Called for an invalid frame. The client gets the code. */
-  readonly onFault: (code: number, fault: string, socket: TcpSocket) => void
+  readonly onError: (code: number, error: string, socket: TcpSocket) => void
   /**
    * The broker sends a Ping when it has sent nothing for this long, in ms; 0 = never. Otherwise proxies may close the
    * connection.
@@ -202,8 +202,8 @@ export class WebSocketSocket<S> extends WrappedSocket {
     if (frames.ping !== undefined && this.raw.bufferedBytes === 0) this.pong(frames)
     const { end } = frames
     if (end === undefined) return
-    if (end.fault !== undefined) this.shared.options.onFault(end.code, end.fault, this)
-    this.finish(closeFrame(end.code, end.fault), end.fault)
+    if (end.error !== undefined) this.shared.options.onError(end.code, end.error, this)
+    this.finish(closeFrame(end.code, end.error), end.error)
   }
 
   private pong(frames: FrameDecoder): void {

@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone, everyone } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound, Refused } from "../faults.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
 
 /** A rule with the same keys as `[[rules]]` in a rule file. */
 export const RuleTable = Schema.Record(Schema.String, Schema.Json)
@@ -76,7 +76,7 @@ export const RulesApi = group("rules", {
   }),
   endpoint(HttpApiEndpoint.post("reload", "/reload", { success: HttpApiSchema.NoContent, error: Refused }), {
     summary: "Read the rule files again",
-    description: "If a file has a fault, the former rules stay in force.",
+    description: "If a file is invalid, the former rules stay in force.",
     combining: everyone("workers")
   }),
   endpoint(

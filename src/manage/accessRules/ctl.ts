@@ -103,7 +103,7 @@ const reload = Command.make("reload", {}, () =>
     yield* print({ reloaded: true }, () => ["access rules read again"])
   })).pipe(
     Command.withDescription(
-      "Read the files of authorization.sources again. If one has a fault, all former rules stay in force."
+      "Read the files of authorization.sources again. If one has an error, all former rules stay in force."
     ),
     Command.withShortDescription("Read the rule files again")
   )

@@ -6,7 +6,7 @@ import { brokersOwn } from "../../access/rules/Authorization.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { builtIn } from "../../access/rules/RuleDatabase.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
-import { Invalid, Refused } from "../faults.ts"
+import { Invalid, Refused } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { requireWritable } from "../server/requireWritable.ts"
@@ -53,7 +53,7 @@ export const asksBuiltInRules = ({ services }: ManagedNode): boolean => services
 
 /**
  * Adds rules in their order and removes others, as one change. No packet is checked against a half-changed list. If
- * one of the rules has a fault, nothing changes.
+ * one of the rules has an error, nothing changes.
  */
 export const changeRules = Effect.fnUntraced(
   function* (node: ManagedNode, removed: ReadonlyArray<number>, added: ReadonlyArray<NewRule>) {

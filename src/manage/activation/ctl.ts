@@ -51,9 +51,9 @@ const confirm = Effect.fnUntraced(function* (subject: Subject, activation: Activ
 const activate = Effect.fnUntraced(function* (activation: Activation) {
   if (activation.obstacle !== undefined) return yield* exitWith(ExitCode.Refused, obstacleLines(activation))
   const { nodes, revision } = yield* ask((api) => api.config.change({ payload: activation.change }))
-  const faults = nodes.flatMap(({ faults, node }) => faults.map((fault) => plain(`emqttd: ${node}: ${fault}`)))
+  const faults = nodes.flatMap(({ faults, node }) => faults.map((error) => plain(`emqttd: ${node}: ${error}`)))
   if (nodes.some(({ state }) => state === "failed")) return yield* exitWith(ExitCode.Refused, faults)
-  for (const fault of faults) yield* Console.error(fault)
+  for (const error of faults) yield* Console.error(error)
   return revision
 })
 
@@ -64,7 +64,7 @@ export const offerActivation = Effect.fnUntraced(function* (subject: Subject, is
   const { active, command, inactive } = words[subject]
   // A node of an earlier release does not know the request. That matters only if the operator wants the change.
   const activation = yield* ask((api) =>
-    Effect.catch(api.activation[subject](), (fault) => isConfirmed ? Effect.fail(fault) : Effect.undefined)
+    Effect.catch(api.activation[subject](), (error) => isConfirmed ? Effect.fail(error) : Effect.undefined)
   )
   if (activation === undefined || activation.active) return
   const mayAsk = activation.obstacle === undefined && (yield* canAsk)

@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound, Refused } from "../faults.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
 export const Ban = Schema.Struct({

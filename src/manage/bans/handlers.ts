@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
 import { latestTime } from "../../access/latestTime.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { awaitDisk, changedOrNotFound, type Handlers } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"

@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { type All, alone, merged, missing, type NodeAnswer } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { NotFound, Refused } from "../faults.ts"
+import { NotFound, Refused } from "../errors.ts"
 
 export const bridgeStates = ["connected", "connecting", "waiting", "idle", "stopped", "elsewhere"] as const
 

@@ -1,8 +1,8 @@
 // Lists, makes, removes, starts and stops bridges. A change applies to the whole cluster.
 import { Effect } from "effect"
 import type { BridgeState, BridgeStatus, ConnectionStatus } from "../../bridge/BridgeStatus.ts"
-import { bridgeFaults } from "../../config/bridgeFaults.ts"
-import { addressRefusal } from "../../config/guard/changeFaults.ts"
+import { bridgeErrors } from "../../config/bridgeErrors.ts"
+import { addressRefusal } from "../../config/guard/changeErrors.ts"
 import { brokerLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import { addressOfNode, type MadeBridge, madeBridgeName, withMadeBridges } from "../../config/madeBridges.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../config/sections/bridges.ts"
@@ -10,7 +10,7 @@ import { shownAddress } from "../../config/shownAddress.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { hasWildcard } from "../../mqtt/Topic.ts"
 import { sum } from "../combining.ts"
-import { NotFound, Refused } from "../faults.ts"
+import { NotFound, Refused } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { requireWritable } from "../server/requireWritable.ts"
@@ -76,9 +76,9 @@ const addBridge = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBri
   if (hasWildcard(suffix)) return yield* refused("suffix: it cannot contain + or #")
   const made: MadeBridge = { address, topic, qos, prefix, suffix, queue }
   const name = madeBridgeName(made)
-  const fault = bridgeFaults(withMadeBridges(node.currentSettings, [...register.made, made]))
+  const error = bridgeErrors(withMadeBridges(node.currentSettings, [...register.made, made]))
     .find(({ paths }) => paths.some(([, table]) => table === name))
-  if (fault !== undefined) return yield* refused(fault.message)
+  if (error !== undefined) return yield* refused(error.message)
   register.make(made)
   register.order(name, undefined)
   yield* node.bridges.renew

@@ -5,7 +5,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, merged, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Invalid, Refused } from "../faults.ts"
+import { Invalid, Refused } from "../errors.ts"
 
 /** Host names and IP addresses. A name may begin with "*.". */
 const Hosts = Schema.Array(Schema.String)

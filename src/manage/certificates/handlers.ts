@@ -2,7 +2,7 @@
 import { Clock, Effect } from "effect"
 import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
 import { findCa, issueCertificate } from "../../listener/certificates/issueCertificate.ts"
-import { Invalid, Refused } from "../faults.ts"
+import { Invalid, Refused } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange } from "../server/Handlers.ts"
 import { requireWritable } from "../server/requireWritable.ts"
 import type { CertificatesApi } from "./api.ts"

@@ -4,8 +4,8 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { holder, mergedPages } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound } from "../errors.ts"
 import { ClientEvent } from "../events/api.ts"
-import { Invalid, NotFound } from "../faults.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
 /** The messages that the client has published, and those that it was sent, since it connected. Older nodes omit them. */

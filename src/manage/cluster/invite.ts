@@ -23,10 +23,10 @@ import {
 } from "../../config/nodeAddresses.ts"
 import { formatDuration } from "../../config/Quantity.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
-import { faultLine, withStored } from "../../config/stored/withStored.ts"
-import { otherWorkers, workersFault } from "../../config/workerSettings.ts"
+import { errorLine, withStored } from "../../config/stored/withStored.ts"
+import { otherWorkers, workersError } from "../../config/workerSettings.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import { InviteRequest, type InviteResponse } from "./inviteMessages.ts"
 
@@ -169,9 +169,9 @@ const openClusterPort = Effect.fnUntraced(function* (node: ManagedNode, request:
   const next = yield* withMembership(base, kept)
   yield* Effect.mapError(
     Effect.fromResult(withStored(next, revision.values)),
-    (all) => refuse(all.map(faultLine).join("\n"))
+    (all) => refuse(all.map(errorLine).join("\n"))
   )
-  const ofWorkers = settings.node.workers > 1 ? workersFault(next.settings) : undefined
+  const ofWorkers = settings.node.workers > 1 ? workersError(next.settings) : undefined
   if (ofWorkers !== undefined) return yield* refuse(ofWorkers)
   if (!hasPort) yield* tryClusterPorts(next.settings, "--listen")
   const { secrets } = yield* readClusterFiles(cluster)

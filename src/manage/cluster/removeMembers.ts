@@ -7,7 +7,7 @@ import { membersCalled } from "../../config/workerSettings.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { type StateKind, stateKinds } from "../../store/StoredState.ts"
 import { type Missing, sum } from "../combining.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { jsonOf, whyRefused } from "../server/OtherNodes.ts"
 import { ClusterStatus, KeptMessages, type MembersRemoved, type Removal } from "./api.ts"
@@ -71,8 +71,8 @@ const outcomesOfStores = ({ clusteredNode, engine, services }: ManagedNode, memb
 }
 
 export const removeMember = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, name: string) {
-  const fault = yield* inClusterTurn(clusteredNode, () => clusteredNode.membership.remove(name))
-  if (fault !== undefined) return yield* new Refused({ message: `${name}: ${fault}` })
+  const error = yield* inClusterTurn(clusteredNode, () => clusteredNode.membership.remove(name))
+  if (error !== undefined) return yield* new Refused({ message: `${name}: ${error}` })
 })
 
 /** Counts the messages that this node keeps for dead members. With `deliver` it begins to deliver them, or goes on. */
@@ -94,8 +94,8 @@ export const keptMessages = Effect.fnUntraced(function* (
 
 const requireDead = Effect.fnUntraced(function* ({ membership }: ClusteredNode, members: ReadonlyArray<string>) {
   for (const member of members) {
-    const fault = membership.whyNotRemovable(member)
-    if (fault !== undefined) return yield* new Refused({ message: `${member}: ${fault}` })
+    const error = membership.whyNotRemovable(member)
+    if (error !== undefined) return yield* new Refused({ message: `${member}: ${error}` })
   }
 })
 

@@ -5,7 +5,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound, Refused } from "../faults.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
 import { Foreseen } from "../node/api.ts"
 
 const Lines = Schema.Array(Schema.String)

@@ -2,10 +2,10 @@
 // Invariant: a refused change leaves the store and all nodes as they were. A revision is stored only after this node has
 // applied it, and the answer comes when it is on disk.
 import { Clock, Effect } from "effect"
-import { fileWarnings } from "../../app/settings/fileFaults.ts"
+import { fileWarnings } from "../../app/settings/fileErrors.ts"
 import { type Revision, revisionAfter } from "../../config/stored/Revision.ts"
 import { differenceOf } from "../../config/stored/shownValues.ts"
-import { Invalid, NotFound, Refused } from "../faults.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { ctlPrincipal } from "../server/ctlPrincipal.ts"
 import { awaitDisk, logChange, orNotFound } from "../server/Handlers.ts"
@@ -13,7 +13,7 @@ import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { requireWritable } from "../server/requireWritable.ts"
 import type { ConfigChange, ConfigChanged } from "./api.ts"
 import { type Draft, draftChange, invalid, refused } from "./draftChange.ts"
-import { lockOutFaults } from "./lockOut.ts"
+import { lockOutErrors } from "./lockOut.ts"
 import { unknownKeys } from "./unknownKeys.ts"
 
 /** A change that names no revision waits for changes that run at the same time, and begins again. */
@@ -57,8 +57,8 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   const { after, before, parent, values } = draft
   const principal = yield* CurrentPrincipal
   if (principal !== ctlPrincipal) {
-    const faults = lockOutFaults(before.settings, after.settings, principal.subject.address ?? "")
-    if (faults.length > 0) return yield* refused("lock_out", faults)
+    const errors = lockOutErrors(before.settings, after.settings, principal.subject.address ?? "")
+    if (errors.length > 0) return yield* refused("lock_out", errors)
   }
   yield* Effect.mapError(nodeSettings.check(values), invalid)
 
@@ -93,7 +93,7 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
     values
   })
   const commit = Effect.tap(
-    Effect.mapError(nodeSettings.commit(revision), (faults) => refused("cannot_apply", faults)),
+    Effect.mapError(nodeSettings.commit(revision), (errors) => refused("cannot_apply", errors)),
     (batch) =>
       batch === undefined ? Effect.void : logChange(node, "stored settings changed", {
         revision: revision.number,

@@ -2,14 +2,14 @@
 // applies nothing. A change begins with this, and so does the test of a draft.
 import { Effect } from "effect"
 import { usableSettings } from "../../app/settings/usableSettings.ts"
-import { changeFaults } from "../../config/guard/changeFaults.ts"
+import { changeErrors } from "../../config/guard/changeErrors.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { type Change, type ChangedValues, changeValues } from "../../config/stored/changeValues.ts"
 import { isWithinTable, tableOf } from "../../config/stored/keys.ts"
 import type { Revision, StoredValues } from "../../config/stored/Revision.ts"
 import { hasHiddenPart, shownValue } from "../../config/stored/shownValues.ts"
-import { faultLine, fixedAt, withStored } from "../../config/stored/withStored.ts"
-import { Invalid, type KeyFault, Refused } from "../faults.ts"
+import { errorLine, fixedAt, withStored } from "../../config/stored/withStored.ts"
+import { Invalid, type KeyError, Refused } from "../errors.ts"
 import type { CurrentPrincipal } from "../Principal.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { limitGuesses } from "./limitGuesses.ts"
@@ -21,16 +21,16 @@ export interface Draft extends ChangedValues {
   readonly after: LoadedSettings
 }
 
-/** The message has one line for each fault. */
-const withLines = (all: ReadonlyArray<KeyFault>) => {
+/** The message has one line for each error. */
+const withLines = (all: ReadonlyArray<KeyError>) => {
   const faults = all.slice(0, 100)
-  return { message: faults.map(faultLine).join("\n"), faults }
+  return { message: faults.map(errorLine).join("\n"), faults }
 }
 
-export const invalid = (faults: ReadonlyArray<KeyFault>): Invalid => new Invalid(withLines(faults))
+export const invalid = (errors: ReadonlyArray<KeyError>): Invalid => new Invalid(withLines(errors))
 
-export const refused = (code: NonNullable<Refused["code"]>, faults: ReadonlyArray<KeyFault>): Refused =>
-  new Refused({ ...withLines(faults), code })
+export const refused = (code: NonNullable<Refused["code"]>, errors: ReadonlyArray<KeyError>): Refused =>
+  new Refused({ ...withLines(errors), code })
 
 /** Returns the reason if this node takes no changes. */
 export const readOnlyBecause = ({ nodeSettings: { inForce, mode } }: ManagedNode): string | undefined => {
@@ -50,40 +50,40 @@ export const draftChange = Effect.fnUntraced(function* (
   const { inForce: { base }, revisions: { latest: parent } } = node.nodeSettings
   const changed = yield* Effect.mapError(Effect.fromResult(changeValues(restored ?? parent.values, change)), invalid)
   yield* limitGuesses(node, changed)
-  const fixed = fixedFaults(base, changed.setKeys, change.unset ?? [], parent.values)
+  const fixed = fixedErrors(base, changed.setKeys, change.unset ?? [], parent.values)
   if (fixed.length > 0) return yield* refused("set_elsewhere", fixed)
   const after = yield* Effect.mapError(Effect.fromResult(withStored(base, changed.values)), invalid)
 
   // The latest revision counts here, even if this node could not apply it.
   const { leftOut, loaded: before } = yield* usableSettings(base, [parent], () => Effect.succeed([]))
   const setKeys = restored === undefined ? changed.setKeys : [...restored.keys()]
-  const faults = [
+  const errors = [
     // `withStored` has guarded the secrets of the file, which no change can set again.
-    ...changeFaults(before.settings, after.settings, setKeys).filter(({ key }) => fixedAt(base, key) === undefined),
+    ...changeErrors(before.settings, after.settings, setKeys).filter(({ key }) => fixedAt(base, key) === undefined),
     ...keptSecrets(changed, setKeys, leftOut)
   ]
-  return faults.length > 0 ? yield* invalid(faults) : { values: changed.values, setKeys, parent, before, after }
+  return errors.length > 0 ? yield* invalid(errors) : { values: changed.values, setKeys, parent, before, after }
 })
 
 /** A stored key can be removed even if another location overrides it. */
-const fixedFaults = (
+const fixedErrors = (
   base: LoadedSettings,
   set: ReadonlyArray<string>,
   unset: ReadonlyArray<string>,
   stored: StoredValues
-): ReadonlyArray<KeyFault> =>
+): ReadonlyArray<KeyError> =>
   [...set, ...unset.filter((table) => ![...stored.keys()].some((key) => isWithinTable(key, table)))].flatMap((key) => {
     const origin = fixedAt(base, key)
     return origin === undefined ? [] : [{ key, message: `it is set by ${origin}. Change it there, or remove it there` }]
   })
 
-/** `changeFaults` cannot compare the address of a table that has faults. So a repair must write its secrets again. */
+/** `changeErrors` cannot compare the address of a table that has errors. So a repair must write its secrets again. */
 const keptSecrets = (
   { values }: ChangedValues,
   setKeys: ReadonlyArray<string>,
-  faultyTables: ReadonlyArray<string>
-): ReadonlyArray<KeyFault> =>
+  invalidTables: ReadonlyArray<string>
+): ReadonlyArray<KeyError> =>
   [...values]
-    .filter(([key]) => faultyTables.includes(tableOf(key)) && !setKeys.includes(key))
+    .filter(([key]) => invalidTables.includes(tableOf(key)) && !setKeys.includes(key))
     .filter(([key, value]) => hasHiddenPart(shownValue(key, value)))
-    .map(([key]) => ({ key, message: "its table had a fault, so write this secret again" }))
+    .map(([key]) => ({ key, message: "its table had an error, so write this secret again" }))

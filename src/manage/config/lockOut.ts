@@ -5,7 +5,7 @@ import { admitsBy, isWithin, networksOf } from "../../config/network.ts"
 import { http } from "../../config/sections/http.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 import { unknownAddress } from "../../platform/Tcp.ts"
-import type { KeyFault } from "../faults.ts"
+import type { KeyError } from "../errors.ts"
 
 const advice = "Run emqttd ctl config on the machine of a node for this change"
 
@@ -24,7 +24,7 @@ const leastLimits = [
 const loopback = networksOf(["127.0.0.0/8", "::1"])
 
 /** `address` is that of the HTTP client. It is "" if another node has passed the request on. */
-export const lockOutFaults = (before: Settings, after: Settings, address: string): ReadonlyArray<KeyFault> => {
+export const lockOutErrors = (before: Settings, after: Settings, address: string): ReadonlyArray<KeyError> => {
   const reachable = enabledHttpListeners(before).filter((one) => mayHaveUsed(one, address))
   const barred = reachable.flatMap((one) => {
     const key = barringKey(one, enabledHttpListeners(after).find(({ name }) => name === one.name), address)

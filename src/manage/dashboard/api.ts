@@ -4,7 +4,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 
 export const LoginLink = Schema.Struct({
   url: Schema.String,

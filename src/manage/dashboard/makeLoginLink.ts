@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import { localUrl } from "../../app/http/localUrl.ts"
 import { linkMinutes } from "../../web/loginLinks.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { LoginLink } from "./api.ts"
 

@@ -5,7 +5,7 @@ import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
 import { alone } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound, Refused } from "../faults.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
 export const ListedKey = Schema.Struct({

@@ -6,10 +6,10 @@ import { latestTime } from "../../access/latestTime.ts"
 import { localUrl } from "../../app/http/localUrl.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { isDotName } from "../../platform/isDotName.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
-import { requireWritable } from "../server/requireWritable.ts"
 import { answerPage } from "../server/pageAnswer.ts"
+import { requireWritable } from "../server/requireWritable.ts"
 import type { KeysApi, ListedKey, NewKey } from "./api.ts"
 
 export const handlers: Handlers<typeof KeysApi> = (node) => {
@@ -29,8 +29,8 @@ export const handlers: Handlers<typeof KeysApi> = (node) => {
       })),
     add: Effect.fnUntraced(function* ({ payload: wanted }) {
       yield* requireWritable(node)
-      const fault = faultOf(keys, wanted)
-      if (fault !== undefined) return yield* new Refused({ message: fault })
+      const error = errorOf(keys, wanted)
+      if (error !== undefined) return yield* new Refused({ message: error })
       const { milliseconds = null, name, role = "administrator", topics = [] } = wanted
       const secret = makeSecret()
       const since = Date.now()
@@ -47,7 +47,7 @@ export const handlers: Handlers<typeof KeysApi> = (node) => {
   }
 }
 
-const faultOf = (keys: ApiKeys, { milliseconds, name, role, topics = [] }: NewKey): string | undefined => {
+const errorOf = (keys: ApiKeys, { milliseconds, name, role, topics = [] }: NewKey): string | undefined => {
   if (!isKeyName(name)) return "the name of a key has 1 to 64 letters a-z, digits and . _ @ -"
   if (isDotName(name)) return `the name of a key cannot be "." or ".."`
   if (keys.find(name) !== undefined) return `there is a key ${name} already`

@@ -1,6 +1,6 @@
 // Lists, opens and closes the MQTT listeners.
 import { Effect } from "effect"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { ListenersApi, ListenerStatus } from "./api.ts"

@@ -1,11 +1,11 @@
 // The endpoints for message rules. `/api/v1/rules` has the access rules.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { JsonError, readJson } from "../../platform/json/readJson.ts"
 import { forStringify } from "../../platform/json/writeJson.ts"
 import { type All, merged, missing, sum, sumByName } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { NotFound } from "../faults.ts"
+import { NotFound } from "../errors.ts"
 
 export const UnreadablePayload = Schema.Struct({
   at: Schema.Finite,
@@ -128,7 +128,7 @@ export const combinedMessageRules = (all: All<MessageRulesList>): MessageRulesLi
 /** The numbers of `result` may have been rounded when the answer of its node was read. */
 const exact = (refused: DeadLetterList["results"][number]): DeadLetterList["results"][number] => {
   const result = refused.result_json === undefined ? undefined : readJson(refused.result_json)
-  return result === undefined || result instanceof JsonFault ? refused : { ...refused, result: forStringify(result) }
+  return result === undefined || result instanceof JsonError ? refused : { ...refused, result: forStringify(result) }
 }
 
 export const combinedDeadLetters = (all: All<DeadLetterList>): DeadLetterList => ({

@@ -12,7 +12,7 @@ export const messageRuleFamilies = (rules: ReadonlyArray<RuleStatus>): ReadonlyA
   return [
     gauge(
       "message_rule_running",
-      "1 while the rule brings its results to the sink, 0 while the sink takes nothing or the rule has a fault.",
+      "1 while the rule brings its results to the sink, 0 while the sink takes nothing or the rule has an error.",
       rules.flatMap(({ name, state }) =>
         state === "disabled" ? [] : [[{ rule: name }, state === "running" ? 1 : 0] as const]
       )

@@ -4,7 +4,7 @@ import { Command, Flag } from "effect/cli"
 import { Buffer } from "node:buffer"
 import { nodeClient, print } from "../../cli/ctl/subcommand.ts"
 import { namedArgument, optionalArgument, switchFlag } from "../../cli/flags.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 
 const standardInput = Effect.promise(async () => Buffer.concat(await Array.fromAsync<Uint8Array>(process.stdin)))
 

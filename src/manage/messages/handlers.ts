@@ -6,11 +6,11 @@ import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import { BodyFault, deepestMessages, readJsonBody } from "../server/readJsonBody.ts"
+import { BodyError, deepestMessages, readJsonBody } from "../server/readJsonBody.ts"
 import type { MessagesApi, PublishedMessage } from "./api.ts"
 import { eventStream } from "./eventStream.ts"
 import { openStream } from "./openStream.ts"
-import { maxPublishList, type MessageFault, type PublishedResult, publishMessages } from "./publishMessages.ts"
+import { maxPublishList, type MessageError, type PublishedResult, publishMessages } from "./publishMessages.ts"
 import { FieldInvalid, readMessage, type RequestedMessage } from "./readMessages.ts"
 
 export const handlers: Handlers<typeof MessagesApi> = (node) => {
@@ -32,14 +32,14 @@ const streamRequest = async (node: ManagedNode, request: Request, principal: Pri
     return refused(400, { reasonCode: ReasonCode.TopicFilterInvalid, message: "topic=FILTER is missing" })
   }
   const opened = await openStream(node, { filters, retained: searchParams.get("retained") === "true" }, principal)
-  if ("fault" in opened) return refused(statusOf(opened.fault.reasonCode), opened.fault)
+  if ("error" in opened) return refused(statusOf(opened.error.reasonCode), opened.error)
   if (request.signal.aborted) opened.close()
   return eventStream(opened, (request.headers.get("accept") ?? "").includes("application/x-ndjson"), request.signal)
 }
 
 export const publishRequest = async (node: ManagedNode, request: Request, principal: Principal): Promise<Response> => {
   const body = await readJsonBody(request, deepestMessages)
-  if (body instanceof BodyFault) {
+  if (body instanceof BodyError) {
     return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: body.message })
   }
   const isList = Array.isArray(body)
@@ -52,16 +52,16 @@ export const publishRequest = async (node: ManagedNode, request: Request, princi
   let read: ReadonlyArray<RequestedMessage>
   try {
     read = list.map((one, index) => readMessage(one, isList ? `messages[${index}]` : undefined))
-  } catch (fault) {
-    if (!(fault instanceof FieldInvalid)) throw fault
-    return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: fault.message })
+  } catch (error) {
+    if (!(error instanceof FieldInvalid)) throw error
+    return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: error.message })
   }
   const answer = await publishMessages(node, read, principal)
-  if ("fault" in answer) {
-    const { fault, index } = answer
-    return refused(statusOf(fault.reasonCode, fault.retryAfterSeconds), {
-      ...fault,
-      message: isList ? `messages[${index}]: ${fault.message}` : fault.message
+  if ("error" in answer) {
+    const { error, index } = answer
+    return refused(statusOf(error.reasonCode, error.retryAfterSeconds), {
+      ...error,
+      message: isList ? `messages[${index}]: ${error.message}` : error.message
     })
   }
   const { results } = answer
@@ -109,7 +109,7 @@ const tags: Readonly<Record<number, string>> = { 403: "MessageDenied", 429: "Too
 
 export const refused = (
   status: number,
-  { message, reasonCode, retryAfterSeconds = 1 }: MessageFault,
+  { message, reasonCode, retryAfterSeconds = 1 }: MessageError,
   results?: ReadonlyArray<PublishedMessage>
 ): Response =>
   json(

@@ -22,14 +22,14 @@ import type { Principal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { OpenStream, StreamEntry } from "./eventStream.ts"
 import { MessageStream } from "./MessageStream.ts"
-import { type MessageFault, settingsFor } from "./publishMessages.ts"
+import { type MessageError, settingsFor } from "./publishMessages.ts"
 
 /** A part of a stream has at most this many entries, and about this many bytes. */
 const entriesAtOnce = 256
 const bytesAtOnce = 65_536
 
-const refused = (reasonCode: number, message: string): { readonly fault: MessageFault } => ({
-  fault: { reasonCode, message }
+const refused = (reasonCode: number, message: string): { readonly error: MessageError } => ({
+  error: { reasonCode, message }
 })
 
 const openStreamsOf = oncePerNode(() => new Tally<string>())
@@ -39,7 +39,7 @@ export const openStream = async (
   node: ManagedNode,
   request: { readonly filters: ReadonlyArray<string>; readonly retained: boolean },
   principal: Principal
-): Promise<OpenStream | { readonly fault: MessageFault }> => {
+): Promise<OpenStream | { readonly error: MessageError }> => {
   const { counters, log } = node.services
   const open = openStreamsOf(node)
   const { maxStreams } = node.builtIn.settings().http
@@ -53,13 +53,13 @@ export const openStream = async (
   }
   open.add(principal.name, 1)
   const reader = new StreamReader(node, principal, request.filters, () => open.add(principal.name, -1))
-  const fault = await reader.subscribe(request.retained).catch((defect: unknown) => {
+  const error = await reader.subscribe(request.retained).catch((defect: unknown) => {
     reader.close()
     throw defect
   })
-  if (fault === undefined) counters.event_streams_opened_total++
+  if (error === undefined) counters.event_streams_opened_total++
   else reader.close()
-  return fault ?? reader
+  return error ?? reader
 }
 
 class StreamReader implements OpenStream {
@@ -83,8 +83,8 @@ class StreamReader implements OpenStream {
     this.permissions = new Permissions(rules, principal.subject, settings.authorization.cacheSize)
   }
 
-  /** Returns the fault if the principal may not subscribe. */
-  async subscribe(withRetained: boolean): Promise<{ readonly fault: MessageFault } | undefined> {
+  /** Returns the error if the principal may not subscribe. */
+  async subscribe(withRetained: boolean): Promise<{ readonly error: MessageError } | undefined> {
     const { node, principal: { mountpoint, subject }, filters } = this
     const { counters, log, retainer, router, scheduler } = node.services
     const settings = settingsFor(node, this.principal)

@@ -28,7 +28,7 @@ import { type Excess, PrincipalRates } from "./PrincipalRates.ts"
 import type { RequestedMessage } from "./readMessages.ts"
 
 /** The reason why a message was not published. `message` is written for people. */
-export interface MessageFault {
+export interface MessageError {
   readonly reasonCode: number
   readonly message: string
   /** The time after which a retry can succeed, if the broker knows it. */
@@ -36,13 +36,13 @@ export interface MessageFault {
 }
 
 /** The result of one message. `message` is empty if the broker has accepted it. */
-export interface PublishedResult extends MessageFault {
+export interface PublishedResult extends MessageError {
   /** The number of local sessions and other nodes that got the message. */
   readonly receivers: number
 }
 
 type Outcome = { readonly results: ReadonlyArray<PublishedResult> } | {
-  readonly fault: MessageFault
+  readonly error: MessageError
   readonly index: number
 }
 
@@ -64,7 +64,7 @@ export const publishMessages = (
   new Promise((resolve, reject) => {
     if (messages.length === 0) return resolve({ results: [] })
     if (isOutOfCluster(node.clusteredNode)) {
-      return resolve({ fault: { reasonCode: ReasonCode.ServerMoved, message: leavingReason }, index: 0 })
+      return resolve({ error: { reasonCode: ReasonCode.ServerMoved, message: leavingReason }, index: 0 })
     }
     const publishing = new Publishing(partsOf(node), settingsFor(node, principal), messages, principal, resolve, reject)
     node.services.scheduler.enqueue(publishing)
@@ -141,7 +141,7 @@ class Publishing implements Task {
       const one = requested[messages.length]
       if (one === undefined) break
       const read = this.read(one)
-      if (!(read instanceof Message)) return this.end({ fault: read, index: messages.length })
+      if (!(read instanceof Message)) return this.end({ error: read, index: messages.length })
       messages.push(read)
       if (this.parts.services.scheduler.spend(stepsPerMessage)) return false
     }
@@ -149,12 +149,12 @@ class Publishing implements Task {
     const excess = this.parts.rates.excessOf(this.principal, this.settings, messages.length, bytes, this.now) ??
       this.quotaExcess()
     if (excess === undefined) return true
-    const fault = {
+    const error = {
       reasonCode: excess.setting === rateQuota ? ReasonCode.QuotaExceeded : ReasonCode.MessageRateTooHigh,
       message: `${this.principal.name} publishes faster than ${excess.setting} allows`,
       retryAfterSeconds: Math.ceil(excess.waitMillis / 1_000)
     }
-    return this.end({ fault, index: 0 })
+    return this.end({ error, index: 0 })
   }
 
   private quotaExcess(): Excess | undefined {
@@ -196,7 +196,7 @@ class Publishing implements Task {
     this.resolve({ results: this.results })
   }
 
-  private read({ payload, properties, qos, retain, topic }: RequestedMessage): Message | MessageFault {
+  private read({ payload, properties, qos, retain, topic }: RequestedMessage): Message | MessageError {
     const { principal: { mountpoint }, origin, settings: { connection }, parts: { services } } = this
     const { topics } = services
     if (qos > connection.maximumQoS) {
@@ -221,9 +221,9 @@ class Publishing implements Task {
       reader.next()
       const message = this.decoder.decode(reader, 5, origin, this.now)
       return mountpoint === "" ? message : renamedMessage(message, mountpoint + message.topic, topics)
-    } catch (fault) {
-      if (fault instanceof ProtocolError) return { reasonCode: fault.reasonCode, message: fault.message }
-      throw fault
+    } catch (error) {
+      if (error instanceof ProtocolError) return { reasonCode: error.reasonCode, message: error.message }
+      throw error
     }
   }
 

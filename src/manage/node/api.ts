@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { type All, merged, missing, sum } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import { combinedListeners, ListenerStatus } from "../listeners/api.ts"
 
 /** A limit that is reached. The node refuses new clients because of it. */
@@ -74,7 +74,7 @@ const limit = Schema.optional(Schema.FiniteFromString)
 /** The result of a reload. */
 export const Reloaded = Schema.Struct({
   /**
-   * One line for each fault. A part with a fault keeps its former settings. If the settings themselves have a fault,
+   * One line for each error. A part with an error keeps its former settings. If the settings themselves are invalid,
    * nothing changes.
    */
   faults: Schema.Array(Schema.String),
@@ -133,7 +133,7 @@ export const combinedStatus = (all: All<Status>): Status => ({
 export const combinedCounts = (all: All<Counts>): Counts =>
   Object.fromEntries(Object.keys(all[0]).map((name) => [name, sum(all.map((counts) => counts[name] ?? 0))]))
 
-/** All workers read the same files, so equal faults count once. */
+/** All workers read the same files, so equal errors count once. */
 export const combinedReloads = (all: All<Reloaded>): Reloaded => ({
   faults: [...new Set(all.flatMap(({ faults }) => faults))],
   need_restart: [...new Set(all.flatMap(({ need_restart }) => need_restart))]
@@ -178,14 +178,14 @@ export const NodeApi = group("node", {
   endpoint(HttpApiEndpoint.post("reload", "/reload", { success: Reloaded, error: Refused }), {
     summary: "Read the settings again",
     description:
-      "Reads settings, access rules and certificates from their files, like SIGHUP. A part with a fault keeps its former settings.",
+      "Reads settings, access rules and certificates from their files, like SIGHUP. A part with an error keeps its former settings.",
     combining: merged("workers", combinedReloads)
   }),
   // A node of an earlier release would ignore a parameter on its socket, and reload.
   endpoint(HttpApiEndpoint.post("previewReload", "/reload/dry-run", { success: ReloadPreviews, error: Refused }), {
     summary: "Say what a reload would do",
     description:
-      "Reads the files and changes nothing. Answers with their faults, the listeners that would close, and the clients that would be disconnected.",
+      "Reads the files and changes nothing. Answers with their errors, the listeners that would close, and the clients that would be disconnected.",
     combining: merged<ReloadPreviews>("workers", (all) => ({ nodes: all.flatMap(({ nodes }) => nodes) }))
   })
 ])

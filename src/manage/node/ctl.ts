@@ -147,7 +147,7 @@ const previewReload = Effect.gen(function* () {
   const previews = yield* ask((api) => api.node.previewReload())
   yield* print(previews, previewLines)
   const faults = [...new Set(previews.nodes.flatMap(({ faults }) => faults))]
-  if (faults.length > 0) return yield* exitWith(ExitCode.Refused, faults.map((fault) => `emqttd: ${fault}`))
+  if (faults.length > 0) return yield* exitWith(ExitCode.Refused, faults.map((error) => `emqttd: ${error}`))
 })
 
 export const reloadCommand = Command.make("reload", {
@@ -160,10 +160,10 @@ export const reloadCommand = Command.make("reload", {
       ...(faults.length === 0 ? ["settings read again"] : []),
       ...need_restart.map((key) => `changed, but needs a restart: ${key}`)
     ])
-    if (faults.length > 0) return yield* exitWith(ExitCode.Refused, faults.map((fault) => `emqttd: ${fault}`))
+    if (faults.length > 0) return yield* exitWith(ExitCode.Refused, faults.map((error) => `emqttd: ${error}`))
   })).pipe(
     Command.withDescription(
-      "Read settings, access rules and certificates again, like SIGHUP. The command prints all faults, and then exits with 1."
+      "Read settings, access rules and certificates again, like SIGHUP. The command prints all errors, and then exits with 1."
     ),
     Command.withShortDescription("Read settings, access rules and certificates again, like SIGHUP"),
     Command.withExamples([

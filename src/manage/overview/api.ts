@@ -115,7 +115,7 @@ export const OverviewApi = group("overview", {
   endpoint(HttpApiEndpoint.get("attention", "/attention", { success: Attention }), {
     summary: "List what needs attention",
     description:
-      "Answers with reached limits, faults of the store, members, stored settings, bridges, rules and plugins, certificates that expire within 30 days, dropped messages, long queues, clients that keep reconnecting, and refused addresses. Each node names at most five of a kind.",
+      "Answers with reached limits, errors of the store, members, stored settings, bridges, rules and plugins, certificates that expire within 30 days, dropped messages, long queues, clients that keep reconnecting, and refused addresses. Each node names at most five of a kind.",
     combining: merged("members", combinedAttention)
   })
 ])

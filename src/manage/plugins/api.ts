@@ -4,7 +4,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { type All, everyone, merged, missing, sumByName } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { NotFound, Refused } from "../faults.ts"
+import { NotFound, Refused } from "../errors.ts"
 
 export const pluginStates = ["running", "unloaded", "off", "faulty"] as const
 

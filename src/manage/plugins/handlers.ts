@@ -1,7 +1,7 @@
 // Lists, loads and unloads plugins.
 // Invariant: only principals who may read payloads see the error of a plugin. It often quotes the message.
 import { Effect } from "effect"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import { changedOrNotFound, type Handlers, logChange, maySeePayloads } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ListedPlugin, PluginsApi } from "./api.ts"

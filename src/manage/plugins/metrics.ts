@@ -10,7 +10,7 @@ export const pluginFamilies = (plugins: ReadonlyArray<PluginStatus>): ReadonlyAr
   return [
     gauge(
       "plugin_running",
-      "1 while the plugin runs, 0 if it is off or its file has a fault. No value if it is unloaded.",
+      "1 while the plugin runs, 0 if it is off or its file has an error. No value if it is unloaded.",
       plugins.filter(({ state }) => state !== "unloaded")
         .map(({ name: plugin, state }) => [{ plugin }, state === "running" ? 1 : 0] as const),
       "each"

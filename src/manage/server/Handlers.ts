@@ -5,7 +5,7 @@ import type { HttpServerRequest } from "effect/http"
 import type { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { awaitBatch } from "../../store/awaitBatch.ts"
-import { NotFound, Refused } from "../faults.ts"
+import { NotFound, Refused } from "../errors.ts"
 import { Author, CurrentPrincipal } from "../Principal.ts"
 import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
 

@@ -2,7 +2,7 @@
 // only the program knows where the settings come from, and it owns the logger.
 import { Effect } from "effect"
 import type { LogLevel } from "../../config/Settings.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import type { ReloadPreview } from "../node/api.ts"
 import { LogTail } from "../support/LogTail.ts"
 

@@ -1,6 +1,6 @@
 // Checks the role of the principal, and path, query and body of its request, before the endpoint runs. The answer names
 // the field and the value. If an error answer of Effect has no message, this file adds one.
-// Invariant: every error of the management API has the form {_tag, message}, and a request with a fault changes nothing.
+// Invariant: every error of the management API has the form {_tag, message}, and an invalid request changes nothing.
 import { Effect, Layer, Schema, SchemaIssue } from "effect"
 import { Headers, HttpRouter, HttpServerRequest, HttpServerResponse } from "effect/http"
 import type { HttpApiEndpoint } from "effect/http-api"
@@ -8,10 +8,10 @@ import { Decimal } from "../../platform/json/Json.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
 import { endpointsAt, RequestCheck, RoleCheck } from "../Api.ts"
 import { declarationOf, rolesFor } from "../endpoint.ts"
-import { Invalid } from "../faults.ts"
+import { Invalid } from "../errors.ts"
 import { Author, CurrentPrincipal, Forbidden, type Principal, refusalOf, withoutPayloads } from "../Principal.ts"
 import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
-import { BodyFault, readJsonBody } from "./readJsonBody.ts"
+import { BodyError, readJsonBody } from "./readJsonBody.ts"
 
 /**
  * "refuse" answers unknown fields with an error, so that clients notice typing errors. "ignore" lets programs of
@@ -58,7 +58,7 @@ export const checkRequest = (unknownFields: UnknownFields, onDefect: (request: o
           if (body === undefined) return wrongType(type, endpoint)
           if (body.encoding._tag === "Json") {
             const value = yield* Effect.promise(() => bodyOf(request.source))
-            if (value instanceof BodyFault) return yield* new Invalid({ message: value.message })
+            if (value instanceof BodyError) return yield* new Invalid({ message: value.message })
             yield* checkValue("field", Schema.Union(body.schemas), value, options)
           }
         }

@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import type { Work } from "../../otp/inSlices.ts"
 import { fnv1a } from "../../router/textHash.ts"
-import { Invalid } from "../faults.ts"
+import { Invalid } from "../errors.ts"
 import { type Page, type PageRequest, type Position, readCursor, withinLimit, writeCursor } from "../pages.ts"
 import { FirstRows } from "./FirstRows.ts"
 

@@ -2,9 +2,9 @@
 // Invariant: the body is read as it was sent or not at all. `request.text()` would replace bytes that are not UTF-8.
 import { Buffer, isUtf8 } from "node:buffer"
 import { Decimal, type Json } from "../../platform/json/Json.ts"
-import { deepestJson, JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { deepestJson, JsonError, readJson } from "../../platform/json/readJson.ts"
 
-export class BodyFault {
+export class BodyError {
   /** It quotes nothing of the body, which may contain a password. */
   readonly message: string
 
@@ -16,15 +16,15 @@ export class BodyFault {
 /** The limit for a body with messages. A payload may be an object with many levels. */
 export const deepestMessages = 128
 
-export const readJsonBody = async (request: Request, deepest = deepestJson): Promise<Json | BodyFault> =>
+export const readJsonBody = async (request: Request, deepest = deepestJson): Promise<Json | BodyError> =>
   jsonOfBody(new Uint8Array(await request.arrayBuffer()), deepest)
 
-export const jsonOfBody = (bytes: Uint8Array, deepest = deepestJson): Json | BodyFault => {
-  if (bytes.length === 0) return new BodyFault("the body is empty. It must be JSON.")
-  if (!isUtf8(bytes)) return new BodyFault("the body is not in UTF-8, as JSON must be")
+export const jsonOfBody = (bytes: Uint8Array, deepest = deepestJson): Json | BodyError => {
+  if (bytes.length === 0) return new BodyError("the body is empty. It must be JSON.")
+  if (!isUtf8(bytes)) return new BodyError("the body is not in UTF-8, as JSON must be")
   const value = readJson(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(), deepest)
-  if (!(value instanceof JsonFault)) return value
-  return new BodyFault(
+  if (!(value instanceof JsonError)) return value
+  return new BodyError(
     value.isTooDeep
       ? `the body is nested too deep: more than ${deepest} levels`
       : `the body is not valid JSON: ${value.message}`
@@ -36,4 +36,4 @@ export type Fields = Readonly<Record<string, unknown>>
 /** True for an object of JSON, which is neither a list nor a long number. */
 export const isObject = (value: unknown): value is Fields =>
   typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Decimal) &&
-  !(value instanceof BodyFault)
+  !(value instanceof BodyError)

@@ -1,7 +1,7 @@
 // Decides if this node may change the records that all nodes share, such as stored settings, users and access rules.
 import { Effect } from "effect"
 import { isInMinority } from "../../app/cluster/ClusteredNode.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
 
 export const notWritableBecause = ({ catchUp, clusteredNode, services }: ManagedNode): string | undefined => {

@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { merged, missing, sum, sumByName } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 
 const ListedLoss = Schema.Struct({
   node: Schema.String,

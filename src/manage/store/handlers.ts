@@ -1,7 +1,7 @@
 // Asks each kind of state for its size and its damage.
 import { Effect, Record } from "effect"
 import { stateKinds } from "../../store/StoredState.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange } from "../server/Handlers.ts"
 import { nodeName } from "../server/ManagedNode.ts"
 import type { StoreApi } from "./api.ts"

@@ -4,7 +4,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { type All, gathered, merged, Missing, missing, sum } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound, Refused } from "../faults.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
 
 const content = {

@@ -1,7 +1,7 @@
 // Finds the number that a chart shows in a payload of JSON or plain text. Pure.
 import { Decimal, type Json } from "../../platform/json/Json.ts"
 import { lazyOf } from "../../platform/json/LazyJson.ts"
-import { JsonFault, readJson, readLazily } from "../../platform/json/readJson.ts"
+import { JsonError, readJson, readLazily } from "../../platform/json/readJson.ts"
 import { chartedNumber } from "../topicTree/chartedNumber.ts"
 
 export interface ValueReader {
@@ -34,7 +34,7 @@ export const fieldValue = (field: string): ValueReader["valueOf"] => {
   return (payload) => {
     const text = payload.toString()
     const json = text.length > shortText ? readLazily(text) : readJson(text)
-    if (json instanceof JsonFault) return keys.length === 0 ? chartedNumber(text) : undefined
+    if (json instanceof JsonError) return keys.length === 0 ? chartedNumber(text) : undefined
     const value = keys.reduce(partOf, json)
     return chartedNumber(value instanceof Decimal ? value.text : value)
   }

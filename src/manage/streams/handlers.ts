@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import { Invalid, Refused } from "../faults.ts"
+import { Invalid, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
 import { bytesAnswer } from "../server/bytesAnswer.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"

@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import { decodeSparkplug, valueAt, valuesByName } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { MetricNames, noNames } from "../../mqtt/sparkplug/MetricNames.ts"
-import { ProtobufFault, ValueCount } from "../../mqtt/sparkplug/readProtobuf.ts"
+import { ProtobufError, ValueCount } from "../../mqtt/sparkplug/readProtobuf.ts"
 import { unpackSparkplug } from "../../platform/unpackSparkplug.ts"
 import type { StreamCursor } from "../../stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
@@ -16,7 +16,7 @@ const birthsAtOnce = 100
 
 const metricValue = (field: string, names: MetricNames): ValueReader["valueOf"] => (payload, onUnpacked) => {
   const decoded = decodeSparkplug(unpackSparkplug(payload, onUnpacked), names, new ValueCount(mostValues))
-  return decoded instanceof ProtobufFault ? undefined : chartedNumber(valueAt(valuesByName(decoded.metrics), field))
+  return decoded instanceof ProtobufError ? undefined : chartedNumber(valueAt(valuesByName(decoded.metrics), field))
 }
 
 /** Returns a function that gives the reader for a time. The times must ascend. `first` counts until the first birth. */
@@ -36,7 +36,7 @@ export const sparkplugMetric = (field: string, first: MetricNames, births: Strea
       hasAllBirths = isAtEnd
     }
     const read = birth === undefined ? names : MetricNames.ofBirth(unpackSparkplug(birth.payload))
-    names = read instanceof ProtobufFault ? noNames : read
+    names = read instanceof ProtobufError ? noNames : read
     return { valueOf: metricValue(field, names), validBefore: nextBirthAt() }
   })
 }

@@ -4,7 +4,7 @@ import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { ClientSubscription } from "../clients/api.ts"
 import { holder, mergedPages } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound, Refused } from "../faults.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
 
 export const ListedSubscription = Schema.Struct({

@@ -8,7 +8,7 @@ import { AdministratorRequest, type ConnectionEvent } from "../../session/Client
 import type { Session } from "../../session/Session.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { subscriptionRow } from "../clients/handlers.ts"
-import { NotFound, Refused } from "../faults.ts"
+import { NotFound, Refused } from "../errors.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import { nodeName } from "../server/ManagedNode.ts"

@@ -1,4 +1,4 @@
-// The endpoints for finding faults: the log, the settings in force, and the diagnostics for bug reports.
+// The endpoints for troubleshooting: the log, the settings in force, and the diagnostics for bug reports.
 // Invariant: no answer contains a secret.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"

@@ -5,7 +5,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { type All, holder, merged, missing, sum } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { NotFound } from "../faults.ts"
+import { NotFound } from "../errors.ts"
 
 export const mostBranches = 200
 

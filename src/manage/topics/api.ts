@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { mergedPages } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Invalid } from "../faults.ts"
+import { Invalid } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
 
 export const ListedTopic = Schema.Struct({

@@ -6,7 +6,7 @@ import { payloadForms } from "../../trace/PayloadForm.ts"
 import { aboutTrace } from "../../trace/TraceQueue.ts"
 import { mergedStreams } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Invalid, Refused } from "../faults.ts"
+import { Invalid, Refused } from "../errors.ts"
 import { Forbidden } from "../Principal.ts"
 
 export const TraceQuery = Schema.Struct({

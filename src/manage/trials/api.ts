@@ -6,7 +6,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { type All, alone, merged } from "../combining.ts"
 import { ConfigChange } from "../config/api.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound, Refused } from "../faults.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
 
 const draft = { name: Schema.String, set: ConfigChange.fields.set, unset: ConfigChange.fields.unset }
 
@@ -157,7 +157,7 @@ export const TrialsApi = group("trials", {
   endpoint(HttpApiEndpoint.post("rule", "/rule", { payload: RuleDraft, success: RuleDryRun, error }), {
     summary: "Run a message rule on recent messages",
     description:
-      "Takes the messages from streams, the topic tree and the retained messages. Nothing is published or written. A fault in the SQL is part of the answer.",
+      "Takes the messages from streams, the topic tree and the retained messages. Nothing is published or written. An error in the SQL is part of the answer.",
     combining: merged("members", combinedDryRun, { addsMissing: false })
   }),
   endpoint(HttpApiEndpoint.post("table", "/table", { payload: TableDraft, success: ProposedTable, error }), {

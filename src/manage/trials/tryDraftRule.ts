@@ -1,6 +1,6 @@
 // Runs the SQL of a message rule that is not stored yet on recent messages, and proposes a table for its results.
 import { Effect, Result } from "effect"
-import { eventFault } from "../../messageRules/eventSources.ts"
+import { eventError } from "../../messageRules/eventSources.ts"
 import { MessageColumns } from "../../messageRules/MessageColumns.ts"
 import { newMessageId } from "../../messageRules/RunningRule.ts"
 import { isTableName, proposeTable } from "../../messageRules/sinks/sql/proposeTable.ts"
@@ -8,12 +8,12 @@ import { type ParsedRule, parseRule } from "../../messageRules/sql/parseRule.ts"
 import { jsonOf, textOf } from "../../messageRules/sql/Value.ts"
 import { parseTemplate, type Template } from "../../messageRules/template.ts"
 import { templateMistakes, unusedFields } from "../../messageRules/templateMistakes.ts"
-import { bridgeFault, topicFiltersOf } from "../../messageRules/topicSources.ts"
+import { bridgeError, topicFiltersOf } from "../../messageRules/topicSources.ts"
 import { type TriedRule, tryRule } from "../../messageRules/tryRule.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { matches, validateTopicName } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
-import { Invalid } from "../faults.ts"
+import { Invalid } from "../errors.ts"
 import { type ManagedNode, nodeName, runInSlices } from "../server/ManagedNode.ts"
 import {
   distinctMessages,
@@ -41,7 +41,7 @@ interface Tried extends RecentMessage {
 const readSql = ({ currentSettings }: ManagedNode, sql: string): ParsedRule | RuleRemark => {
   const rule = parseRule(sql)
   if ("message" in rule) return { key: "sql", message: rule.message, line: rule.line, column: rule.column }
-  const message = eventFault(rule.sources) ?? bridgeFault(rule.sources, currentSettings.bridges)
+  const message = eventError(rule.sources) ?? bridgeError(rule.sources, currentSettings.bridges)
   return message === undefined ? rule : { key: "sql", message }
 }
 
@@ -123,11 +123,11 @@ export const tryDraftRule = Effect.fnUntraced(function* (
   node: ManagedNode,
   draft: RuleDraft
 ): Effect.fn.Return<RuleDryRun, Invalid> {
-  const faulty = (fault: RuleRemark): RuleDryRun => ({ faults: [fault], warnings: [], topic_filters: [], messages: [] })
+  const failed = (error: RuleRemark): RuleDryRun => ({ faults: [error], warnings: [], topic_filters: [], messages: [] })
   const rule = readSql(node, draft.sql)
-  if ("key" in rule) return faulty(rule)
+  if ("key" in rule) return failed(rule)
   const parsed = parseTemplate(draft.template ?? "")
-  if (Result.isFailure(parsed)) return faulty({ key: "template", message: parsed.failure.message })
+  if (Result.isFailure(parsed)) return failed({ key: "template", message: parsed.failure.message })
   const template = draft.template ? parsed.success : undefined
   const { filters, tried } = yield* tryOnMessages(node, rule, draft.messages)
   return {

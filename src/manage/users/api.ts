@@ -5,7 +5,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone, anyone } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { NotFound, Refused } from "../faults.ts"
+import { NotFound, Refused } from "../errors.ts"
 
 export const KeptUser = Schema.Struct({
   name: Schema.String,

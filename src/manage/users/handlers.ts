@@ -1,9 +1,9 @@
 // Lists, adds, changes and removes the built-in users, which the node keeps itself.
 import { Effect, Semaphore } from "effect"
-import { makeUser, userFault } from "../../access/users/makeUser.ts"
+import { makeUser, userError } from "../../access/users/makeUser.ts"
 import type { User } from "../../access/users/User.ts"
 import { disconnectClients } from "../clients/handlers.ts"
-import { Refused } from "../faults.ts"
+import { Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
 import { awaitDisk, changedOrNotFound, type Handlers, logChange } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
@@ -43,8 +43,8 @@ export const findUser = ({ builtIn }: ManagedNode, name: string): KeptUser | und
 export const addUser = Effect.fnUntraced(function* (node: ManagedNode, { name, password, superuser = false }: NewUser) {
   yield* requireWritable(node)
   const { users } = node.builtIn
-  const fault = userFault(name, password)
-  if (fault !== undefined) return yield* new Refused({ message: fault })
+  const error = userError(name, password)
+  if (error !== undefined) return yield* new Refused({ message: error })
   const user = yield* hashed(node, name, password, superuser)
   if (users.find(name) !== undefined) {
     return yield* new Refused({ message: `there is a user ${name} already`, code: "already_exists" })
@@ -67,8 +67,8 @@ export const changeUser = Effect.fnUntraced(
     yield* requireWritable(node)
     const { password, superuser } = change
     const { users } = node.builtIn
-    const fault = password === undefined ? undefined : userFault(name, password)
-    if (fault !== undefined) return yield* new Refused({ message: fault })
+    const error = password === undefined ? undefined : userError(name, password)
+    if (error !== undefined) return yield* new Refused({ message: error })
     if (users.find(name) === undefined) return false
     const fresh = password === undefined ? undefined : yield* hashed(node, name, password, false)
     const before = users.find(name)

@@ -33,7 +33,7 @@ const columnsQuery = `
 
 const sign = (n: number): string => `$${n}`
 
-/** Other databases with this protocol may lack the catalogues. A fault of the statement is reported when it runs. */
+/** Other databases with this protocol may lack the catalogues. An error in the statement is reported when it runs. */
 const orNothing = (asked: Effect.Effect<ReadonlyArray<SqlRow>, BackendFailure>) =>
   Effect.catchIf(
     asked,

@@ -38,7 +38,7 @@ const beginningOf = async ({ body }: Response): Promise<string> => {
 }
 
 /** The runtimes quote a header that they refuse, and Bun would also "send" to a file. */
-const faultOf = ({ headers, url }: HttpSend): string | undefined => {
+const errorOf = ({ headers, url }: HttpSend): string | undefined => {
   if (!/^\s*https?:/i.test(url)) return "url must begin with http:// or https://"
   const isValid = headers.every(([name, value]) =>
     /^[\w!#$%&'*+.^`|~-]+$/.test(name) && !/[\0\r\n\u0100-\uffff]/.test(value)
@@ -93,8 +93,8 @@ export const openHttp = (
     }
     return (request) =>
       Effect.gen(function* () {
-        const fault = faultOf(request)
-        if (fault !== undefined) return yield* failed("setting", fault)
+        const error = errorOf(request)
+        if (error !== undefined) return yield* failed("setting", error)
         const answer = yield* Effect.tryPromise({
           try: (signal) => exchange(request, signal),
           // The address may have secrets and values.

@@ -1,6 +1,6 @@
 // Reads the texts of one message as JSON, each only once. All message rules of the message share it. Pure.
 import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
-import { JsonFault } from "../../platform/json/readJson.ts"
+import { JsonError } from "../../platform/json/readJson.ts"
 import { type Budget, jsonSteps } from "./Budget.ts"
 import { readValue, type Value } from "./Value.ts"
 
@@ -8,7 +8,7 @@ import { readValue, type Value } from "./Value.ts"
 const longestHashed = 16_000
 
 /** Its position counts bytes. */
-const faultOfBytes = (bytes: Uint8Array): JsonFault => {
+const errorOfBytes = (bytes: Uint8Array): JsonError => {
   let at = 0
   while (at < bytes.length) {
     const first = bytes[at] ?? 0
@@ -16,23 +16,23 @@ const faultOfBytes = (bytes: Uint8Array): JsonFault => {
     if (length > 1 && (at + length > bytes.length || !isValidUtf8(bytes, at, at + length))) break
     at += length
   }
-  return new JsonFault(at, "a byte is not UTF-8")
+  return new JsonError(at, "a byte is not UTF-8")
 }
 
 export class JsonMemo {
-  private ofPayload: Value | JsonFault | undefined
-  private ofTexts: Map<string, Value | JsonFault> | undefined
+  private ofPayload: Value | JsonError | undefined
+  private ofTexts: Map<string, Value | JsonError> | undefined
   private longTexts = 0
 
-  payload(payload: string | Uint8Array): Value | JsonFault {
+  payload(payload: string | Uint8Array): Value | JsonError {
     if (this.ofPayload === undefined) {
-      this.ofPayload = typeof payload === "string" ? readValue(payload) : faultOfBytes(payload)
+      this.ofPayload = typeof payload === "string" ? readValue(payload) : errorOfBytes(payload)
     }
     return this.ofPayload
   }
 
   /** For a text within the payload, or one that the rule has made. */
-  text(text: string, budget: Budget): Value | JsonFault {
+  text(text: string, budget: Budget): Value | JsonError {
     budget.spend((text.length >> 5) * (text.length > longestHashed ? 1 + this.longTexts : 1))
     const known = this.ofTexts?.get(text)
     if (known !== undefined) return known

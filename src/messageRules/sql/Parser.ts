@@ -312,8 +312,8 @@ export class Parser {
       const wanted = fewest === most ? String(fewest) : `${fewest} to ${most}`
       throw new RuleSyntaxError(at, `${name} takes ${wanted} values, not ${operands.length}`)
     }
-    const fault = called.fault?.(operands.map(constantOf))
-    if (fault !== undefined) throw new RuleSyntaxError(at, `${name}: ${fault}`)
+    const error = called.error?.(operands.map(constantOf))
+    if (error !== undefined) throw new RuleSyntaxError(at, `${name}: ${error}`)
     return { kind: "call", at, name, called, operands }
   }
 

@@ -11,7 +11,7 @@ interface Signature {
   /** Returns a text if the call can never do what its writer meant. The rule starts with a warning. */
   readonly mistake?: (literals: Literals) => string | undefined
   /** Returns a text if the rule must be refused. */
-  readonly fault?: (literals: Literals) => string | undefined
+  readonly error?: (literals: Literals) => string | undefined
   /** True if equal arguments can give another result. FOREACH calls other functions once if they ignore its element. */
   readonly isVolatile?: boolean
   /**

@@ -1,7 +1,7 @@
 // The state of one message rule while it runs on one message or event: the fields, the names that AS has given, and the
 // work that is left.
 import type { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
-import { JsonFault } from "../../platform/json/readJson.ts"
+import { JsonError } from "../../platform/json/readJson.ts"
 import { Budget } from "./Budget.ts"
 import { JsonMemo } from "./JsonMemo.ts"
 import { isSequence, sizeOf, type Value, type ValueMap } from "./Value.ts"
@@ -31,7 +31,7 @@ export const messageSize = (columns: Columns): number =>
 /** A text or bytes that the rule has tried to read as JSON. */
 export interface Unreadable {
   readonly source: string | Uint8Array
-  readonly fault: JsonFault
+  readonly error: JsonError
 }
 
 /** Even the smallest message may take this much work, for example to unpack its payload. */
@@ -81,9 +81,9 @@ export class Scope {
       : typeof source === "string"
       ? this.memo.text(source, this.budget)
       : undefined
-    if (!(value instanceof JsonFault)) return value
+    if (!(value instanceof JsonError)) return value
     if (isPayload || (typeof source === "string" && looksStructured(source))) {
-      this.unreadable ??= { source, fault: value }
+      this.unreadable ??= { source, error: value }
     }
     return undefined
   }

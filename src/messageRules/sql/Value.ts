@@ -2,7 +2,7 @@
 // name that a user chooses can change a prototype.
 import { isUtf8 } from "node:buffer"
 import { lazyOf } from "../../platform/json/LazyJson.ts"
-import { deepestJson, JsonFault, readJson, readLazily } from "../../platform/json/readJson.ts"
+import { deepestJson, JsonError, readJson, readLazily } from "../../platform/json/readJson.ts"
 import { bytesAsText, writeJson } from "../../platform/json/writeJson.ts"
 import { type Budget, jsonSteps, partSteps, RuleLimit } from "./Budget.ts"
 import { compareNumbers, Decimal, isNumeric, type Numeric, numericOf } from "./numbers.ts"
@@ -29,10 +29,10 @@ export const newMap = (from?: ValueMap): { [name: string]: Value } => {
 /** Up to this length, it is fastest to read all of a text. */
 const longestEager = 4096
 
-export const readValue = (text: string): Value | JsonFault =>
+export const readValue = (text: string): Value | JsonError =>
   text.length > longestEager ? readLazily(text) : readJson(text)
 
-const orUndefined = (value: Value | JsonFault): Value | undefined => value instanceof JsonFault ? undefined : value
+const orUndefined = (value: Value | JsonError): Value | undefined => value instanceof JsonError ? undefined : value
 
 /** Undefined: the text is not JSON, or it is nested too deeply. */
 export const parseJson = (text: string): Value | undefined => orUndefined(readValue(text))

@@ -9,12 +9,12 @@ import type { JsonMemo } from "./JsonMemo.ts"
 import { Parser } from "./Parser.ts"
 import { type Columns, messageSize, Scope } from "./Scope.ts"
 import { allWithin, type Each, expressionsOf, type Statement } from "./Syntax.ts"
-import { faultAt, type RuleFault, RuleSyntaxError } from "./tokens.ts"
+import { errorAt, type RuleError, RuleSyntaxError } from "./tokens.ts"
 import { isList, isMap, lengthOf, newMap, partOf, type Step, type ValueMap } from "./Value.ts"
 
-export type { RuleFault } from "./tokens.ts"
+export type { RuleError } from "./tokens.ts"
 
-export type RuleMistake = RuleFault & Omit<Mistake, "at">
+export type RuleMistake = RuleError & Omit<Mistake, "at">
 
 export interface ParsedRule {
   readonly statement: Statement
@@ -43,14 +43,14 @@ const stepsPerByte = { base: 32, perCall: 4 }
 /** FOREACH adds this to the budget for each element, and each expression after DO and INCASE. */
 const stepsPerExpression = 64
 
-export const parseRule = (sql: string): ParsedRule | RuleFault => {
+export const parseRule = (sql: string): ParsedRule | RuleError => {
   if (sql.length > longestRule) {
     return { line: 1, column: 1, message: `the rule is longer than ${longestRule} characters` }
   }
   try {
     return ruleOf(new Parser(sql).statement(), sql)
   } catch (error) {
-    if (error instanceof RuleSyntaxError) return faultAt(sql, error.at, error.message)
+    if (error instanceof RuleSyntaxError) return errorAt(sql, error.at, error.message)
     throw error
   }
 }
@@ -70,7 +70,7 @@ const ruleOf = (statement: Statement, sql: string): ParsedRule => {
     statement,
     sources: sources.map(({ text }) => text),
     calledFunctions: all.flatMap((one) => one.kind === "call" ? [one.name] : []),
-    mistakes: findMistakes(statement, sql).map(({ at, ...one }) => ({ ...one, ...faultAt(sql, at, one.message) })),
+    mistakes: findMistakes(statement, sql).map(({ at, ...one }) => ({ ...one, ...errorAt(sql, at, one.message) })),
     scopeFor,
     forTemplates: (result, paths, scope) => {
       const complete = each?.selections.length === 0 ? withNames(result, paths, each.name, scope) : result

@@ -1,4 +1,4 @@
-// Cuts the SQL of a message rule into tokens. Pure. Invariant: every token knows its location, so each fault can name
+// Cuts the SQL of a message rule into tokens. Pure. Invariant: every token knows its location, so each error can name
 // it.
 
 export type TokenKind = "word" | "number" | "text" | "name" | "symbol" | "end"
@@ -12,8 +12,8 @@ export interface Token {
   readonly end: number
 }
 
-/** A fault in a rule. Line and column count from 1. */
-export interface RuleFault {
+/** An error in a rule. Line and column count from 1. */
+export interface RuleError {
   readonly line: number
   readonly column: number
   readonly message: string
@@ -28,7 +28,7 @@ export class RuleSyntaxError extends Error {
   }
 }
 
-export const faultAt = (sql: string, at: number, message: string): RuleFault => {
+export const errorAt = (sql: string, at: number, message: string): RuleError => {
   const before = sql.slice(0, at).split("\n")
   return { line: before.length, column: (before.at(-1)?.length ?? 0) + 1, message }
 }
@@ -48,14 +48,14 @@ const pattern = new RegExp(
   "iuy"
 )
 
-const faultOf = (character: string): string =>
+const errorOf = (character: string): string =>
   character === "'" || character === `"`
     ? `the text that begins here has no closing ${character}`
     : `${JSON.stringify(character)} is not expected here${
       /[\d:#]/.test(character) ? `. A key with such characters needs quotes, as in payload."a-1b"` : ""
     }`
 
-/** Returns the topic filter after FROM that has no quotes, if the fault at `at` is within it. */
+/** Returns the topic filter after FROM that has no quotes, if the error at `at` is within it. */
 const bareFilter = (sql: string, at: number, before: ReadonlyArray<Token>): string | undefined => {
   const start = before.findLast((token) => isKeyword(token) && token.text.toLowerCase() === "from")?.end
   if (start === undefined) return undefined
@@ -73,7 +73,7 @@ export const tokensOf = (sql: string): ReadonlyArray<Token> => {
     if (groups === undefined) {
       const filter = bareFilter(sql, at, tokens)
       if (filter !== undefined) throw new RuleSyntaxError(at, `a topic filter needs quotes: write FROM "${filter}"`)
-      throw new RuleSyntaxError(at, faultOf(String.fromCodePoint(sql.codePointAt(at) ?? 0)))
+      throw new RuleSyntaxError(at, errorOf(String.fromCodePoint(sql.codePointAt(at) ?? 0)))
     }
     const [kind, found = ""] = Object.entries(groups).find(([, text]) => text !== undefined) ?? []
     const end = at + found.length

@@ -1,6 +1,6 @@
 // The names and types that a birth of Sparkplug B gives its metrics. Later messages may have only an alias, and no type.
 // Invariant: the memory is near the size of the birth. So there is one text and one table, and no object for a metric.
-import { orFault, ProtobufFault, ValueCount } from "./readProtobuf.ts"
+import { orError, ProtobufError, ValueCount } from "./readProtobuf.ts"
 import { readWireNames, type WireMetric } from "./wirePayload.ts"
 
 /** A metric as the API lists it. */
@@ -55,7 +55,7 @@ const rowsOf = (metrics: ReadonlyArray<WireMetric>): ReadonlyArray<Row> => {
   const add = ({ alias, datatype = 0, name, template_value }: WireMetric, parent: number, prefix: number): void => {
     if (name === undefined) return
     characters += prefix + name.length
-    if (characters > mostCharacters) throw new ProtobufFault("its names are too long", true)
+    if (characters > mostCharacters) throw new ProtobufError("its names are too long", true)
     const row = rows.push({ name, alias: alias?.toString() ?? "", datatype, parent }) - 1
     for (const member of template_value?.metrics ?? []) add(member, row, prefix + name.length + 1)
   }
@@ -84,9 +84,9 @@ export class MetricNames {
   }
 
   /** Takes the result of `unpackSparkplug`. */
-  static ofBirth(payload: Uint8Array | ProtobufFault): MetricNames | ProtobufFault {
-    if (payload instanceof ProtobufFault) return payload
-    return orFault(() => new MetricNames(rowsOf(readWireNames(payload, new ValueCount(mostValues)))))
+  static ofBirth(payload: Uint8Array | ProtobufError): MetricNames | ProtobufError {
+    if (payload instanceof ProtobufError) return payload
+    return orError(() => new MetricNames(rowsOf(readWireNames(payload, new ValueCount(mostValues)))))
   }
 
   static ofList(all: ReadonlyArray<NamedMetric>): MetricNames {

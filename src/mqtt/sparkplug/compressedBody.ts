@@ -1,6 +1,6 @@
 // Recognises a compressed payload of Sparkplug B. Its `body` has the real payload, and its one metric names the algorithm.
 // The broker and the page each unpack the body with the means of their runtime, and then decode the result.
-import { orFault, ProtobufFault, ValueCount } from "./readProtobuf.ts"
+import { orError, ProtobufError, ValueCount } from "./readProtobuf.ts"
 import { compressedUuid, readWireEnvelope } from "./wirePayload.ts"
 
 export interface CompressedBody {
@@ -15,20 +15,20 @@ const mostValues = 32
 const unpackedBytes = { least: 256 * 1024, factor: 100, most: 4 * 1024 * 1024 }
 
 /** Returns undefined for all other payloads. */
-export const compressedBody = (payload: Uint8Array): CompressedBody | ProtobufFault | undefined => {
-  const envelope = orFault(() => readWireEnvelope(payload, new ValueCount(mostValues)))
-  if (envelope instanceof ProtobufFault || envelope.uuid !== compressedUuid) return undefined
+export const compressedBody = (payload: Uint8Array): CompressedBody | ProtobufError | undefined => {
+  const envelope = orError(() => readWireEnvelope(payload, new ValueCount(mostValues)))
+  if (envelope instanceof ProtobufError || envelope.uuid !== compressedUuid) return undefined
   const { body = new Uint8Array(), metrics } = envelope
   const algorithm = metrics.find(({ name }) => name === "algorithm")?.string_value ?? "deflate"
   const format = typeof algorithm === "string" && algorithm.toLowerCase()
   if (format !== "gzip" && format !== "deflate") {
-    return new ProtobufFault("it is compressed, but not with GZIP or DEFLATE")
+    return new ProtobufError("it is compressed, but not with GZIP or DEFLATE")
   }
   const { factor, least, most } = unpackedBytes
   return { body, format, maxBytes: Math.min(most, Math.max(least, factor * body.length)) }
 }
 
-export const bodyTooLarge = ({ maxBytes }: CompressedBody): ProtobufFault =>
-  new ProtobufFault(`it decompresses to more than ${maxBytes} bytes`, true)
+export const bodyTooLarge = ({ maxBytes }: CompressedBody): ProtobufError =>
+  new ProtobufError(`it decompresses to more than ${maxBytes} bytes`, true)
 
-export const bodyDamaged = (): ProtobufFault => new ProtobufFault("its compressed body is damaged")
+export const bodyDamaged = (): ProtobufError => new ProtobufError("its compressed body is damaged")

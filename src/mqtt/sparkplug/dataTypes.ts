@@ -1,5 +1,5 @@
 // The data types of Sparkplug B, and how their numbers and arrays are packed.
-import { type Float, floatOf, type Integer, integerOf, ProtobufFault, textOf, type ValueCount } from "./readProtobuf.ts"
+import { type Float, floatOf, type Integer, integerOf, ProtobufError, textOf, type ValueCount } from "./readProtobuf.ts"
 
 /** The position of a name is the number of its type. */
 const typeNames = [
@@ -52,7 +52,7 @@ const packings = new Map<string, Packing>([
   ["DateTimeArray", int64]
 ])
 
-const wrongLength = (type: string) => new ProtobufFault(`a value of the type ${type} has a wrong length`)
+const wrongLength = (type: string) => new ProtobufError(`a value of the type ${type} has a wrong length`)
 
 /** Four bytes give the number of values. Their bits follow, the highest first. */
 const booleansOf = (view: DataView, values: ValueCount): ReadonlyArray<boolean> => {
@@ -75,7 +75,7 @@ const textsOf = (bytes: Uint8Array, values: ValueCount): ReadonlyArray<string | 
   return texts
 }
 
-/** Returns undefined if the type is not an array. Throws ProtobufFault. */
+/** Returns undefined if the type is not an array. Throws ProtobufError. */
 export const unpackArray = (
   bytes: Uint8Array,
   type: string,

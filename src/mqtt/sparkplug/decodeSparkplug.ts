@@ -4,7 +4,7 @@
 // does not affect the others.
 import { isKnownType, mayBeNegative, shortFloat, typedInteger, typeName, unpackArray } from "./dataTypes.ts"
 import { type MetricNames, noNames, type ResolvedMetric } from "./MetricNames.ts"
-import { type Integer, orFault, ProtobufFault, ValueCount } from "./readProtobuf.ts"
+import { type Integer, orError, ProtobufError, ValueCount } from "./readProtobuf.ts"
 import {
   readWirePayload,
   type WireDataSet,
@@ -155,11 +155,11 @@ class Typing {
 
 /** Takes the result of `unpackSparkplug`, and the names of the last birth. A birth itself needs none. */
 export const decodeSparkplug = (
-  bytes: Uint8Array | ProtobufFault,
+  bytes: Uint8Array | ProtobufError,
   names = noNames,
   values = new ValueCount(mostValues)
-): SparkplugPayload | ProtobufFault =>
-  bytes instanceof ProtobufFault ? bytes : orFault(() => {
+): SparkplugPayload | ProtobufError =>
+  bytes instanceof ProtobufError ? bytes : orError(() => {
     const { body, metrics, ...head } = readWirePayload(bytes, values)
     const typing = new Typing(names, values)
     return { ...head, metrics: metrics.map((one) => typing.metric(one)), ...(body && { body: base64Of(body) }) }

@@ -1,5 +1,5 @@
 // Reads a message of Protocol Buffers by a table of its fields, as far as Sparkplug needs it. It runs in browsers too.
-// Invariant: no integer is rounded, and any bytes give either a result or a ProtobufFault.
+// Invariant: no integer is rounded, and any bytes give either a result or a ProtobufError.
 import { isValidUtf8 } from "../scanUtf8.ts"
 
 /** An integer is a `number` up to 2^53 and a `bigint` above. */
@@ -18,7 +18,7 @@ export interface Fields {
   readonly [number: number]: readonly [name: string, kind: Kind, repeated?: "repeated"]
 }
 
-export class ProtobufFault extends Error {
+export class ProtobufError extends Error {
   /** True if the message may be correct, but has more values or levels than the reader takes. */
   readonly isLimit: boolean
 
@@ -40,15 +40,15 @@ export class ValueCount {
     this.most = most
   }
 
-  /** Throws ProtobufFault. */
+  /** Throws ProtobufError. */
   add(values: number): void {
     this.count += values
-    if (this.count > this.most) throw new ProtobufFault(`it has more than ${this.most} values`, true)
+    if (this.count > this.most) throw new ProtobufError(`it has more than ${this.most} values`, true)
   }
 
   /** Returns the text of an error that concerns only a part of the message. Throws all others again. */
   tolerate(thrown: unknown): string {
-    if (!(thrown instanceof ProtobufFault) || thrown.isLimit) throw thrown
+    if (!(thrown instanceof ProtobufError) || thrown.isLimit) throw thrown
     this.add(valuesOfError)
     return thrown.message
   }
@@ -105,7 +105,7 @@ class Reader {
     while (this.at < this.end) {
       this.values.add(1)
       const tag = Number(this.varint())
-      if (tag < 8 || tag > 0xffff_ffff) throw this.fault("a field has no valid number")
+      if (tag < 8 || tag > 0xffff_ffff) throw this.error("a field has no valid number")
       const field = fields[tag >>> 3]
       if (field === undefined) this.skip(tag & 7)
       else this.field(message, field, tag & 7)
@@ -129,7 +129,7 @@ class Reader {
 
   private field(message: Record<string, unknown>, [name, kind, repeated]: Fields[number], wire: number): void {
     const isPacked = repeated !== undefined && wire === Wire.Sized && wireOf(kind) !== Wire.Sized
-    if (wire !== wireOf(kind) && !isPacked) throw this.fault(`the field ${name} has a wrong type`)
+    if (wire !== wireOf(kind) && !isPacked) throw this.error(`the field ${name} has a wrong type`)
     if (repeated === undefined) {
       message[name] = this.value(kind)
       return
@@ -167,7 +167,7 @@ class Reader {
         return textOf(this.sized())
       case "string": {
         const text = textOf(this.sized())
-        if (typeof text !== "string") throw this.fault("a name is not UTF-8")
+        if (typeof text !== "string") throw this.error("a name is not UTF-8")
         return text
       }
       default:
@@ -180,12 +180,12 @@ class Reader {
     else if (wire === Wire.Fixed64) this.take(8)
     else if (wire === Wire.Fixed32) this.take(4)
     else if (wire === Wire.Sized) this.take(Number(this.varint()))
-    else throw this.fault("a field has an unknown type")
+    else throw this.error("a field has an unknown type")
   }
 
   /** Runs `read` on the next part, which begins with its length. */
   private within<A>(read: () => A): A {
-    if (++this.depth > deepest) throw new ProtobufFault(`it has more than ${deepest} levels`, true)
+    if (++this.depth > deepest) throw new ProtobufError(`it has more than ${deepest} levels`, true)
     const outerEnd = this.end
     const start = this.take(Number(this.varint()))
     this.end = this.at
@@ -211,30 +211,30 @@ class Reader {
       else high |= (byte & 0x7f) << 7 * (index - 7)
       if (byte < 0x80) return high === 0 ? low : integerOf(BigInt.asUintN(64, BigInt(high) << 49n | BigInt(low)))
     }
-    throw this.fault("a number has more than 64 bits")
+    throw this.error("a number has more than 64 bits")
   }
 
   /** Returns the position of the next bytes, and goes on behind them. */
   private take(length: number): number {
-    if (length > this.end - this.at) throw this.fault("a field is cut off")
+    if (length > this.end - this.at) throw this.error("a field is cut off")
     return (this.at += length) - length
   }
 
-  private fault(reason: string): ProtobufFault {
-    return new ProtobufFault(`${reason} at byte ${this.at}`)
+  private error(reason: string): ProtobufError {
+    return new ProtobufError(`${reason} at byte ${this.at}`)
   }
 }
 
-/** `A` must be the type that `fields` describes. Throws ProtobufFault. */
+/** `A` must be the type that `fields` describes. Throws ProtobufError. */
 export const readProtobuf = <A extends object>(bytes: Uint8Array, fields: Fields, values: ValueCount): A =>
   new Reader(bytes, values).message(fields) as A
 
-/** Returns the fault instead of throwing it. */
-export const orFault = <A>(read: () => A): A | ProtobufFault => {
+/** Returns the error instead of throwing it. */
+export const orError = <A>(read: () => A): A | ProtobufError => {
   try {
     return read()
   } catch (thrown) {
-    if (thrown instanceof ProtobufFault) return thrown
+    if (thrown instanceof ProtobufError) return thrown
     throw thrown
   }
 }

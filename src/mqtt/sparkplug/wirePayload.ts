@@ -1,6 +1,6 @@
 // The payload of Sparkplug B as it is on the wire, with the field names of the specification's schema.
 // decodeSparkplug.ts gives its values their types.
-import { type Fields, type Float, type Integer, ProtobufFault, readProtobuf, type ValueCount } from "./readProtobuf.ts"
+import { type Fields, type Float, type Integer, ProtobufError, readProtobuf, type ValueCount } from "./readProtobuf.ts"
 
 /** A value has one of these fields. A signed integer stands in an unsigned field. */
 export type WireValue = {
@@ -136,16 +136,16 @@ export const compressedUuid = "SPBV1.0_COMPRESSED"
 /** The metric of an envelope must never pass for a measurement. */
 const uncompressed = (read: WirePayload): WirePayload => {
   if (read.uuid === compressedUuid) {
-    throw new ProtobufFault("it is compressed twice, or has data beside its compressed body")
+    throw new ProtobufError("it is compressed twice, or has data beside its compressed body")
   }
   return read
 }
 
-/** Reads a payload that may be compressed. Throws ProtobufFault. */
+/** Reads a payload that may be compressed. Throws ProtobufError. */
 export const readWireEnvelope = (bytes: Uint8Array, values: ValueCount): WirePayload =>
   readProtobuf(bytes, payload, values)
 
-/** Throws ProtobufFault. */
+/** Throws ProtobufError. */
 export const readWirePayload = (bytes: Uint8Array, values: ValueCount): WirePayload =>
   uncompressed(readWireEnvelope(bytes, values))
 
@@ -154,6 +154,6 @@ const members: Fields = { 2: ["metrics", () => member, "repeated"] }
 const member: Fields = { ...identity, 18: ["template_value", () => members] }
 const birth: Fields = { ...members, 4: ["uuid", "string"] }
 
-/** Reads only the names, aliases and types of the metrics. Throws ProtobufFault. */
+/** Reads only the names, aliases and types of the metrics. Throws ProtobufError. */
 export const readWireNames = (bytes: Uint8Array, values: ValueCount): ReadonlyArray<WireMetric> =>
   uncompressed(readProtobuf(bytes, birth, values)).metrics

@@ -2,7 +2,7 @@
 // to the given depth, and reads each character once.
 import { exactNumber, safeDigits } from "./Json.ts"
 
-export class JsonFault {
+export class JsonError {
   /** Counted in characters from 0. */
   readonly at: number
   /** Says what is wrong, without quoting the text. */
@@ -59,9 +59,9 @@ const isEscape = (text: string, at: number): boolean => {
 
 const longValue = 4096
 
-/** Each method that returns false has set `fault`. */
+/** Each method that returns false has set `error`. */
 export class JsonCheck {
-  fault: JsonFault | undefined = undefined
+  error: JsonError | undefined = undefined
   /** False if a double does not hold one of the numbers, or if they were not looked at. */
   hasOnlyDoubles: boolean
   hasSpaces = false
@@ -81,7 +81,7 @@ export class JsonCheck {
   }
 
   private fail(reason: string, isTooDeep = false): false {
-    this.fault = new JsonFault(this.at, reason, isTooDeep)
+    this.error = new JsonError(this.at, reason, isTooDeep)
     return false
   }
 

@@ -44,7 +44,7 @@ export class RegexRefused extends Error {
 
 const deepest = 50
 
-const malformed = (fault: string): RegexRefused => new RegexRefused(`the pattern has ${fault}`, true)
+const malformed = (reason: string): RegexRefused => new RegexRefused(`the pattern has ${reason}`, true)
 const notLinear = (form: string): RegexRefused =>
   new RegexRefused(`the pattern has ${form}, which cannot run in linear time`, false)
 const unknown = (form: string): RegexRefused =>

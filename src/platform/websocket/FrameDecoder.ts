@@ -14,11 +14,11 @@ export const CloseCode = {
   InternalError: 1011
 } as const
 
-/** The end of a stream of frames. `fault` is for the log; undefined if the other side sent a Close frame, as it should. */
+/** The end of a stream of frames. `error` is for the log; undefined if the other side sent a proper Close frame. */
 export interface StreamEnd {
   /** The code of the Close frame for the answer. */
   readonly code: number
-  readonly fault: string | undefined
+  readonly error: string | undefined
   /** The text in the Close frame of the other side. It may be anything. */
   readonly text?: string
 }
@@ -190,7 +190,7 @@ export class FrameDecoder {
 
   private onClose(payload: Buffer): void {
     if (payload.length === 0) {
-      this.end = { code: CloseCode.Normal, fault: undefined }
+      this.end = { code: CloseCode.Normal, error: undefined }
       return
     }
     if (payload.length === 1) return this.fail(CloseCode.ProtocolError, "a Close frame of one byte")
@@ -198,11 +198,11 @@ export class FrameDecoder {
     if (!isCloseCode(code)) return this.fail(CloseCode.ProtocolError, `a Close frame with code ${code}`)
     const text = decodedText(payload.subarray(2))
     if (text === undefined) return this.fail(CloseCode.InvalidPayload, "a Close frame whose text is not UTF-8")
-    this.end = { code, fault: undefined, text }
+    this.end = { code, error: undefined, text }
   }
 
-  private fail(code: number, fault: string): void {
-    this.end = { code, fault }
+  private fail(code: number, error: string): void {
+    this.end = { code, error }
   }
 }
 

@@ -116,8 +116,8 @@ class ClientSocket<S> extends WrappedSocket {
     const { bytes } = head
     const end = endOfHead(bytes, before)
     if (end === 0 && bytes.length < longestHead) return
-    const fault = end === 0 ? notHttp : readUpgradeAnswer(bytes.subarray(0, end), this.key)
-    if (fault !== undefined) return this.fail(fault.code, fault.reason)
+    const error = end === 0 ? notHttp : readUpgradeAnswer(bytes.subarray(0, end), this.key)
+    if (error !== undefined) return this.fail(error.code, error.reason)
     clearTimeout(this.timer)
     this.head = undefined
     const state = this.inner.open(this)
@@ -166,8 +166,8 @@ class ClientSocket<S> extends WrappedSocket {
   }
 }
 
-const reasonOf = ({ code, fault, text = "" }: StreamEnd): string | undefined => {
-  if (fault !== undefined) return `the remote broker sent ${fault}`
+const reasonOf = ({ code, error, text = "" }: StreamEnd): string | undefined => {
+  if (error !== undefined) return `the remote broker sent ${error}`
   if (code === CloseCode.Normal && text === "") return undefined
   return `the remote broker closed the WebSocket with code ${code}${text === "" ? "" : `: ${text}`}`
 }

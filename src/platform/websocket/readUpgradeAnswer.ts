@@ -22,19 +22,19 @@ export const upgradeRequest = (host: string, path: string, key: string): Buffer 
     "latin1"
   )
 
-export interface UpgradeFault {
+export interface UpgradeError {
   /** The status of HTTP, such as "404", or `invalidAnswer`. */
   readonly code: string
   readonly reason: string
 }
 
 const invalidAnswer = "ERR_WEBSOCKET"
-export const notHttp: UpgradeFault = { code: invalidAnswer, reason: "the remote broker does not answer with HTTP" }
+export const notHttp: UpgradeError = { code: invalidAnswer, reason: "the remote broker does not answer with HTTP" }
 
 const shownBytes = 80
 
 /** `head` is an answer up to its empty line. Returns undefined if the WebSocket is open. */
-export const readUpgradeAnswer = (head: Buffer, key: string): UpgradeFault | undefined => {
+export const readUpgradeAnswer = (head: Buffer, key: string): UpgradeError | undefined => {
   const end = head.indexOf("\r\n")
   const [, status, text = ""] = /^HTTP\/1\.1 (\d{3})(?: (.*))?$/.exec(head.toString("latin1", 0, end)) ?? []
   const headers = parseHeaders(head, end + 2)

@@ -1,5 +1,5 @@
 // Reads the prefix `$delayed/SECONDS/` of a topic. Pure.
-import type { TopicFault } from "../../config/TopicTemplate.ts"
+import type { TopicError } from "../../config/TopicTemplate.ts"
 
 export const delayedPrefix = "$delayed/"
 
@@ -13,17 +13,17 @@ export interface DelayedTopic {
 }
 
 /** Removes the prefixes of the topic and adds up their delays. `now` is the time of the system clock in ms. */
-export const splitDelay = (given: DelayedTopic, now: number): DelayedTopic | TopicFault => {
+export const splitDelay = (given: DelayedTopic, now: number): DelayedTopic | TopicError => {
   let { delayMillis, topic } = given
   while (topic.startsWith(delayedPrefix)) {
     const [prefix, digits] = /^\$delayed\/(\d+)\/(?!$)/.exec(topic) ?? []
-    if (prefix === undefined) return { fault: "expected $delayed/SECONDS/TOPIC with a whole number of seconds" }
+    if (prefix === undefined) return { error: "expected $delayed/SECONDS/TOPIC with a whole number of seconds" }
     const seconds = Number(digits)
     const millis = seconds < unixTimeFrom ? seconds * 1_000 : seconds * 1_000 - now
     // A time that has just passed is due at once. A time long ago is a delay that is too long.
     delayMillis = (delayMillis ?? 0) + Math.max(0, millis)
     if (Math.max(delayMillis, -millis) > unixTimeFrom * 1_000) {
-      return { fault: `expected fewer than ${unixTimeFrom} seconds, or a Unix time in seconds within 497 days` }
+      return { error: `expected fewer than ${unixTimeFrom} seconds, or a Unix time in seconds within 497 days` }
     }
     topic = topic.slice(prefix.length)
   }

@@ -4,7 +4,7 @@
 import { noOwner, type Owner } from "../../ledger/Owner.ts"
 import type { Tally } from "../../ledger/Tally.ts"
 import { MetricNames, noNames } from "../../mqtt/sparkplug/MetricNames.ts"
-import { ProtobufFault } from "../../mqtt/sparkplug/readProtobuf.ts"
+import { ProtobufError } from "../../mqtt/sparkplug/readProtobuf.ts"
 import { unpackSparkplug } from "../../platform/unpackSparkplug.ts"
 import { Holder } from "./Holder.ts"
 
@@ -26,7 +26,7 @@ export interface BirthsOptions {
   /** The limit has removed this birth. */
   readonly onForgotten: (birthTopic: string, payer: Payer) => void
   /** This birth gives no names. */
-  readonly onUnreadable: (birthTopic: string, fault: ProtobufFault) => void
+  readonly onUnreadable: (birthTopic: string, error: ProtobufError) => void
 }
 
 interface Kept {
@@ -69,8 +69,8 @@ export class Births {
       return { at, names: content, payer }
     }
     const read = MetricNames.ofBirth(unpackSparkplug(content))
-    if (read instanceof ProtobufFault) this.options.onUnreadable(birthTopic, read)
-    const names = read instanceof ProtobufFault ? noNames : read
+    if (read instanceof ProtobufError) this.options.onUnreadable(birthTopic, read)
+    const names = read instanceof ProtobufError ? noNames : read
     this.keep(birthTopic, names, at, payer)
     return { at, names, payer }
   }

@@ -27,39 +27,39 @@ export const withStreamRequests = (
     if (!isStreamFilter(parseSharedFilter(written)?.filter ?? "")) return request
     const found = findStream(streams, mountpoint, written, offset)
     const topicFilter = mountedFilter(settings, mountpoint, written)
-    return "fault" in found
-      ? { ...request, streamFault: found.fault }
+    return "error" in found
+      ? { ...request, streamError: found.error }
       : { ...request, topicFilter: found.filter, stream: { name: found.name, range: found.range, topicFilter } }
   })
   return { ...packet, subscriptions }
 }
 
-type Found = (Pick<StreamRequest, "name" | "range"> & { readonly filter: string }) | { readonly fault: string }
+type Found = (Pick<StreamRequest, "name" | "range"> & { readonly filter: string }) | { readonly error: string }
 
 const findStream = (streams: Streams, mountpoint: string, written: string, offset: string | undefined): Found => {
   const parsed = isStreamFilter(written) ? parseStreamFilter(written) : undefined
   const { filter, name, range = offset ?? "latest" } = parsed ?? {}
   if (parsed === undefined || (filter !== undefined && parseSharedFilter(filter)?.filter !== filter)) {
-    return { fault: "the filter is empty, or has $share/, $queue/ or $local/, which cannot read a stream" }
+    return { error: "the filter is empty, or has $share/, $queue/ or $local/, which cannot read a stream" }
   }
   if (parseRange(range, streams.parts.now()) === undefined) {
-    return { fault: `"${range}" is no start or range. A start is ${startForms}` }
+    return { error: `"${range}" is no start or range. A start is ${startForms}` }
   }
-  if (filter !== undefined && !validateTopicFilter(filter)) return { fault: "the inner filter is not valid" }
+  if (filter !== undefined && !validateTopicFilter(filter)) return { error: "the inner filter is not valid" }
   if (name === undefined) {
     return filter === undefined
-      ? { fault: "$s/START/ needs a topic filter" }
+      ? { error: "$s/START/ needs a topic filter" }
       : chosen(streams, mountpoint, filter, range)
   }
   const stream = streams.declared.find((one) => one.name === name)
-  if (stream === undefined) return { fault: `there is no stream "${name}"` }
+  if (stream === undefined) return { error: `there is no stream "${name}"` }
   return { name, range, filter: filter ?? wholeStream(stream, mountpoint) }
 }
 
 const chosen = (streams: Streams, mountpoint: string, filter: string, range: string): Found => {
   const [stream, other] = streams.candidatesFor(mountpoint + filter)
-  if (stream === undefined) return { fault: "no stream keeps these topics" }
-  if (other !== undefined) return { fault: "several streams keep a part of these topics; name one with $stream/NAME" }
+  if (stream === undefined) return { error: "no stream keeps these topics" }
+  if (other !== undefined) return { error: "several streams keep a part of these topics; name one with $stream/NAME" }
   return { name: stream.name, range, filter }
 }
 

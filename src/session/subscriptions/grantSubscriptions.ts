@@ -22,7 +22,7 @@ export const validateSubscription = (
   const { connection, access } = settings
   const { topicFilter } = request
   if (access.refusedSubscriptions.includes(topicFilter)) return ReasonCode.UnspecifiedError
-  if (request.streamFault !== undefined) return ReasonCode.TopicFilterInvalid
+  if (request.streamError !== undefined) return ReasonCode.TopicFilterInvalid
   const parsed = parseSharedFilter(topicFilter)
   if (parsed === undefined || !validateTopicFilter(parsed.filter)) return ReasonCode.TopicFilterInvalid
   if (hasMoreLevels(parsed.filter, connection.maxTopicLevels) || hasMoreBytes(topicFilter, connection.maxTopicLength)) {
@@ -145,16 +145,16 @@ export const takeBack = (subscriptions: Subscriptions, { before, granted, reason
 const refuse = (
   { counters, log, settings }: SessionServices,
   clientId: string,
-  { denied, streamFault, topicFilter }: SubscriptionRequest,
+  { denied, streamError, topicFilter }: SubscriptionRequest,
   reasonCode: number
 ): number => {
   counters.subscriptions_refused_total++
   // A refusal by the access rules has its own line in the log, with the rule.
-  if (denied === true && streamFault === undefined) return reasonCode
+  if (denied === true && streamError === undefined) return reasonCode
   const limit = settingBehind(settings, topicFilter, reasonCode)
-  const named = { client_id: clientId, topic_filter: topicFilter, reason_code: reasonCode, limit, reason: streamFault }
+  const named = { client_id: clientId, topic_filter: topicFilter, reason_code: reasonCode, limit, reason: streamError }
   log.info("subscription refused", named)
-  const reason = streamFault ?? reasonName(reasonCode)
+  const reason = streamError ?? reasonName(reasonCode)
   log.history.record(clientId, { event: "subscription_denied", topic: topicFilter, by: limit, reason })
   return reasonCode
 }

@@ -27,7 +27,7 @@ const replacementsIn = Effect.fnUntraced(function* (file: string) {
     records.push({ kind, key, value: hasPrivateKey(Buffer.from(value).toString()) ? null : value })
   })
   // A damaged or hidden record would keep its secret.
-  const [damage] = [...reader.damaged, ...yield* reader.faults]
+  const [damage] = [...reader.damaged, ...yield* reader.errors]
   if (damage !== undefined) return yield* Effect.die(new Error(`the store is damaged (${damage})`))
   return records
 }, Effect.scoped)

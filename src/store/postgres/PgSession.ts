@@ -51,7 +51,7 @@ export class PgSession {
     const { dispatch } = driver
     const query = driver.query.bind(driver)
     driver.dispatch = (message) => {
-      // The answer to this session's own request to cancel would look like a fault of the statement.
+      // The answer to this session's own request to cancel would look like an error in the statement.
       if (this.hasTimedOut) return
       this.silentMillis &&= 0
       return isUnreplicated(message) ? this.fail(unreplicated) : dispatch(message)

@@ -283,6 +283,6 @@ export const openPostgresReader = (url: string, ca = "", snapshot = ""): OpenRea
       highest: store.highest,
       damaged,
       newLosses: losses.unsaved,
-      faults: Effect.succeed([])
+      errors: Effect.succeed([])
     })
   })

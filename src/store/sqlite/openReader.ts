@@ -90,7 +90,7 @@ const readSnapshot = (database: DatabaseSync, file: string, isSynced: boolean): 
       highest: store.highest,
       damaged,
       newLosses: losses.unsaved,
-      faults: attempt(file, () => structureErrors(database, file, isSynced))
+      errors: attempt(file, () => structureErrors(database, file, isSynced))
     })
   })
 

@@ -38,7 +38,7 @@ export const openReader = ({ file, store }: WorkerStore): OpenReader =>
 
 /** A damaged store may only look empty. */
 export const mayHaveData = Effect.fnUntraced(function* (reader: StoreReader) {
-  return !(yield* isEmpty(reader)) || reader.damaged.size > 0 || (yield* reader.faults).length > 0
+  return !(yield* isEmpty(reader)) || reader.damaged.size > 0 || (yield* reader.errors).length > 0
 })
 
 /** Reads the first store and all further ones that are not empty, as of one moment. The node may be running. */

@@ -14,9 +14,9 @@ export const fileTypes = {
 let files: Promise<PackedFiles> | undefined
 
 export const fileAnswer = async (name: keyof typeof fileTypes, request: Request): Promise<Response> => {
-  files ??= dashboardFiles().catch((fault: unknown) => {
+  files ??= dashboardFiles().catch((error: unknown) => {
     files = undefined
-    throw fault
+    throw error
   })
   const bytes = Buffer.from((await files)[name] ?? "", "base64")
   const headers = {

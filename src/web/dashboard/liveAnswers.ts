@@ -74,7 +74,7 @@ export const liveAnswers = ({ api, counters, log, settings }: LiveParts) => {
       const ask = () => api(new Request(`http://localhost/api/v1/${path}`), principal)
       const send: Send = (status, json) =>
         writer.write(Buffer.from(`data: {"question":${index},"status":${status},"body":${json}}\n\n`))
-      void sleep(index * staggerMillis).then(() => repeat(ask, send, signal)).catch((fault) => writer.abort(fault))
+      void sleep(index * staggerMillis).then(() => repeat(ask, send, signal)).catch((error) => writer.abort(error))
     }
     return new Response(readable, {
       headers: {

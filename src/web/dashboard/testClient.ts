@@ -57,7 +57,7 @@ const handlersOf = (
     maxHeaderSize: listener.settings.wsMaxHeaderSize,
     pingMillis: listener.settings.wsPingIntervalMillis,
     onRefused: () => counters.websocket_refused_total++,
-    onFault: () => counters.websocket_errors_total++,
+    onError: () => counters.websocket_errors_total++,
     onUntrustedProxy: () => {},
     after: (millis, timed) => {
       const timer = wheel.schedule(scheduler.refresh() + millis, timed)

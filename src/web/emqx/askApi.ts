@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import type { ApiHandler, Principal } from "../../manage/Principal.ts"
 import { missingHeader, nodeHeader } from "../../manage/server/jointAnswer.ts"
-import { EmqxFault } from "./EmqxFault.ts"
+import { EmqxError } from "./EmqxError.ts"
 
 export interface ApiReply<A> {
   readonly body: A
@@ -12,7 +12,7 @@ export interface ApiReply<A> {
   readonly missing: Readonly<Record<string, string>>
 }
 
-export type AskApi = <A>(principal: Principal, method: string, path: string) => Effect.Effect<ApiReply<A>, EmqxFault>
+export type AskApi = <A>(principal: Principal, method: string, path: string) => Effect.Effect<ApiReply<A>, EmqxError>
 
 /** `A` is the answer that the definition of /api/v1 gives for this path. */
 export const askApi = (api: ApiHandler): AskApi => <A>(principal: Principal, method: string, path: string) =>
@@ -24,7 +24,7 @@ export const askApi = (api: ApiHandler): AskApi => <A>(principal: Principal, met
     const body: unknown = text === "" ? undefined : JSON.parse(text)
     if (!answer.ok) {
       const message = String(Object(body).message ?? `The status is ${answer.status}.`)
-      return yield* new EmqxFault({ status: answer.status, code: codes.get(answer.status) ?? "BAD_REQUEST", message })
+      return yield* new EmqxError({ status: answer.status, code: codes.get(answer.status) ?? "BAD_REQUEST", message })
     }
     const missing = answer.headers.get(missingHeader)
     return {

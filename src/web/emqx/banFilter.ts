@@ -4,14 +4,14 @@ import { Effect } from "effect"
 import { Buffer } from "node:buffer"
 import { banValue } from "../../access/bans/Ban.ts"
 import type { Ban } from "../../manage/bans/api.ts"
+import { bansInForce } from "../../manage/bans/handlers.ts"
+import { type ManagedNode, runInSlices } from "../../manage/server/ManagedNode.ts"
+import type { Work } from "../../otp/inSlices.ts"
 import { compileRegex, type Regex } from "../../platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../platform/regex/parseRegex.ts"
 import { RegexSearch } from "../../platform/regex/RegexSearch.ts"
-import type { Work } from "../../otp/inSlices.ts"
-import { badRequest, type EmqxFault } from "./EmqxFault.ts"
+import { badRequest, type EmqxError } from "./EmqxError.ts"
 import { quoted, textParameter } from "./parameters.ts"
-import { bansInForce } from "../../manage/bans/handlers.ts"
-import { type ManagedNode, runInSlices } from "../../manage/server/ManagedNode.ts"
 
 /** EMQX's names for the kinds of bans. */
 export const banKinds: ReadonlyMap<string, Ban["kind"]> = new Map([
@@ -32,7 +32,7 @@ const filters = [...banKinds.keys()].flatMap((as) => [as, `${like}${as}`])
 export const filteredBans = (
   node: ManagedNode,
   query: URLSearchParams
-): Effect.Effect<ReadonlyArray<Ban>, EmqxFault> =>
+): Effect.Effect<ReadonlyArray<Ban>, EmqxError> =>
   Effect.gen(function* () {
     const [filter, other] = filters.filter((name) => query.has(name))
     if (filter === undefined) return bansInForce(node)
@@ -55,9 +55,9 @@ export const filteredBans = (
 const regexOf = (pattern: string): Regex | RegexRefused => {
   try {
     return compileRegex(Buffer.from(pattern).toString("latin1"), false)
-  } catch (fault) {
-    if (fault instanceof RegexRefused) return fault
-    throw fault
+  } catch (error) {
+    if (error instanceof RegexRefused) return error
+    throw error
   }
 }
 
@@ -76,9 +76,9 @@ function* matching(bans: ReadonlyArray<Ban>, as: string, regex: Regex): Work<Rea
     }
     try {
       if (emqxKindOf(ban) === as && new RegexSearch(regex, Buffer.from(ban.value), budget).next()) found.push(ban)
-    } catch (fault) {
+    } catch (error) {
       if (budget.left < 0) return undefined
-      throw fault
+      throw error
     }
     yield 1 + Math.ceil((mostSteps - budget.left) / 100)
   }

@@ -2,13 +2,13 @@
 import { Effect, Schema } from "effect"
 import { banValue } from "../../access/bans/Ban.ts"
 import type { Ban } from "../../manage/bans/api.ts"
+import { addBan, bansInForce, removeBan } from "../../manage/bans/handlers.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { banKinds, emqxKindOf, filteredBans } from "./banFilter.ts"
-import { badRequest, EmqxFault, notFound } from "./EmqxFault.ts"
+import { badRequest, EmqxError, notFound } from "./EmqxError.ts"
 import { type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, timeOf } from "./parameters.ts"
-import { addBan, bansInForce, removeBan } from "../../manage/bans/handlers.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 const Time = Schema.Union([Schema.String, Schema.Finite])
 const NewBan = Schema.Struct({
@@ -32,14 +32,14 @@ const asEmqx = (ban: Ban) => ({
   until: ban.until === null ? "infinity" : timeText(ban.until)
 })
 
-const kindOf = (as: string): Effect.Effect<Ban["kind"], EmqxFault> => {
+const kindOf = (as: string): Effect.Effect<Ban["kind"], EmqxError> => {
   const kind = banKinds.get(as)
   return kind === undefined
     ? badRequest(`as: expected ${[...banKinds.keys()].join(", ")}, not ${quoted(as)}.`)
     : Effect.succeed(kind)
 }
 
-const timeIn = (field: string, time: string | number): Effect.Effect<number, EmqxFault> => {
+const timeIn = (field: string, time: string | number): Effect.Effect<number, EmqxError> => {
   const at = timeOf(time, 1_000)
   return at !== undefined ? Effect.succeed(at) : badRequest(
     `${field}: expected seconds since 1970 or a time such as 2030-01-31T12:00:00Z, up to the year 9999, not ${
@@ -68,7 +68,7 @@ export const bannedRoutes = (node: ManagedNode): ReadonlyArray<EmqxRoute> => [
           if (known !== undefined) {
             const message = `There is a ban of ${as} ${who} already.`
             // EMQX answers 400 here, unlike for users.
-            return yield* new EmqxFault({ status: 400, code: "ALREADY_EXISTS", message })
+            return yield* new EmqxError({ status: 400, code: "ALREADY_EXISTS", message })
           }
           return Response.json(
             asEmqx(yield* addBan(node, { kind, value: who, reason, since, until: end, by: by ?? undefined }))

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { AddressRange } from "../../access/rules/AddressRange.ts"
 import { detailFields, type EmqxClient, listedFields } from "./EmqxClient.ts"
-import type { EmqxFault } from "./EmqxFault.ts"
+import type { EmqxError } from "./EmqxError.ts"
 import {
   booleanParameter,
   choiceParameter,
@@ -27,7 +27,7 @@ export interface ClientFilter {
 
 const ofConnections = ["ip_address", "proto_ver", "clean_start", "gte_connected_at", "lte_connected_at"]
 
-export const clientFilter = (query: URLSearchParams): Effect.Effect<ClientFilter, EmqxFault> =>
+export const clientFilter = (query: URLSearchParams): Effect.Effect<ClientFilter, EmqxError> =>
   Effect.gen(function* () {
     yield* refuseParameters(query, ["gte_created_at", "lte_created_at"], "the broker does not keep this time")
     const state = yield* choiceParameter(query, "conn_state", ["connected", "disconnected"])
@@ -64,7 +64,7 @@ export const clientFilter = (query: URLSearchParams): Effect.Effect<ClientFilter
     }
   })
 
-const fieldsOf = (query: URLSearchParams): Effect.Effect<ClientFilter["shown"], EmqxFault> => {
+const fieldsOf = (query: URLSearchParams): Effect.Effect<ClientFilter["shown"], EmqxError> => {
   const wanted = new Set(query.getAll("fields").flatMap((list) => list.split(",")))
   if (wanted.size === 0 || wanted.has("all")) return Effect.succeed((client) => client)
   const known = query.has("clientid") ? detailFields : listedFields

@@ -10,7 +10,7 @@ import type { ListedSession } from "../../manage/sessions/api.ts"
 import type { ApiReply, AskApi } from "./askApi.ts"
 import { type ClientFilter, clientFilter } from "./clientFilter.ts"
 import { absentClient, clientDetails, connectedClient, type EmqxClient } from "./EmqxClient.ts"
-import { badRequest, EmqxFault } from "./EmqxFault.ts"
+import { badRequest, EmqxError } from "./EmqxError.ts"
 import { type EmqxRequest, type EmqxRoute, noContent } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
 import { foundAnswer, pageOfList } from "./pageOfList.ts"
@@ -23,13 +23,13 @@ export const askAboutClient = <A>(
   principal: Principal,
   method: string,
   clientId: string
-): Effect.Effect<ApiReply<A>, EmqxFault> => {
-  const unknown = (message: string) => new EmqxFault({ status: 404, code: "CLIENTID_NOT_FOUND", message })
+): Effect.Effect<ApiReply<A>, EmqxError> => {
+  const unknown = (message: string) => new EmqxError({ status: 404, code: "CLIENTID_NOT_FOUND", message })
   // In a URL these names would stand for other paths.
   if (/^\.{0,2}$/.test(clientId)) return unknown(`There is no path for the client id "${clientId}".`)
   return Effect.mapError(
     ask<A>(principal, method, `/clients/${encodeURIComponent(clientId)}`),
-    (fault) => fault.status === 404 ? unknown(fault.message) : fault
+    (error) => error.status === 404 ? unknown(error.message) : error
   )
 }
 
@@ -86,7 +86,7 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
             const of = yield* Effect.catch(
               Effect.map(askAbout<ClientDetails>(principal, "GET", name), (reply) => reply.node ?? nodeName(node)),
               // A client that is away may come back to this node.
-              (fault) => fault.status === 404 ? Effect.succeed(nodeName(node)) : fault
+              (error) => error.status === 404 ? Effect.succeed(nodeName(node)) : error
             )
             const isHere = nameOf(of) === nameOf(nodeName(node))
             yield* ask(principal, "POST", `/rules/reload${isHere ? "" : `?node=${encodeURIComponent(of)}`}`)
@@ -103,8 +103,8 @@ const remembered: ReadonlySet<string> = new Set(["http", ...databaseTypes])
 const named = (
   { principal, query }: EmqxRequest,
   filter: ClientFilter,
-  shown: (principal: Principal, clientId: string) => Effect.Effect<EmqxClient, EmqxFault>
-): Effect.Effect<Response, EmqxFault> =>
+  shown: (principal: Principal, clientId: string) => Effect.Effect<EmqxClient, EmqxError>
+): Effect.Effect<Response, EmqxError> =>
   Effect.gen(function* () {
     const asked = yield* pageAsked(query)
     const names = [...new Set(query.getAll("clientid"))]
@@ -114,7 +114,7 @@ const named = (
     for (const name of names) {
       const client = yield* Effect.catch(
         shown(principal, name),
-        (fault) => fault.status === 404 ? Effect.succeed(undefined) : fault
+        (error) => error.status === 404 ? Effect.succeed(undefined) : error
       )
       if (client !== undefined && filter.matches(client) && isOnNode(client)) found.push(client)
     }

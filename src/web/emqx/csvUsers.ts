@@ -1,8 +1,8 @@
 // Reads the users of an import from CSV. Pure.
 // Invariant: a file is read as it was meant, or it is refused with line and cause. No message quotes a field, because a
 // password may have slipped into any column.
-import { userFault } from "../../access/users/makeUser.ts"
-import { type CsvFault, type CsvField, type CsvRow, readCsv } from "./readCsv.ts"
+import { userError } from "../../access/users/makeUser.ts"
+import { type CsvError, type CsvField, type CsvRow, readCsv } from "./readCsv.ts"
 
 export interface ImportedUser {
   readonly user_id: string
@@ -23,14 +23,14 @@ const booleans: ReadonlyMap<string, boolean> = new Map([
   ["", false]
 ])
 
-export const csvUsers = (text: string): ReadonlyArray<ImportedUser> | CsvFault => {
+export const csvUsers = (text: string): ReadonlyArray<ImportedUser> | CsvError => {
   const rows = readCsv(text)
   if ("message" in rows) return rows
   const [head, ...others] = rows
   if (head === undefined) return []
   const names = head.fields.map((field) => field.text.trim().toLowerCase().replaceAll(/[ -]/g, "_"))
-  const fault = headFault(names)
-  if (fault !== undefined) return { line: head.line, message: fault }
+  const error = headError(names)
+  if (error !== undefined) return { line: head.line, message: error }
   const indexes = columns.map((column) => names.indexOf(column))
   const users: Array<ImportedUser> = []
   for (const row of others) {
@@ -41,7 +41,7 @@ export const csvUsers = (text: string): ReadonlyArray<ImportedUser> | CsvFault =
   return users
 }
 
-const headFault = (names: ReadonlyArray<string>): string | undefined => {
+const headError = (names: ReadonlyArray<string>): string | undefined => {
   if (names.includes("password_hash")) return onlyPasswords
   if (!names.includes("user_id") || !names.includes("password")) {
     return "the first row must name the columns user_id and password, with a comma, a semicolon or a tab between them."
@@ -55,7 +55,7 @@ const headFault = (names: ReadonlyArray<string>): string | undefined => {
 
 const none: CsvField = { text: "", isQuoted: false }
 
-/** Returns a text if the row has a fault. */
+/** Returns a text if the row has an error. */
 const userOf = (
   { fields }: CsvRow,
   names: ReadonlyArray<string>,
@@ -67,8 +67,8 @@ const userOf = (
   if (name.text === "user_id" && password.text === "password") return "the names of the columns are there again."
   const damage = damageOf("user_id", name) ?? damageOf("password", password)
   if (damage !== undefined) return damage
-  const fault = userFault(name.text, password.text)
-  if (fault !== undefined) return `${fault}.`
+  const error = userError(name.text, password.text)
+  if (error !== undefined) return `${error}.`
   const is_superuser = booleans.get(superuser.text.trim().toLowerCase())
   if (is_superuser === undefined) return "is_superuser must be true or false."
   return { user_id: name.text, password: password.text, is_superuser }

@@ -10,7 +10,7 @@ import type { SitePart, SiteRequest } from "../SiteRequest.ts"
 import { askApi } from "./askApi.ts"
 import { bannedRoutes } from "./banned.ts"
 import { clientsRoutes } from "./clients.ts"
-import { EmqxFault, faultAnswer, faultOf } from "./EmqxFault.ts"
+import { EmqxError, emqxError, errorOf } from "./EmqxError.ts"
 import type { EmqxRoute } from "./EmqxRoute.ts"
 import { login, type LoginParts } from "./login.ts"
 import { nodesRoutes } from "./nodes.ts"
@@ -50,20 +50,20 @@ export const emqxPart = (parts: EmqxParts): SitePart => {
     if (path === "/login" && request.method === "POST") return run(login(parts, asked))
     const segments = segmentsOf(path)
     if (segments === undefined) {
-      return faultAnswer({ status: 400, code: "BAD_REQUEST", message: "The path has a % that is not valid." })
+      return emqxError({ status: 400, code: "BAD_REQUEST", message: "The path has a % that is not valid." })
     }
     const route = routes.find((one) => matches(one.segments, segments))
-    if (route === undefined) return faultAnswer({ status: 404, code: "NOT_FOUND", message: unsupported(path) })
+    if (route === undefined) return emqxError({ status: 404, code: "NOT_FOUND", message: unsupported(path) })
     const handler = isMethod(request.method) ? route.methods[request.method] : undefined
     if (handler === undefined) {
       const allow = Object.keys(route.methods).join(", ")
       const message = `${request.method} is not supported here. Possible: ${allow}.`
-      return faultAnswer({ status: 405, code: "METHOD_NOT_ALLOWED", message }, { allow })
+      return emqxError({ status: 405, code: "METHOD_NOT_ALLOWED", message }, { allow })
     }
     const principal = await asked.principal()
     if (principal instanceof Response) return emqxRefusal(principal)
     const refusal = refusalOf(principal, rolesOfMethod(request.method))
-    if (refusal !== undefined) return faultAnswer({ status: 403, code: "UNAUTHORIZED_ROLE", message: refusal })
+    if (refusal !== undefined) return emqxError({ status: 403, code: "UNAUTHORIZED_ROLE", message: refusal })
     const names = segments.filter((_, index) => route.segments[index] === "*")
     const query = url.searchParams
     return run(
@@ -95,12 +95,12 @@ const matches = (route: ReadonlyArray<string>, path: ReadonlyArray<string>): boo
   route.every((segment, index) => segment === "*" ? path[index] !== "" : segment === path[index])
 
 const run = (
-  handled: Effect.Effect<Response, EmqxFault | Parameters<typeof faultOf>[0]>,
+  handled: Effect.Effect<Response, EmqxError | Parameters<typeof errorOf>[0]>,
   principal?: Principal
 ): Promise<Response> =>
   Effect.runPromise(
     handled.pipe(
-      Effect.catch((fault) => Effect.succeed(faultAnswer(fault instanceof EmqxFault ? fault : faultOf(fault)))),
+      Effect.catch((error) => Effect.succeed(emqxError(error instanceof EmqxError ? error : errorOf(error)))),
       Effect.provideService(Author, principal?.name ?? "nobody")
     )
   )
@@ -120,5 +120,5 @@ const emqxRefusal = async (refused: Response): Promise<Response> => {
       return value === null ? [] : [[name, value]]
     })
   )
-  return faultAnswer({ status: refused.status, code: codes[refused.status] ?? "SERVICE_UNAVAILABLE", message }, headers)
+  return emqxError({ status: refused.status, code: codes[refused.status] ?? "SERVICE_UNAVAILABLE", message }, headers)
 }

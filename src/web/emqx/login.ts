@@ -5,7 +5,7 @@ import packageJson from "../../../package.json" with { type: "json" }
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { IdentifyPrincipal } from "../identifyPrincipal.ts"
 import type { LoginTokens } from "../LoginTokens.ts"
-import { EmqxFault } from "./EmqxFault.ts"
+import { EmqxError } from "./EmqxError.ts"
 import { type EmqxRequest, readBody } from "./EmqxRoute.ts"
 
 export interface LoginParts {
@@ -16,13 +16,13 @@ export interface LoginParts {
 
 const Login = Schema.Struct({ username: Schema.String, password: Schema.String })
 
-const refused = (status: number, message: string) => new EmqxFault({ status, code: "BAD_USERNAME_OR_PWD", message })
+const refused = (status: number, message: string) => new EmqxError({ status, code: "BAD_USERNAME_OR_PWD", message })
 
 /** Checks the secret like that of any other request, so the limit of wrong passwords applies. */
 export const login = (
   { identify, keys, tokens }: LoginParts,
   { remote, request }: Pick<EmqxRequest, "remote" | "request">
-): Effect.Effect<Response, EmqxFault> =>
+): Effect.Effect<Response, EmqxError> =>
   Effect.gen(function* () {
     const { password, username } = yield* readBody(request, Login)
     const authorization = `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`

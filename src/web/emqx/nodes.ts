@@ -2,13 +2,13 @@
 import { Effect } from "effect"
 import { loadavg } from "node:os"
 import { combinedStatus, type Counts, type JointStatus, type Status } from "../../manage/node/api.ts"
+import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
+import { recordersOf } from "../../manage/server/recorders.ts"
 import type { AskApi } from "./askApi.ts"
-import { notFound } from "./EmqxFault.ts"
+import { notFound } from "./EmqxError.ts"
 import type { EmqxHandler, EmqxRequest, EmqxRoute } from "./EmqxRoute.ts"
 import { MessageRates } from "./MessageRates.ts"
 import { type NodeNames, nodeNames } from "./nodeNames.ts"
-import { recordersOf } from "../../manage/server/recorders.ts"
-import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 
 export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
   const nameOf = nodeNames(node)

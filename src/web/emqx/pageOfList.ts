@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import type { Principal } from "../../manage/Principal.ts"
 import type { AskApi } from "./askApi.ts"
-import { badRequest, type EmqxFault } from "./EmqxFault.ts"
+import { badRequest, type EmqxError } from "./EmqxError.ts"
 import type { PageAsked } from "./pages.ts"
 
 const mostLooked = 100_000
@@ -37,7 +37,7 @@ export const pageOfList = <Row>(
   principal: Principal,
   { filters, matches, name }: ListSource<Row>,
   { limit, page }: PageAsked
-): Effect.Effect<FoundPage<Row>, EmqxFault> =>
+): Effect.Effect<FoundPage<Row>, EmqxError> =>
   Effect.gen(function* () {
     const [from, to] = [(page - 1) * limit, page * limit]
     const tooFar = badRequest(

@@ -1,6 +1,6 @@
 // The pages of EMQX's lists: `page` from 1 and `limit` in the request, `data` and `meta` in the answer.
 import { Effect } from "effect"
-import type { EmqxFault } from "./EmqxFault.ts"
+import type { EmqxError } from "./EmqxError.ts"
 import { invalidParameter, textParameter } from "./parameters.ts"
 
 export interface PageAsked {
@@ -12,7 +12,7 @@ const defaultLimit = 100
 const maximumLimit = 10_000
 const maximumPage = 1_000_000
 
-export const pageAsked = (query: URLSearchParams): Effect.Effect<PageAsked, EmqxFault> =>
+export const pageAsked = (query: URLSearchParams): Effect.Effect<PageAsked, EmqxError> =>
   Effect.gen(function* () {
     const page = wholeNumber(yield* textParameter(query, "page"), 1)
     const limit = wholeNumber(yield* textParameter(query, "limit"), defaultLimit)

@@ -3,16 +3,16 @@
 // entries than it has asked for.
 import { Effect } from "effect"
 import { latestTime } from "../../access/latestTime.ts"
-import { EmqxFault } from "./EmqxFault.ts"
+import { EmqxError } from "./EmqxError.ts"
 
-export const invalidParameter = (message: string): EmqxFault =>
-  new EmqxFault({ status: 400, code: "INVALID_PARAMETER", message })
+export const invalidParameter = (message: string): EmqxError =>
+  new EmqxError({ status: 400, code: "INVALID_PARAMETER", message })
 
 /** The start of a value, for a message. */
 export const quoted = (value: string | number): string =>
   JSON.stringify(typeof value === "string" && value.length > 100 ? `${value.slice(0, 100)}…` : value)
 
-export const textParameter = (query: URLSearchParams, name: string): Effect.Effect<string | undefined, EmqxFault> => {
+export const textParameter = (query: URLSearchParams, name: string): Effect.Effect<string | undefined, EmqxError> => {
   const [value, ...more] = query.getAll(name)
   return more.length > 0 ? invalidParameter(`The parameter ${name} can have only one value.`) : Effect.succeed(value)
 }
@@ -21,7 +21,7 @@ export const choiceParameter = <const A extends string>(
   query: URLSearchParams,
   name: string,
   choices: ReadonlyArray<A>
-): Effect.Effect<A | undefined, EmqxFault> =>
+): Effect.Effect<A | undefined, EmqxError> =>
   Effect.flatMap(textParameter(query, name), (value) => {
     const choice = choices.find((one) => one === value?.toLowerCase())
     return value === undefined || choice !== undefined
@@ -29,11 +29,11 @@ export const choiceParameter = <const A extends string>(
       : invalidParameter(`${name}: expected ${choices.join(" or ")}, not ${quoted(value)}.`)
   })
 
-export const booleanParameter = (query: URLSearchParams, name: string): Effect.Effect<boolean | undefined, EmqxFault> =>
+export const booleanParameter = (query: URLSearchParams, name: string): Effect.Effect<boolean | undefined, EmqxError> =>
   Effect.map(choiceParameter(query, name, ["true", "false"]), (value) => value && value === "true")
 
 /** Returns ms since 1970. */
-export const timeParameter = (query: URLSearchParams, name: string): Effect.Effect<number | undefined, EmqxFault> =>
+export const timeParameter = (query: URLSearchParams, name: string): Effect.Effect<number | undefined, EmqxError> =>
   Effect.flatMap(textParameter(query, name), (value) => {
     // The + of a time zone becomes a space if the HTTP client does not encode it.
     const at = value === undefined ? undefined : timeOf(value.replace(/ (?=\d\d:\d\d$)/, "+"), 1)
@@ -47,12 +47,12 @@ export const refuseParameters = (
   query: URLSearchParams,
   names: ReadonlyArray<string>,
   reason: string
-): Effect.Effect<void, EmqxFault> => {
+): Effect.Effect<void, EmqxError> => {
   const name = names.find((one) => query.has(one))
   return name === undefined ? Effect.void : invalidParameter(`The parameter ${name} is not supported: ${reason}.`)
 }
 
-export const refuseNamespace = (query: URLSearchParams): Effect.Effect<void, EmqxFault> =>
+export const refuseNamespace = (query: URLSearchParams): Effect.Effect<void, EmqxError> =>
   refuseParameters(query, ["ns"], "the broker has no namespaces")
 
 const rfc3339 = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?)(Z|[+-]\d\d:?\d\d)?)?$/i

@@ -12,7 +12,7 @@ export interface CsvRow {
   readonly fields: ReadonlyArray<CsvField>
 }
 
-export interface CsvFault {
+export interface CsvError {
   readonly line: number
   readonly message: string
 }
@@ -21,7 +21,7 @@ export interface CsvFault {
  * `text` comes from config/decodeText.ts, so its lines end in "\n". The first row must name the columns, because it shows
  * the separator. Rows without content are left out.
  */
-export const readCsv = (text: string): ReadonlyArray<CsvRow> | CsvFault => {
+export const readCsv = (text: string): ReadonlyArray<CsvRow> | CsvError => {
   const named = /^(?:sep=(.)|"sep=(.)")[,;\t]*\n/i.exec(text)
   const separator = named?.[1] ?? named?.[2] ?? /[,;\t|]/.exec(text)?.[0] ?? ","
   const rows: Array<CsvRow> = []

@@ -1,14 +1,14 @@
 // Reads the users that EMQX's `import_users` gets: JSON or CSV, as the body or as a file that is uploaded in a form.
 import { Effect, Result, Schema } from "effect"
 import { Buffer } from "node:buffer"
-import { isObject } from "../../manage/server/readJsonBody.ts"
 import { decodeText } from "../../config/decodeText.ts"
-import { JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { isObject } from "../../manage/server/readJsonBody.ts"
+import { JsonError, readJson } from "../../platform/json/readJson.ts"
 import { csvUsers, type ImportedUser, onlyPasswords } from "./csvUsers.ts"
-import { badRequest, type EmqxFault } from "./EmqxFault.ts"
+import { badRequest, type EmqxError } from "./EmqxError.ts"
 import { decodeAs, type EmqxRequest } from "./EmqxRoute.ts"
 import { choiceParameter } from "./parameters.ts"
-import type { CsvFault } from "./readCsv.ts"
+import type { CsvError } from "./readCsv.ts"
 
 export const NewUser = Schema.Struct({
   user_id: Schema.String,
@@ -22,26 +22,26 @@ export const NewUser = Schema.Struct({
 const maximumRows = 10_000
 
 const tooMany = badRequest(`A request can import at most ${maximumRows} users.`)
-const faultIn = ({ line, message }: CsvFault): EmqxFault => badRequest(`No user was imported. Line ${line}: ${message}`)
+const errorIn = ({ line, message }: CsvError): EmqxError => badRequest(`No user was imported. Line ${line}: ${message}`)
 
 export const readImport = (
   { query, request }: Pick<EmqxRequest, "query" | "request">
-): Effect.Effect<ReadonlyArray<ImportedUser>, EmqxFault> =>
+): Effect.Effect<ReadonlyArray<ImportedUser>, EmqxError> =>
   Effect.gen(function* () {
     if ((yield* choiceParameter(query, "type", ["plain", "hash"])) === "hash") return yield* badRequest(onlyPasswords)
     const text = decodeText(yield* bytesOf(request))
-    if (Result.isFailure(text)) return yield* faultIn(text.failure)
+    if (Result.isFailure(text)) return yield* errorIn(text.failure)
     // HTTP clients give a file any name and any type, so its content decides.
     const users = /^\s*[[{]/.test(text.success) ? yield* jsonUsers(text.success) : csvUsers(text.success)
-    if ("message" in users) return yield* faultIn(users)
+    if ("message" in users) return yield* errorIn(users)
     if (users.length === 0) return yield* badRequest("There are no users in the request.")
     return users.length > maximumRows ? yield* tooMany : users
   })
 
-const jsonUsers = (text: string): Effect.Effect<ReadonlyArray<ImportedUser>, EmqxFault> => {
+const jsonUsers = (text: string): Effect.Effect<ReadonlyArray<ImportedUser>, EmqxError> => {
   const value = readJson(text)
-  if (value instanceof JsonFault) {
-    return faultIn({ line: text.slice(0, value.at).split("\n").length, message: `not valid JSON: ${value.message}.` })
+  if (value instanceof JsonError) {
+    return errorIn({ line: text.slice(0, value.at).split("\n").length, message: `not valid JSON: ${value.message}.` })
   }
   const rows: ReadonlyArray<unknown> = Array.isArray(value) ? value : [value]
   if (rows.length > maximumRows) return tooMany
@@ -50,7 +50,7 @@ const jsonUsers = (text: string): Effect.Effect<ReadonlyArray<ImportedUser>, Emq
     : decodeAs(Schema.Array(NewUser), rows)
 }
 
-const bytesOf = (request: Request): Effect.Effect<Uint8Array, EmqxFault> =>
+const bytesOf = (request: Request): Effect.Effect<Uint8Array, EmqxError> =>
   Effect.gen(function* () {
     const isForm = /^multipart\/form-data/i.test(request.headers.get("content-type") ?? "")
     const [source, other] = !isForm ? [request] : yield* Effect.tryPromise({

@@ -2,14 +2,14 @@
 import { Effect } from "effect"
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
-import type { Invalid, Refused } from "../../manage/faults.ts"
+import type { Invalid, Refused } from "../../manage/errors.ts"
 import { withoutPayloads } from "../../manage/Principal.ts"
 import type { ListedRetained } from "../../manage/retained/api.ts"
 import { firstRetainedTopic, removeAllRetained, removeRetained, showRetained } from "../../manage/retained/handlers.ts"
 import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 import { hasWildcard, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
-import { badRequest, EmqxFault, notFound } from "./EmqxFault.ts"
+import { badRequest, EmqxError, notFound } from "./EmqxError.ts"
 import { type EmqxRoute, noContent } from "./EmqxRoute.ts"
 import { foundAnswer, pageOfList } from "./pageOfList.ts"
 import { pageAsked } from "./pages.ts"
@@ -26,13 +26,13 @@ const asEmqx = ({ publisher, qos, received_at, topic }: ListedRetained) => ({
   from_username: ""
 })
 
-const checkFilter = (filter: string): Effect.Effect<string, EmqxFault> =>
+const checkFilter = (filter: string): Effect.Effect<string, EmqxError> =>
   validateTopicFilter(filter) ? Effect.succeed(filter) : badRequest(`topic: ${quoted(filter)} is no topic filter.`)
 
-const orBadRequest = <A>(effect: Effect.Effect<A, Invalid | Refused>): Effect.Effect<A, EmqxFault | Refused> =>
-  Effect.mapError(effect, (fault) => fault._tag === "Invalid" ? badRequest(fault.message) : fault)
+const orBadRequest = <A>(effect: Effect.Effect<A, Invalid | Refused>): Effect.Effect<A, EmqxError | Refused> =>
+  Effect.mapError(effect, (error) => error._tag === "Invalid" ? badRequest(error.message) : error)
 
-const noMessage = (topic: string): EmqxFault => notFound(`There is no retained message for ${quoted(topic)}.`)
+const noMessage = (topic: string): EmqxError => notFound(`There is no retained message for ${quoted(topic)}.`)
 
 export const retainedRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => [
   {
@@ -65,7 +65,7 @@ export const retainedRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<Em
       GET: ({ principal, names: [filter = ""] }) =>
         Effect.gen(function* () {
           if (!showsPayloads(node, principal.role)) {
-            return yield* new EmqxFault({ status: 403, code: "UNAUTHORIZED_ROLE", message: withoutPayloads })
+            return yield* new EmqxError({ status: 403, code: "UNAUTHORIZED_ROLE", message: withoutPayloads })
           }
           const topic = yield* firstRetainedTopic(node, yield* checkFilter(filter))
           const message = topic === undefined ? undefined : showRetained(node, topic)

@@ -4,13 +4,13 @@
 import { Effect, Schema } from "effect"
 import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
 import type { NewRule } from "../../manage/accessRules/api.ts"
-import { alreadyExists, badRequest, type EmqxFault, faultOf, notFound } from "./EmqxFault.ts"
-import { asEmqxRule, EmqxRule, ownerOf, type RuleOwner, tableOf } from "./EmqxRule.ts"
-import { decodeAs, type EmqxHandler, type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
-import { pageAsked, pageOf } from "./pages.ts"
-import { quoted, textParameter } from "./parameters.ts"
 import { asksBuiltInRules, changeRules, listRules } from "../../manage/accessRules/handlers.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { alreadyExists, badRequest, type EmqxError, errorOf, notFound } from "./EmqxError.ts"
+import { decodeAs, type EmqxHandler, type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
+import { asEmqxRule, EmqxRule, ownerOf, type RuleOwner, tableOf } from "./EmqxRule.ts"
+import { pageAsked, pageOf } from "./pages.ts"
+import { quoted, textParameter } from "./parameters.ts"
 
 const path = "/authorization/sources/built_in_database/rules"
 
@@ -58,7 +58,7 @@ const ownedRoutes = (
 ): ReadonlyArray<EmqxRoute> => {
   const Entry = Schema.Struct({ [key]: Schema.String, rules: Schema.Array(EmqxRule) })
   const shown = (name: string, found: ReadonlyArray<EmqxRule>) => ({ [key]: name, rules: found })
-  const none = (name: string): EmqxFault => notFound(`There are no rules for the ${kind} ${name}.`)
+  const none = (name: string): EmqxError => notFound(`There are no rules for the ${kind} ${name}.`)
   return [
     {
       path: `${path}/${folder}`,
@@ -149,13 +149,13 @@ const isSame = (one: RuleOwner | undefined, other: RuleOwner): boolean =>
 const checkRules = (
   owner: RuleOwner,
   wanted: ReadonlyArray<EmqxRule>
-): Effect.Effect<ReadonlyArray<NewRule["rule"]>, EmqxFault> =>
+): Effect.Effect<ReadonlyArray<NewRule["rule"]>, EmqxError> =>
   Effect.forEach(wanted, (rule) => {
     if (!owner.name.isWellFormed()) return badRequest(`The name ${quoted(owner.name)} is not valid Unicode.`)
     const table = tableOf(rule, owner)
     if (typeof table === "string") return badRequest(table)
-    const [fault] = readRuleTable(table, 0).faults
-    return fault === undefined ? Effect.succeed(table) : badRequest(`The rule for ${rule.topic}: ${fault.message}`)
+    const [error] = readRuleTable(table, 0).errors
+    return error === undefined ? Effect.succeed(table) : badRequest(`The rule for ${rule.topic}: ${error.message}`)
   })
 
 /** The rules of one user or client. */
@@ -172,7 +172,7 @@ const addAll = (
   node: ManagedNode,
   kind: RuleOwner["kind"],
   entries: ReadonlyArray<Owned>
-): Effect.Effect<void, EmqxFault> => {
+): Effect.Effect<void, EmqxError> => {
   const tables = entries.flatMap((one) => one.tables)
   const names = new Set(entries.map(({ name }) => name))
   const removeAdded = Effect.suspend(() => {
@@ -189,7 +189,7 @@ const addAll = (
     }
   }).pipe(
     Effect.tapError(() => Effect.ignore(removeAdded)),
-    Effect.mapError(faultOf)
+    Effect.mapError(errorOf)
   )
 }
 
@@ -206,13 +206,13 @@ const replaceRules = (
   node: ManagedNode,
   owner: RuleOwner,
   wanted: ReadonlyArray<EmqxRule>
-): Effect.Effect<void, EmqxFault> =>
+): Effect.Effect<void, EmqxError> =>
   Effect.gen(function* () {
     const tables = yield* checkRules(owner, wanted)
     const former = listRules(node).filter(({ rule }) => isSame(ownerOf(rule), owner))
     const before = firstAfter(node, owner.kind)
     yield* Effect.mapError(
       changeRules(node, former.map(({ number }) => number), tables.map((rule) => ({ rule, before }))),
-      faultOf
+      errorOf
     )
   })

@@ -1,17 +1,17 @@
 // EMQX's lists of subscriptions: of all clients, and of one.
 import { Effect } from "effect"
 import type { ClientDetails } from "../../manage/clients/api.ts"
+import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 import type { ListedSubscription } from "../../manage/subscriptions/api.ts"
 import { matches, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
 import { askAboutClient } from "./clients.ts"
-import { badRequest, type EmqxFault } from "./EmqxFault.ts"
+import { badRequest, type EmqxError } from "./EmqxError.ts"
 import type { EmqxRoute } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
 import { foundAnswer, type ListSource, pageOfList } from "./pageOfList.ts"
 import { pageAsked } from "./pages.ts"
 import { choiceParameter, invalidParameter, quoted, refuseParameters, textParameter } from "./parameters.ts"
-import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 
 /** The list of one client has no pages. */
 const mostOfClient = 10_000
@@ -61,7 +61,7 @@ export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArr
 const innerFilter = ({ topic_filter }: ListedSubscription): string =>
   parseSharedFilter(topic_filter)?.filter ?? topic_filter
 
-const sourceOf = (query: URLSearchParams): Effect.Effect<ListSource<ListedSubscription>, EmqxFault> =>
+const sourceOf = (query: URLSearchParams): Effect.Effect<ListSource<ListedSubscription>, EmqxError> =>
   Effect.gen(function* () {
     yield* refuseParameters(query, ["durable"], "/api/v1/sessions says which sessions are stored")
     const group = yield* textParameter(query, "share_group")

@@ -1,16 +1,16 @@
 // Implements EMQX's endpoints for the users of its built-in database. They use the built-in users of this broker.
 import { Effect, Schema } from "effect"
+import type { Refused } from "../../manage/errors.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import type { KeptUser } from "../../manage/users/api.ts"
-import type { Refused } from "../../manage/faults.ts"
+import { addUser, changeUser, findUser, listUsers, removeUser } from "../../manage/users/handlers.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ImportedUser } from "./csvUsers.ts"
-import { badRequest, type EmqxFault, notFound } from "./EmqxFault.ts"
+import { badRequest, type EmqxError, notFound } from "./EmqxError.ts"
 import { type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
-import { NewUser, readImport } from "./readImport.ts"
 import { pageAnswer, type PageAsked, pageAsked } from "./pages.ts"
 import { booleanParameter, textParameter } from "./parameters.ts"
-import { addUser, changeUser, findUser, listUsers, removeUser } from "../../manage/users/handlers.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { NewUser, readImport } from "./readImport.ts"
 
 const path = "/authentication/password_based:built_in_database"
 
@@ -21,10 +21,10 @@ const UserChange = Schema.Struct({
 
 const asEmqx = ({ name, superuser }: KeptUser) => ({ user_id: name, is_superuser: superuser })
 
-const noUser = (name: string): EmqxFault => notFound(`There is no user ${name}.`)
+const noUser = (name: string): EmqxError => notFound(`There is no user ${name}.`)
 
 export const usersRoutes = (node: ManagedNode, log: EventLog): ReadonlyArray<EmqxRoute> => {
-  const shown = (name: string): Effect.Effect<Response, EmqxFault> =>
+  const shown = (name: string): Effect.Effect<Response, EmqxError> =>
     Effect.suspend(() => {
       const user = findUser(node, name)
       return user === undefined ? Effect.fail(noUser(name)) : Effect.succeed(Response.json(asEmqx(user)))
@@ -88,7 +88,7 @@ export const usersRoutes = (node: ManagedNode, log: EventLog): ReadonlyArray<Emq
 }
 
 /** A user that exists already gets the new password. */
-const imported = (node: ManagedNode, row: ImportedUser): Effect.Effect<"success" | "override", Refused | EmqxFault> =>
+const imported = (node: ManagedNode, row: ImportedUser): Effect.Effect<"success" | "override", Refused | EmqxError> =>
   Effect.gen(function* () {
     const { is_superuser: superuser = false, password, user_id: name } = row
     if (findUser(node, name) === undefined) {
@@ -99,7 +99,7 @@ const imported = (node: ManagedNode, row: ImportedUser): Effect.Effect<"success"
 
 const usersAtATime = 1_000
 
-const listed = (node: ManagedNode, asked: PageAsked, query: URLSearchParams): Effect.Effect<Response, EmqxFault> =>
+const listed = (node: ManagedNode, asked: PageAsked, query: URLSearchParams): Effect.Effect<Response, EmqxError> =>
   Effect.gen(function* () {
     const from = (asked.page - 1) * asked.limit
     const like = (yield* textParameter(query, "like_user_id")) ?? ""

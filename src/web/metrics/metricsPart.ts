@@ -2,20 +2,20 @@
 // names of EMQX.
 // Invariant: only the HTTP clients that `http.open_metrics` names may read metrics without credentials.
 import { Effect } from "effect"
-import { isLoopback } from "../../platform/addresses.ts"
 import type { HttpSettings, Settings } from "../../config/Settings.ts"
 import { comesFromElsewhere } from "../../http/forwardedClient.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import type { Family } from "../../metrics/Family.ts"
 import { prometheusContentType, prometheusText } from "../../metrics/prometheusText.ts"
+import { isLoopback } from "../../platform/addresses.ts"
 import { errorAnswer } from "../answers.ts"
-import { faultAnswer } from "../emqx/EmqxFault.ts"
+import { emqxError } from "../emqx/EmqxError.ts"
 import { choiceParameter, refuseNamespace } from "../emqx/parameters.ts"
 import { isKnownHost } from "../pageGuard.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"
 import { clusterMetrics, sumOfNodes } from "./clusterMetrics.ts"
 import { emqxAuth, emqxDataIntegration, emqxStats, type StatsInfo } from "./emqxFamilies.ts"
 import { nodeMetrics } from "./nodeMetrics.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 /** Shows the metrics under other names. */
 type Form = (families: ReadonlyArray<Family>, info: StatsInfo) => ReadonlyArray<Family>
@@ -64,7 +64,7 @@ export const metricsPart = (node: ManagedNode, settings: () => Settings): SitePa
       refuseNamespace(searchParams).pipe(
         Effect.andThen(choiceParameter(searchParams, "mode", modes)),
         Effect.flatMap((mode) => Effect.promise(() => inMode(form, mode))),
-        Effect.match({ onFailure: (fault) => faultAnswer(fault), onSuccess: textOf })
+        Effect.match({ onFailure: (error) => emqxError(error), onSuccess: textOf })
       )
     )
   }

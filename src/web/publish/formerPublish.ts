@@ -7,7 +7,7 @@ import { publishers } from "../../manage/messages/api.ts"
 import { statusOf } from "../../manage/messages/handlers.ts"
 import {
   maxPublishList,
-  type MessageFault,
+  type MessageError,
   type PublishedResult,
   publishMessages
 } from "../../manage/messages/publishMessages.ts"
@@ -21,15 +21,15 @@ import {
 } from "../../manage/messages/readMessages.ts"
 import type { Principal } from "../../manage/Principal.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import { BodyFault, deepestMessages, type Fields, isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
+import { BodyError, deepestMessages, type Fields, isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
 import { textAnswer } from "../answers.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 import { readForm } from "./readForm.ts"
 
-/** The first fault or refusal, or the results. */
-type Outcome = { readonly refused: MessageFault | undefined; readonly results: ReadonlyArray<PublishedResult> }
+/** The first error or refusal, or the results. */
+type Outcome = { readonly refused: MessageError | undefined; readonly results: ReadonlyArray<PublishedResult> }
 
 /** `maxBody` is `http.max_body`. */
 export const formerPublish = async (
@@ -66,7 +66,7 @@ const publishAll = async (
   principal: Principal
 ): Promise<Outcome> => {
   const answer = await publishMessages(node, messages, principal)
-  if ("fault" in answer) return { refused: answer.fault, results: [] }
+  if ("error" in answer) return { refused: answer.error, results: [] }
   return { refused: answer.results.find(({ reasonCode }) => reasonCode >= 0x80), results: answer.results }
 }
 
@@ -92,7 +92,7 @@ const tooManyCopies = `the copies for all topics need more than ${copiesPerBody}
 
 const topicsIn = (list: string): ReadonlyArray<string> => list.split(",").filter((topic) => topic !== "")
 
-const retryAfter = ({ retryAfterSeconds }: MessageFault): Readonly<Record<string, string>> =>
+const retryAfter = ({ retryAfterSeconds }: MessageError): Readonly<Record<string, string>> =>
   retryAfterSeconds === undefined ? {} : { "retry-after": String(retryAfterSeconds) }
 
 // --- The first emqttd: a form, and answers as text -------------------------------------------------------------------
@@ -122,14 +122,14 @@ const publishForm = async (body: Buffer, publish: Publish, hasRoom: HasRoom): Pr
 /** The values of `code` in the answers. */
 const Code = { Done: 0, Failed: 102, Missing: 107, WrongType: 108, NotJson: 109, BadTopic: 115 } as const
 
-interface CodedFault {
+interface CodedError {
   readonly code: number
   readonly message: string
 }
 
 const publishCoded = async (body: unknown, publish: Publish, hasRoom: HasRoom, answer: object): Promise<Response> => {
-  const fault = isObject(body) ? await publishOne(body, publish, hasRoom) : notJson(body)
-  return Response.json(fault ?? { code: Code.Done, ...answer })
+  const error = isObject(body) ? await publishOne(body, publish, hasRoom) : notJson(body)
+  return Response.json(error ?? { code: Code.Done, ...answer })
 }
 
 const publishBatch = async (body: unknown, publish: Publish, hasRoom: HasRoom, maxList: number): Promise<Response> => {
@@ -137,17 +137,17 @@ const publishBatch = async (body: unknown, publish: Publish, hasRoom: HasRoom, m
   if (body.length > maxList) return Response.json({ code: Code.Failed, message: tooMany(maxList) })
   const data: Array<object> = []
   for (const one of body) {
-    const fault = await publishOne(one, publish, hasRoom)
-    data.push({ topic: one["topic"] ?? one["topics"], code: fault?.code ?? Code.Done })
+    const error = await publishOne(one, publish, hasRoom)
+    data.push({ topic: one["topic"] ?? one["topics"], code: error?.code ?? Code.Done })
   }
   return new Response(writeJson({ data, code: Code.Done }), { headers: { "content-type": "application/json" } })
 }
 
-const notJson = (body: unknown): CodedFault => ({
+const notJson = (body: unknown): CodedError => ({
   code: Code.NotJson,
-  message: body instanceof BodyFault ? body.message : "the body has to be JSON with topic and payload"
+  message: body instanceof BodyError ? body.message : "the body has to be JSON with topic and payload"
 })
-const wrongType = (message: string): CodedFault => ({ code: Code.WrongType, message })
+const wrongType = (message: string): CodedError => ({ code: Code.WrongType, message })
 const tooMany = (maxList: number): string => `the list has more than ${maxList} messages (http.max_publish_list)`
 
 /** Version 4.3 has only the user properties, and names them beside the payload. */
@@ -156,13 +156,13 @@ const propertiesIn = ({ properties, user_properties }: Fields): RequestedMessage
   try {
     const invalid = (field: string, expected: string) => new FieldInvalid(`${field} has to be ${expected}`)
     return propertiesOf(isObject(body) ? asProperties(body) : body, invalid)
-  } catch (fault) {
-    if (fault instanceof FieldInvalid) return fault
-    throw fault
+  } catch (error) {
+    if (error instanceof FieldInvalid) return error
+    throw error
   }
 }
 
-const publishOne = async (body: Fields, publish: Publish, hasRoom: HasRoom): Promise<CodedFault | undefined> => {
+const publishOne = async (body: Fields, publish: Publish, hasRoom: HasRoom): Promise<CodedError | undefined> => {
   const { encoding, payload = "", qos = 0, retain = false, topic = body["topics"] } = body
   if (topic === undefined) return { code: Code.Missing, message: "topic is missing" }
   if (typeof topic !== "string" || (qos !== 0 && qos !== 1 && qos !== 2) || typeof retain !== "boolean") {
@@ -191,7 +191,7 @@ const publishOne = async (body: Fields, publish: Publish, hasRoom: HasRoom): Pro
 // --- Version 5: one message or a list, with properties ----------------------------------------------------------------
 
 const publishEmqx = async (body: unknown, publish: Publish, isList: boolean, maxList: number): Promise<Response> => {
-  if (body instanceof BodyFault) return badRequest(body.message)
+  if (body instanceof BodyError) return badRequest(body.message)
   if (isList ? !Array.isArray(body) || body.length === 0 : !isObject(body)) {
     return badRequest(isList ? "The body has to be a list of messages." : "The body has to be an object.")
   }
@@ -200,9 +200,9 @@ const publishEmqx = async (body: unknown, publish: Publish, isList: boolean, max
   let read: ReadonlyArray<RequestedMessage>
   try {
     read = list.map((one) => readMessage(isObject(one) ? asMessage(one) : one))
-  } catch (fault) {
-    if (!(fault instanceof FieldInvalid)) throw fault
-    return badRequest(fault.message)
+  } catch (error) {
+    if (!(error instanceof FieldInvalid)) throw error
+    return badRequest(error.message)
   }
   const { refused, results } = await publish(read)
   if (refused !== undefined && results.length === 0) {
@@ -239,7 +239,7 @@ const asProperties = ({ correlation_data: data, ...others }: Fields): Fields => 
 const badRequest = (message: string): Response => Response.json({ code: "BAD_REQUEST", message }, { status: 400 })
 
 /** The result names the reason, such as "no_matching_subscribers". */
-const resultOf = ({ reasonCode }: MessageFault) => ({
+const resultOf = ({ reasonCode }: MessageError) => ({
   reason_code: reasonCode,
   message: reasonName(reasonCode).toLowerCase().replaceAll(" ", "_")
 })

@@ -69,8 +69,8 @@ describe("the authenticator certificate", () => {
       ) {
         assert.deepStrictEqual(yield* ask({ commonNameRegex }, named), expected, commonNameRegex)
       }
-      const fault = yield* Effect.flip(authenticatorsOf({ commonNameRegex: "(" }))
-      assert.match(fault.message, /^auth_certificate\.common_name_regex: .+$/)
+      const error = yield* Effect.flip(authenticatorsOf({ commonNameRegex: "(" }))
+      assert.match(error.message, /^auth_certificate\.common_name_regex: .+$/)
     }))
 
   it.effect("who is in may stay as long as its certificate would let it in", () =>

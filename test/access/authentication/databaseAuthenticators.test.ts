@@ -186,10 +186,10 @@ describe("redis", () => {
     }))
 })
 
-describe("settings with a fault", () => {
-  const faults = (type: AuthenticatorType, change: Partial<Settings>) =>
+describe("settings with an error", () => {
+  const errors = (type: AuthenticatorType, change: Partial<Settings>) =>
     Effect.scoped(
-      Effect.map(Effect.flip(authenticator(type, change)), (invalid) => "faults" in invalid ? invalid.faults : [])
+      Effect.map(Effect.flip(authenticator(type, change)), (invalid) => "errors" in invalid ? invalid.errors : [])
     )
   const { auth_ldap, auth_mysql, auth_postgres, auth_redis } = defaultSettings
   const pg = { ...auth_postgres, url: "postgres://bob@localhost/x" }
@@ -237,10 +237,10 @@ describe("settings with a fault", () => {
           /^auth_ldap\.password: needed/
         ]
       ]
-      for (const [type, change, fault] of table) {
-        const told = yield* faults(type, change)
-        assert.strictEqual(told.length, 1, String(fault))
-        assert.match(String(told[0]), fault)
+      for (const [type, change, error] of table) {
+        const told = yield* errors(type, change)
+        assert.strictEqual(told.length, 1, String(error))
+        assert.match(String(told[0]), error)
       }
     }))
 })

@@ -51,18 +51,18 @@ const hashes = {
 
 describe("the password file", () => {
   it("users, comments, empty lines, line ends of either kind, superusers", () => {
-    const { faults, users } = parsePasswordFile(
+    const { errors, users } = parsePasswordFile(
       `\uFEFF# made by hand\r\n\r\nann:${hashes.pw1}\r\n  \nbob b:${hashes.pw2}:superuser\nö/+#'"; DROP:${hashes.pw1}`
     )
-    assert.deepStrictEqual(faults, [])
+    assert.deepStrictEqual(errors, [])
     assert.deepStrictEqual(
       [...users].map(([name, { line, superuser }]) => [name, line, superuser]),
       [["ann", 3, false], ["bob b", 5, true], [`ö/+#'"; DROP`, 6, false]]
     )
   })
 
-  it("every fault by its line, and nothing that stands behind a name", () => {
-    const { faults } = parsePasswordFile(
+  it("every error by its line, and nothing that stands behind a name", () => {
+    const { errors } = parsePasswordFile(
       [
         "ann",
         "ann:sesame",
@@ -74,7 +74,7 @@ describe("the password file", () => {
       ]
         .join("\n")
     )
-    assert.deepStrictEqual(faults, [
+    assert.deepStrictEqual(errors, [
       { line: 1, message: "expected user:hash" },
       { line: 2, message: "the password is not hashed. Use emqttd passwd, or mosquitto_passwd -U." },
       { line: 4, message: "this user is already on line 3" },
@@ -82,7 +82,7 @@ describe("the password file", () => {
       { line: 6, message: "the hash is damaged, of an unknown kind, or too slow to check" },
       { line: 7, message: `after the hash only ":superuser" may follow` }
     ])
-    for (const { message } of faults) assert.notMatch(message, /sesame|broken|admin/)
+    for (const { message } of errors) assert.notMatch(message, /sesame|broken|admin/)
   })
 
   const authenticator = (counters = new Counters()) => {
@@ -166,8 +166,8 @@ describe("the original's clients.config", () => {
     ["constructor", "127.0.0.1", "Ignore"]
   ]
   it.each(rows)("%s from %s: %s", (clientId, address, expected) => {
-    const { clients, faults } = parseClientIds(text)
-    assert.deepStrictEqual(faults, [])
+    const { clients, errors } = parseClientIds(text)
+    assert.deepStrictEqual(errors, [])
     const answer = clientIdFileAuthenticator("f", clients, "ignore").check(who({ clientId, address }))
     assert.strictEqual("_tag" in answer ? answer._tag : "", expected)
     if (expected !== "Ignore") return
@@ -175,8 +175,8 @@ describe("the original's clients.config", () => {
     assert.deepInclude(strict, { _tag: "Deny", reasonCode: 0x87 })
   })
 
-  it("every fault by its line", () => {
-    assert.deepStrictEqual(parseClientIds("a 10.0.0.0/33\nb here\nc 10.0.0.1 10.0.0.2\n").faults, [
+  it("every error by its line", () => {
+    assert.deepStrictEqual(parseClientIds("a 10.0.0.0/33\nb here\nc 10.0.0.1 10.0.0.2\n").errors, [
       { line: 1, message: "10.0.0.0/33: expected an IP address, or a network such as 10.0.0.0/8" },
       { line: 2, message: "here: expected an IP address, or a network such as 10.0.0.0/8" },
       { line: 3, message: "expected a client id and at most one address" }
@@ -215,17 +215,17 @@ describe("makeAuthenticators", () => {
     return path.join(directory, name)
   }
 
-  it.effect("all faults of all files, by file and line", () =>
+  it.effect("all errors of all files, by file and line", () =>
     Effect.gen(function* () {
       const clients = write("clients", "a b\n")
       const users = write("users", "ann:open sesame\n")
-      const { faults } = yield* Effect.flip(make(settings(clients, users)))
-      assert.deepStrictEqual(faults, [
+      const { errors } = yield* Effect.flip(make(settings(clients, users)))
+      assert.deepStrictEqual(errors, [
         `${users}:1: the password is not hashed. Use emqttd passwd, or mosquitto_passwd -U.`,
         `${clients}:1: b: expected an IP address, or a network such as 10.0.0.0/8`
       ])
       const none = yield* Effect.flip(make(settings("", "/nowhere")))
-      assert.deepStrictEqual(none.faults, [
+      assert.deepStrictEqual(none.errors, [
         "/nowhere: no such file (auth_password_file.path)",
         "auth_client_id_file.path: not set"
       ])

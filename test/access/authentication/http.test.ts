@@ -348,11 +348,11 @@ describe("the authenticator http", () => {
 
   it.effect("what is wrong in the settings is said in one line each", () =>
     Effect.gen(function* () {
-      const faults = (change: Partial<AuthHttpSettings>) =>
+      const errors = (change: Partial<AuthHttpSettings>) =>
         Effect.map(Effect.flip(httpLink(change)), (invalid) => invalid.message)
-      assert.strictEqual(yield* faults({}), "auth_http.auth_req: needed by the authenticator")
+      assert.strictEqual(yield* errors({}), "auth_http.auth_req: needed by the authenticator")
       assert.match(
-        yield* faults({ authReq: "http://h/%t", superReq: "http://h/", superReqParams: "a", ca: "/nowhere" }),
+        yield* errors({ authReq: "http://h/%t", superReq: "http://h/", superReqParams: "a", ca: "/nowhere" }),
         /^auth_http\.auth_req: %t is not known here\nauth_http\.super_req: parameter 1: expected parameters .*\n\/nowhere: no such file \(auth_http\.ca\)$/
       )
     }))

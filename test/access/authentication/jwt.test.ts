@@ -159,7 +159,7 @@ describe("claims of a JWT", () => {
   it.effect("rules that cannot be read let nobody in", () =>
     Effect.gen(function* () {
       for (
-        const [acl, fault] of [
+        const [acl, error] of [
           ["a/b", "expected lists of topics by action, or a list of rules"],
           [null, "expected lists of topics by action, or a list of rules"],
           [{ publsh: ["a"] }, `unknown key "publsh"; expected publish, pub, subscribe, sub, all, pubsub`],
@@ -172,7 +172,7 @@ describe("claims of a JWT", () => {
         ] as const
       ) {
         const token = yield* tokenOf(bySecret, { sub: "bob", exp: 60, acl })
-        assert.strictEqual(told(yield* ask({ secret }, token)), `Deny 134 jwt: claim acl: ${fault}`)
+        assert.strictEqual(told(yield* ask({ secret }, token)), `Deny 134 jwt: claim acl: ${error}`)
       }
     }))
 })

@@ -102,7 +102,7 @@ describe("password_hash", () => {
       )
     }))
 
-  it.effect("a column that holds something else is a fault, not a match", () =>
+  it.effect("a column that holds something else is an error, not a match", () =>
     Effect.gen(function* () {
       assert.match(yield* Effect.flip(verify("sha256", "efa1", null, "public")), /64 hexadecimal digits/)
       assert.match(yield* Effect.flip(verify("md5", "public", null, "public")), /32 hexadecimal digits/)

@@ -1,4 +1,4 @@
-// Rows of mqtt_acl and hashes of Redis as rules: what each decides, and what is a fault.
+// Rows of mqtt_acl and hashes of Redis as rules: what each decides, and what is an error.
 import { assert, describe, it } from "@effect/vitest"
 import { type AclRow, rowsOfHash, rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
 import { Authorization } from "../../../src/access/rules/Authorization.ts"
@@ -64,8 +64,8 @@ describe("rows", () => {
     assert.isFalse(asked([row(1, null, "bob", null, 3, "a")], "$all").publish("a", 0, false).allowed)
   })
 
-  it("what cannot be read is a fault that names the row and the column", () => {
-    const faults: ReadonlyArray<readonly [AclRow, RegExp]> = [
+  it("what cannot be read is an error that names the row and the column", () => {
+    const errors: ReadonlyArray<readonly [AclRow, RegExp]> = [
       [row(2, null, "bob", null, 1, "a"), /row 1: allow: expected 1 or 0, got 2/],
       [row(null, null, "bob", null, 1, "a"), /allow: expected 1 or 0, got null/],
       [{ access: 1, topic: "a" }, /allow: expected 1 or 0, got nothing/],
@@ -76,7 +76,7 @@ describe("rows", () => {
       [row(1, "10.0.0.0/40", "bob", null, 1, "a"), /ipaddr: "10.0.0.0\/40" is neither an address nor a range/],
       [row(0, null, null, "", 1, "a"), /ipaddr, username and clientid are all empty/]
     ]
-    for (const [one, fault] of faults) assert.match(String(rulesOfRows("postgres", [one])), fault)
+    for (const [one, error] of errors) assert.match(String(rulesOfRows("postgres", [one])), error)
   })
 
   it("Redis: topics with 1, 2 or 3, all of which allow", () => {

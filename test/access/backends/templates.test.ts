@@ -73,8 +73,8 @@ describe("SQL", () => {
     assert.deepStrictEqual(sql("select '%P'", "mysql", { ...names, password: "a\0b" }), ["select ?", null])
   })
 
-  it("a placeholder where no value is allowed is a fault", () => {
-    const faults: ReadonlyArray<readonly [string, SqlDialect, RegExp]> = [
+  it("a placeholder where no value is allowed is an error", () => {
+    const errors: ReadonlyArray<readonly [string, SqlDialect, RegExp]> = [
       [`select "%u" from x`, "postgres", /%u stands in a quoted name/],
       ["select `%u` from x", "mysql", /%u stands in a quoted name/],
       ["select 1 -- '%u'\n", "postgres", /%u stands in a comment/],
@@ -88,7 +88,7 @@ describe("SQL", () => {
       ["select $1", "postgres", /\$1 is not a placeholder/],
       ["select ?", "mysql", /\? is not a placeholder/]
     ]
-    for (const [template, dialect, fault] of faults) assert.match(String(sql(template, dialect)), fault, template)
+    for (const [template, dialect, error] of errors) assert.match(String(sql(template, dialect)), error, template)
   })
 
   it("quotes in a comment, in a name and in a text end nothing", () => {

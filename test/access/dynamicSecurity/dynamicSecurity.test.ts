@@ -25,7 +25,7 @@ const permissionsWith = (role: object, more: object = {}, who: Partial<Subject> 
     roles: [{ rolename: "r", ...role }],
     ...more
   })
-  assert.deepStrictEqual(security.faults, [])
+  assert.deepStrictEqual(security.errors, [])
   const sources = [new RoleSource("d.json", security, later.length === 0), ...later]
   const authorization = new Authorization(sources, { noMatch: "allow", denyCovers: true })
   return new Permissions({ authorization }, subjectOf({ userName: "ann", ...who }), 0)
@@ -75,8 +75,8 @@ describe("the roles of dynamic-security.json", () => {
 })
 
 describe("the file dynamic-security.json", () => {
-  it("names each fault and each entry without effect, and quotes no hash", () => {
-    const { faults, warnings } = parse({
+  it("names each error and each entry without effect, and quotes no hash", () => {
+    const { errors, warnings } = parse({
       clients: [{ username: "a", disabled: "true" }, {
         username: "a",
         encoded_password: "hush",
@@ -84,7 +84,7 @@ describe("the file dynamic-security.json", () => {
       }],
       roles: [{ rolename: "r", acls: [allow("subscribePattern", "a/#/b")] }]
     })
-    assert.deepStrictEqual(faults, [
+    assert.deepStrictEqual(errors, [
       `d.json: roles[0].acls[0].topic: "a/#/b" is not a topic filter`,
       "d.json: clients[0].disabled: expected true or false",
       `d.json: clients[1].username: "a" is in the list twice`

@@ -147,9 +147,9 @@ describe("a request to an HTTP service", () => {
     )
   })
 
-  it("faults, each in one line and without a secret", () => {
+  it("errors, each in one line and without a secret", () => {
     for (
-      const [request, headers, fault] of [
+      const [request, headers, error] of [
         [{ url: "ftp://h/" }, [], /^expected http:/],
         [{ url: "http://%c/auth" }, [], /^expected http:/],
         [{ url: "http://user:secret@h/auth" }, [], /^expected http:/],
@@ -168,7 +168,7 @@ describe("a request to an HTTP service", () => {
     ) {
       const parsed = parse(request, headers)
       assert.isString(parsed)
-      assert.match(String(parsed), fault)
+      assert.match(String(parsed), error)
       assert.notInclude(String(parsed), "secret")
     }
   })

@@ -85,7 +85,7 @@ describe("built-in rules", () => {
     assert.deepStrictEqual(again().list, rules.list)
   })
 
-  it("a fault is named and changes nothing", () => {
+  it("an error is named and changes nothing", () => {
     const { maximum, rules, seen } = setup()
     assert.match(String(rules.add({ effect: "maybe" }, undefined)), /^effect: expected "allow" or "deny"/)
     assert.match(String(rules.add({ effect: "deny", usr: "x" }, undefined)), /usr: unknown key; did you mean user\?/)

@@ -17,13 +17,13 @@ export const subjectOf = (given: Partial<Subject> = {}): Subject => ({
 })
 
 export const rulesOf = (type: RuleTextType, text: string, file = "f"): RuleFile => {
-  const { faults, rules } = parseRules(type, file, text)
-  assert.deepStrictEqual(faults, [])
+  const { errors, rules } = parseRules(type, file, text)
+  assert.deepStrictEqual(errors, [])
   return rules
 }
 
-export const faultsOf = (type: RuleTextType, text: string): ReadonlyArray<string> =>
-  parseRules(type, "f", text).faults.map(({ line, message }) => `${line}: ${message}`)
+export const errorsOf = (type: RuleTextType, text: string): ReadonlyArray<string> =>
+  parseRules(type, "f", text).errors.map(({ line, message }) => `${line}: ${message}`)
 
 export const permissionsOf = (
   files: ReadonlyArray<RuleFile>,

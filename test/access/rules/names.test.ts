@@ -132,7 +132,7 @@ describe("NamePattern", () => {
     ["(a{100}){100}", "its repetitions expand to more than 1000 characters"],
     ["x".repeat(257), "longer than 256 characters"],
     ["(".repeat(20) + ")".repeat(20), "groups nested deeper than 16"]
-  ])("%s is refused", (source, fault) => assert.strictEqual(NamePattern.parse(source), fault))
+  ])("%s is refused", (source, error) => assert.strictEqual(NamePattern.parse(source), error))
 
   it("a name that is too long to be matched is denied, and allowed nothing", () => {
     const rules = (effect: string) =>

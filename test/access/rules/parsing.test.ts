@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { faultsOf, rulesOf } from "./asking.ts"
+import { errorsOf, rulesOf } from "./asking.ts"
 
 const summaryOf = (type: "acl_config" | "mosquitto" | "toml", text: string) =>
   rulesOf(type, text).rules.map((
@@ -27,7 +27,7 @@ describe("acl.config", () => {
 
   it("names what it does not know of EMQX's words", () => {
     assert.deepStrictEqual(
-      faultsOf(
+      errorsOf(
         "acl_config",
         `{allow, all, publish, ["a/\${zone}"]}.
 {allow, {clientid, {re, "(?=a)"}}, all, ["a"]}.
@@ -44,14 +44,14 @@ describe("acl.config", () => {
   })
 
   it("a full stop ends a rule only before white space, a comment or the end", () => {
-    assert.deepStrictEqual(faultsOf("acl_config", "{allow, all}.x\n{allow, all}.%c\n{deny, all}."), [
+    assert.deepStrictEqual(errorsOf("acl_config", "{allow, all}.x\n{allow, all}.%c\n{deny, all}."), [
       `1: expected "." after the rule`
     ])
   })
 
-  it("tells all faults at once, each with its line", () => {
+  it("tells all errors at once, each with its line", () => {
     assert.deepStrictEqual(
-      faultsOf(
+      errorsOf(
         "acl_config",
         `{allow, all}.
 {permit, all}.
@@ -95,20 +95,20 @@ describe("acl.config", () => {
   })
 
   it("does not follow terms nested without end", () => {
-    assert.deepStrictEqual(faultsOf("acl_config", `{allow, ${"{'and',[".repeat(5_000)}`), ["1: nested too deeply"])
+    assert.deepStrictEqual(errorsOf("acl_config", `{allow, ${"{'and',[".repeat(5_000)}`), ["1: nested too deeply"])
   })
 })
 
 describe("Mosquitto's acl_file", () => {
   it.each(["\t", " \t", "\u00a0"])("does not take %j after deny for a part of the filter", (space) => {
-    assert.deepStrictEqual(faultsOf("mosquitto", `topic deny${space}secret/#\ntopic read living room/#`), [
+    assert.deepStrictEqual(errorsOf("mosquitto", `topic deny${space}secret/#\ntopic read living room/#`), [
       "1: topic: a tab or a special space stands before the filter. Use an ordinary space."
     ])
   })
 
-  it("tells all faults at once, each with its line", () => {
+  it("tells all errors at once, each with its line", () => {
     assert.deepStrictEqual(
-      faultsOf(
+      errorsOf(
         "mosquitto",
         `topic read a\r\nuser\ntopics read b\ntopic reed c\ntopic\npattern write +a/%u\n\n  # not at the beginning\n`
       ),
@@ -137,9 +137,9 @@ describe("Mosquitto's acl_file", () => {
 })
 
 describe("our own form", () => {
-  it("tells all faults at once, each with its line", () => {
+  it("tells all errors at once, each with its line", () => {
     assert.deepStrictEqual(
-      faultsOf(
+      errorsOf(
         "toml",
         `title = "x"
 [[rules]]
@@ -178,11 +178,11 @@ anonymous = false`
   })
 
   it("a text that is no TOML: the line where reading stopped", () => {
-    assert.match(faultsOf("toml", "[[rules]]\neffect = allow\n").join("\n"), /^2: syntax: /)
+    assert.match(errorsOf("toml", "[[rules]]\neffect = allow\n").join("\n"), /^2: syntax: /)
   })
 
-  it("a rule without an effect is a fault", () => {
-    assert.deepStrictEqual(faultsOf("toml", '[[rules]]\nuser = "x"\n'), [
+  it("a rule without an effect is an error", () => {
+    assert.deepStrictEqual(errorsOf("toml", '[[rules]]\nuser = "x"\n'), [
       `1: effect: expected "allow" or "deny", got nothing`
     ])
   })

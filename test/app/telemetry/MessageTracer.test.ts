@@ -86,7 +86,7 @@ describe("openTelemetrySettings", () => {
     assert.isUndefined(openTelemetrySettings({ OTEL_SERVICE_NAME: "a", OTEL_EXPORTER_OTLP_ENDPOINT: "" }))
     assert.isUndefined(openTelemetrySettings({ ...endpoint, OTEL_SDK_DISABLED: "true" }))
     const found = openTelemetrySettings(endpoint)
-    assert.deepInclude(found, { format: "protobuf", faults: [] })
+    assert.deepInclude(found, { format: "protobuf", errors: [] })
     assert.strictEqual(found?.variables["OTEL_SERVICE_NAME"], "emqttd")
     assert.strictEqual(found?.traces.sampler, "parentbased_always_off")
   })
@@ -99,7 +99,7 @@ describe("openTelemetrySettings", () => {
       OTEL_TRACES_SAMPLER: "some",
       OTEL_TRACES_SAMPLER_ARG: "2"
     })
-    assert.deepStrictEqual(found?.faults.map((fault) => fault.split(":")[0]), [
+    assert.deepStrictEqual(found?.errors.map((error) => error.split(":")[0]), [
       "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT",
       "OTEL_METRIC_EXPORT_INTERVAL",
       "OTEL_TRACES_SAMPLER",

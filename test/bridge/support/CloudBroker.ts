@@ -240,19 +240,19 @@ class CloudClient {
     if (qos > 0) this.unacknowledged++
     this.remote.mostUnacknowledged = Math.max(this.remote.mostUnacknowledged, this.unacknowledged)
     if (this.unacknowledged > receiveMaximum) return this.offend("more than Receive Maximum", receiveMaximumExceeded)
-    const fault = payload.length > maxPayloadBytes
+    const error = payload.length > maxPayloadBytes
       ? { what: `${payload.length} bytes for ${topic}`, reasonCode: packetTooLarge }
       : topic.split("/").length > maxTopicLevels
       ? { what: `the levels of ${topic}`, reasonCode: topicNameInvalid }
       : undefined
-    if (fault !== undefined && (qos === 0 || this.rules.refuses === "by closing" || this.rules.version === 4)) {
-      return this.offend(fault.what, fault.reasonCode)
+    if (error !== undefined && (qos === 0 || this.rules.refuses === "by closing" || this.rules.version === 4)) {
+      return this.offend(error.what, error.reasonCode)
     }
-    if (fault === undefined) this.remote.taken.push({ topic, payload: payload.toString(), qos, retain })
-    else this.remote.offences.push(fault.what)
+    if (error === undefined) this.remote.taken.push({ topic, payload: payload.toString(), qos, retain })
+    else this.remote.offences.push(error.what)
     if (qos === 0) return
     // PUBACK has no reason code for a packet that is too large, so services use the one for any other reason.
-    const reasonCode = fault === undefined ? 0 : fault.reasonCode === packetTooLarge ? 0x80 : fault.reasonCode
+    const reasonCode = error === undefined ? 0 : error.reasonCode === packetTooLarge ? 0x80 : error.reasonCode
     const acknowledge = () => {
       this.unacknowledged--
       this.send({ cmd: qos === 1 ? "puback" : "pubrec", messageId, reasonCode })

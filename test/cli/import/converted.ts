@@ -8,7 +8,7 @@ import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
 import { Conversion } from "../../../src/cli/import/Conversion.ts"
 import { convertMosquitto } from "../../../src/cli/import/convertMosquitto.ts"
-import { HoconFault, type HoconTable, parseHocon } from "../../../src/cli/import/emqx/parseHocon.ts"
+import { HoconError, type HoconTable, parseHocon } from "../../../src/cli/import/emqx/parseHocon.ts"
 import { importSettings } from "../../../src/cli/import/importSettings.ts"
 import type { Machine } from "../../../src/cli/import/mosquitto/Machine.ts"
 import { mosquittoLines } from "../../../src/cli/import/mosquitto/Options.ts"
@@ -25,7 +25,7 @@ export const read = (toml: string) => {
 
 export const hocon = (text: string): HoconTable => {
   const parsed = parseHocon("emqx.conf", text)
-  if (parsed instanceof HoconFault) throw parsed
+  if (parsed instanceof HoconError) throw parsed
   return parsed
 }
 

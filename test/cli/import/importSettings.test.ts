@@ -110,11 +110,11 @@ describe("emqttd import", () => {
 })
 
 describe("settings of another broker given to ours", () => {
-  const faultsOf = (name: string, ...lines: ReadonlyArray<string>) => {
+  const errorsOf = (name: string, ...lines: ReadonlyArray<string>) => {
     write(name, ...lines)
     return loadSettings({ file: path.join(directory, name), environment: {} }).pipe(
       Effect.flip,
-      Effect.map(({ faults }) => faults.join("\n").replaceAll(directory, "")),
+      Effect.map(({ errors }) => errors.join("\n").replaceAll(directory, "")),
       Effect.provide(NodeFileSystem.layer)
     )
   }
@@ -122,21 +122,21 @@ describe("settings of another broker given to ours", () => {
   it.effect("are recognised, and the command that converts them is named", () =>
     Effect.gen(function* () {
       assert.strictEqual(
-        yield* faultsOf("mosquitto.conf", "listener 1883", "allow_anonymous true"),
+        yield* errorsOf("mosquitto.conf", "listener 1883", "allow_anonymous true"),
         "/mosquitto.conf: settings of Mosquitto. Convert them: emqttd import /mosquitto.conf --output emqttd.toml"
       )
-      assert.match(yield* faultsOf("emq.conf", "node.cookie = x", "mqtt.acl_nomatch = allow"), /settings of EMQ 2/)
-      assert.match(yield* faultsOf("emqttd.config", "%% x", "[{kernel, []},", " {emqttd, []}]."), /the original emqttd/)
-      assert.match(yield* faultsOf("emqx.conf", "node {", '  name = "a@b"', "}"), /settings of EMQX 5/)
+      assert.match(yield* errorsOf("emq.conf", "node.cookie = x", "mqtt.acl_nomatch = allow"), /settings of EMQ 2/)
+      assert.match(yield* errorsOf("emqttd.config", "%% x", "[{kernel, []},", " {emqttd, []}]."), /the original emqttd/)
+      assert.match(yield* errorsOf("emqx.conf", "node {", '  name = "a@b"', "}"), /settings of EMQX 5/)
       assert.match(
-        yield* faultsOf("my mosquitto.conf", "listener 1883"),
+        yield* errorsOf("my mosquitto.conf", "listener 1883"),
         /emqttd import '\/my mosquitto\.conf' --output/
       )
     }))
 
   it.effect("a slip in our own file is told as such", () =>
     Effect.gen(function* () {
-      assert.match(yield* faultsOf("a.toml", "[listeners.tcp]", "port 1883"), /^\/a\.toml:2: syntax: expected '='/)
-      assert.match(yield* faultsOf("b.toml", "[node]", "nme = 'a@b'"), /^\/b\.toml:2: node\.nme: unknown key/)
+      assert.match(yield* errorsOf("a.toml", "[listeners.tcp]", "port 1883"), /^\/a\.toml:2: syntax: expected '='/)
+      assert.match(yield* errorsOf("b.toml", "[node]", "nme = 'a@b'"), /^\/b\.toml:2: node\.nme: unknown key/)
     }))
 })

@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { HoconFault, parseHocon } from "../../../src/cli/import/emqx/parseHocon.ts"
+import { HoconError, parseHocon } from "../../../src/cli/import/emqx/parseHocon.ts"
 import { flattenHocon } from "../../../src/cli/import/flatSettings.ts"
 import { hocon } from "./converted.ts"
 
@@ -62,7 +62,7 @@ describe("HOCON", () => {
     assert.propertyVal(parseHocon("f", text), "message", message)
   })
 
-  it("reads any text to its end or to a fault", () => {
+  it("reads any text to its end or to an error", () => {
     const pieces = ["{", "}", "[", "]", "=", ":", ",", '"', '"""', "a", "b.c", "\n", " ", "#", "//", "\\", "1", "$"]
     let seed = 5
     const random = (below: number) => (seed = (seed * 48_271) % 2_147_483_647) % below
@@ -70,7 +70,7 @@ describe("HOCON", () => {
       const pattern = Array.from({ length: 1 + random(6) }, () => pieces[random(pieces.length)]).join("")
       const text = pattern.repeat(200)
       const parsed = parseHocon("a", text)
-      if (parsed instanceof HoconFault) assert.match(parsed.message, /^a:\d+: /)
+      if (parsed instanceof HoconError) assert.match(parsed.message, /^a:\d+: /)
       else assert.isAtMost(flattenHocon(parsed).length, text.length, JSON.stringify(pattern))
     }
   })

@@ -5,7 +5,7 @@ import { Effect } from "effect"
 import { once } from "node:events"
 import { createServer } from "node:net"
 import { basename } from "node:path"
-import { accessFaults, certificateFaults } from "../../../src/app/settings/fileFaults.ts"
+import { accessErrors, certificateErrors } from "../../../src/app/settings/fileErrors.ts"
 import { admitsBy } from "../../../src/config/network.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { randomOf } from "../../router/recorder.ts"
@@ -17,8 +17,8 @@ type Random = (n: number) => number
 type Pair = readonly [key: string, value: string]
 
 const sourceOf = (random: Random, ports: ReadonlyArray<number>, isSound: boolean) => {
-  const pick = <A>(sound: ReadonlyArray<A>, ...faulty: ReadonlyArray<A>) => {
-    const all = isSound || faulty.length === 0 || random(4) > 0 ? sound : faulty
+  const pick = <A>(sound: ReadonlyArray<A>, ...invalid: ReadonlyArray<A>) => {
+    const all = isSound || invalid.length === 0 || random(4) > 0 ? sound : invalid
     return all[random(all.length)] as A
   }
   const coin = () => random(2) === 0
@@ -154,7 +154,7 @@ const assertNoWider = (
 }
 
 const assertStarts = async (settings: Settings) => {
-  assert.deepStrictEqual(await Effect.runPromise(Effect.all([accessFaults(settings), certificateFaults(settings)])), [
+  assert.deepStrictEqual(await Effect.runPromise(Effect.all([accessErrors(settings), certificateErrors(settings)])), [
     [],
     []
   ])

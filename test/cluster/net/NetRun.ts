@@ -96,7 +96,7 @@ export class NetRun extends ChaosRun {
   }
 
   /** Returns the wrong retained messages that a client of this node gets. */
-  async retainedFaults(node: ClusterNode): Promise<ReadonlyArray<string>> {
+  async retainedErrors(node: ClusterNode): Promise<ReadonlyArray<string>> {
     const found = new Map<string, string>()
     const reader = await new Promise<MiniClient>((resolve, reject) => {
       MiniClient.connect(node.door, {

@@ -68,7 +68,7 @@ describe(`clocks ten minutes apart, seed ${seed}`, options, () => {
       }
       await run.progress(100)
       await healed(run, "clocks ten minutes apart", async () => {
-        for (const node of run.nodes) assert.deepStrictEqual(await run.retainedFaults(node), [], node.name)
+        for (const node of run.nodes) assert.deepStrictEqual(await run.retainedErrors(node), [], node.name)
       })
     }
   )

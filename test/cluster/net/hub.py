@@ -163,8 +163,8 @@ class Hub:
         for line in lines:
             try:
                 answer = "ok " + self.command(line.decode())
-            except (OSError, ValueError, TypeError) as fault:
-                answer = f"error {fault}"
+            except (OSError, ValueError, TypeError) as error:
+                answer = f"error {error}"
             print(answer.strip(), flush=True)
         return len(chunk) > 0
 
@@ -223,6 +223,6 @@ class Hub:
 if __name__ == "__main__":
     try:
         hub = Hub()
-    except OSError as fault:
-        sys.exit(str(fault))
+    except OSError as error:
+        sys.exit(str(error))
     hub.run()

@@ -71,7 +71,7 @@ const set = (pingMillis = 0) => {
     maxHeaderSize: 1_000,
     onRefused: () => {},
     onUntrustedProxy: () => {},
-    onFault: () => {},
+    onError: () => {},
     pingMillis,
     after: (_, timed) => {
       timers.add(timed)

@@ -27,7 +27,7 @@ const sendBurst = async (type: string, address: (documented: string) => string) 
 }
 
 describe("docs/sinks.md", () => {
-  it("has settings without a fault", async () => {
+  it("has settings without an error", async () => {
     assert.lengthOf(examples, 4)
     for (const settings of examples) assert.isEmpty(await Effect.runPromise(checkRules(settings, { dataDir: "." })))
   })

@@ -138,7 +138,7 @@ export const roundTrip = async (
     })
     assert.isTrue(isSettled(), statuses().map(({ name, reason }) => reason && `${name}: ${reason}`).join(""))
     const found = await read()
-    const faults = targets.flatMap(({ same, takes, template }, index) => {
+    const errors = targets.flatMap(({ same, takes, template }, index) => {
       const refused = at.broker.messageRules.current?.deadLettersOf(`r${index}`) ?? []
       return values.flatMap((value, k) => {
         const stored = found[index]?.get(String(k))
@@ -149,6 +149,6 @@ export const roundTrip = async (
         return isRight ? [] : [`${template}: ${shown} gives ${JSON.stringify(stored?.toString())} ${reason ?? ""}`]
       })
     })
-    assert.deepStrictEqual(faults, [], `seed ${seed}`)
+    assert.deepStrictEqual(errors, [], `seed ${seed}`)
   }, "memory")
 }

@@ -1,4 +1,4 @@
-// The SQL of message rules: every form that people write, with its result, and faults with their location.
+// The SQL of message rules: every form that people write, with its result, and errors with their location.
 import { assert, describe, it } from "@effect/vitest"
 import { parseRule } from "../../../src/messageRules/sql/parseRule.ts"
 import { columnsOf } from "../../../src/messageRules/sql/Scope.ts"
@@ -151,7 +151,7 @@ describe("an expression", () => {
   })
 })
 
-describe("a fault", () => {
+describe("an error", () => {
   const cases: ReadonlyArray<readonly [string, string]> = [
     ["", "1:1: expected SELECT, got the end of the rule"],
     [`SELECT * FROM`, `1:14: expected a topic filter in quotes, as in "sensors/#", got the end of the rule`],

@@ -10,10 +10,10 @@ const decoded = (decoder: FrameDecoder, ...chunks: ReadonlyArray<Buffer>): strin
 
 const endOf = (
   ...chunks: ReadonlyArray<Buffer>
-): readonly [payload: string, code: number | undefined, fault: boolean] => {
+): readonly [payload: string, code: number | undefined, error: boolean] => {
   const decoder = new FrameDecoder(1000)
   const payload = decoded(decoder, ...chunks)
-  return [payload, decoder.end?.code, decoder.end?.fault !== undefined]
+  return [payload, decoder.end?.code, decoder.end?.error !== undefined]
 }
 
 describe("FrameDecoder", () => {

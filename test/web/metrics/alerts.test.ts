@@ -44,7 +44,7 @@ const figures: ReadonlyArray<readonly [series: string, well: number | string, il
 ]
 
 /** Returns what promtool says if other alerts fire after 15 minutes than these. */
-const faultsOf = (column: 1 | 2, firing: ReadonlyArray<string>): string => {
+const errorsOf = (column: 1 | 2, firing: ReadonlyArray<string>): string => {
   const folder = mkdtempSync(join(tmpdir(), "emqttd-alerts-"))
   const file = join(folder, "tests.yml")
   const valuesOf = (value: number | string) => typeof value === "string" ? `0${value}x20` : `${value}x20`
@@ -73,7 +73,7 @@ const faultsOf = (column: 1 | 2, firing: ReadonlyArray<string>): string => {
 describe.skipIf(spawnSync("promtool", ["--version"]).error !== undefined)("the alert rules", () => {
   it("fire when something goes wrong, and are silent before", () => {
     assert.isAbove(alerts.length, 10)
-    assert.strictEqual(faultsOf(1, []), "")
-    assert.strictEqual(faultsOf(2, alerts), "")
+    assert.strictEqual(errorsOf(1, []), "")
+    assert.strictEqual(errorsOf(2, alerts), "")
   })
 })

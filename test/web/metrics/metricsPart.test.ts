@@ -76,7 +76,7 @@ describe("GET /metrics", () => {
     }
   })
 
-  it.skipIf(spawnSync("promtool", ["--version"]).error !== undefined)("promtool finds no fault in it", async () => {
+  it.skipIf(spawnSync("promtool", ["--version"]).error !== undefined)("promtool finds no error in it", async () => {
     const { text } = await broker.get("/metrics")
     const { status, stderr, stdout } = spawnSync("promtool", ["check", "metrics"], { input: text, encoding: "utf8" })
     assert.deepStrictEqual([status, stdout, stderr], [0, "", ""])

@@ -191,13 +191,13 @@ const valueIn = (spelled: Spelled, attribute: string): string | undefined =>
 
 export const makeLdapAuthenticator: AuthenticatorFactory = ({ auth_ldap: settings }, host) =>
   Effect.gen(function* () {
-    const reach = yield* Effect.mapError(readReachSettings("auth_ldap", settings), (faults) =>
-      new AuthenticationInvalid({ faults }))
+    const reach = yield* Effect.mapError(readReachSettings("auth_ldap", settings), (errors) =>
+      new AuthenticationInvalid({ errors }))
     if (settings.dn === "" && settings.searchBase === "") {
-      return yield* new AuthenticationInvalid({ faults: ["auth_ldap: dn or search_base is needed"] })
+      return yield* new AuthenticationInvalid({ errors: ["auth_ldap: dn or search_base is needed"] })
     }
     if (settings.bindDn !== "" && reach.password === "") {
-      return yield* new AuthenticationInvalid({ faults: ["auth_ldap.password: needed with bind_dn"] })
+      return yield* new AuthenticationInvalid({ errors: ["auth_ldap.password: needed with bind_dn"] })
     }
     const open = Effect.flatMap(
       Effect.promise(() =>

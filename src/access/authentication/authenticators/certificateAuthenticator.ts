@@ -35,7 +35,7 @@ export const makeCertificateAuthenticator: AuthenticatorFactory = (
   const { commonNameRegex } = authCertificate
   const names = commonNameRegex === "" ? undefined : NamePattern.parse(commonNameRegex)
   return typeof names === "string"
-    ? Effect.fail(new AuthenticationInvalid({ faults: [`auth_certificate.common_name_regex: ${names}`] }))
+    ? Effect.fail(new AuthenticationInvalid({ errors: [`auth_certificate.common_name_regex: ${names}`] }))
     : Effect.succeed(certificateAuthenticator(
       authCertificate,
       names,

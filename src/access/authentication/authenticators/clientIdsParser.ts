@@ -2,25 +2,25 @@
 // or network: `sensor1`, `sensor2 10.0.0.0/8`.
 // Invariant: a client id with addresses is let in from these addresses only.
 import { AddressRange } from "../../rules/AddressRange.ts"
-import { type FileFault, type LineParser } from "./passwordFileParser.ts"
+import { type FileError, type LineParser } from "./passwordFileParser.ts"
 
 export interface ParsedClientIds {
   /** An empty list means any address. */
   readonly clients: ReadonlyMap<string, ReadonlyArray<AddressRange>>
-  readonly faults: ReadonlyArray<FileFault>
+  readonly errors: ReadonlyArray<FileError>
 }
 
 export const clientIdsParser = (): LineParser<ParsedClientIds> => {
   const clients = new Map<string, Array<AddressRange>>()
-  const faults: Array<FileFault> = []
+  const errors: Array<FileError> = []
   const open = new Set<string>()
   const take = (content: string, line: number): void => {
     const [clientId = "", address, ...more] = content.trim().split(/\s+/)
     if (clientId === "" || clientId.startsWith("#") || clientId.startsWith("%")) return
     const range = address === undefined ? undefined : AddressRange.parse(address)
-    if (more.length > 0) return void faults.push({ line, message: "expected a client id and at most one address" })
+    if (more.length > 0) return void errors.push({ line, message: "expected a client id and at most one address" })
     if (address !== undefined && range === undefined) {
-      return void faults.push({ line, message: `${address}: expected an IP address, or a network such as 10.0.0.0/8` })
+      return void errors.push({ line, message: `${address}: expected an IP address, or a network such as 10.0.0.0/8` })
     }
     // One line without an address allows any address.
     if (range === undefined) open.add(clientId)
@@ -29,5 +29,5 @@ export const clientIdsParser = (): LineParser<ParsedClientIds> => {
     if (open.has(clientId)) ranges.length = 0
     clients.set(clientId, ranges)
   }
-  return { take, parsed: { clients, faults } }
+  return { take, parsed: { clients, errors } }
 }

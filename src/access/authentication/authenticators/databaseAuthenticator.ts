@@ -115,14 +115,14 @@ export const makeDatabaseAuthenticator = (type: DatabaseType, ...[settings, part
     const hash = parsePasswordForm(settings[table].passwordHash)
     const backend = yield* Effect.mapError(
       makeBackend(type, settings[table], parts),
-      (faults) => new AuthenticationInvalid({ faults })
+      (errors) => new AuthenticationInvalid({ errors })
     )
     if (hash === undefined) {
-      return yield* new AuthenticationInvalid({ faults: [`${table}.password_hash: expected ${passwordForms}`] })
+      return yield* new AuthenticationInvalid({ errors: [`${table}.password_hash: expected ${passwordForms}`] })
     }
     // Otherwise a client would be let in with any password.
     if (hash._tag === "InQuery" && !backend.checksPassword) {
-      return yield* new AuthenticationInvalid({ faults: [`${table}.password_hash: "in_query" needs %P in auth_query`] })
+      return yield* new AuthenticationInvalid({ errors: [`${table}.password_hash: "in_query" needs %P in auth_query`] })
     }
     return databaseAuthenticator(backend, hash, parts.passwords)
   })

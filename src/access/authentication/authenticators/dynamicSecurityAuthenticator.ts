@@ -58,16 +58,16 @@ export const makeDynamicSecurityAuthenticator: AuthenticatorFactory = Effect.fnU
   function* ({ auth_dynamic_security: { path } }, { log, passwords }) {
     const text = yield* Effect.mapError(
       readText(setting, path),
-      (fault) => new AuthenticationInvalid({ faults: [fault] })
+      (error) => new AuthenticationInvalid({ errors: [error] })
     )
-    if (text === undefined) return yield* new AuthenticationInvalid({ faults: [`${setting}: not set`] })
+    if (text === undefined) return yield* new AuthenticationInvalid({ errors: [`${setting}: not set`] })
     const security = yield* inSlices(parseDynamicSecurity(path, text))
-    const faults = [...security.faults]
+    const errors = [...security.errors]
     for (const [user, { hash }] of security.clients) {
-      const fault = hash === undefined ? undefined : unsupported(hash)
-      if (fault !== undefined) faults.push(`${path}: user ${JSON.stringify(user)}: ${fault}`)
+      const error = hash === undefined ? undefined : unsupported(hash)
+      if (error !== undefined) errors.push(`${path}: user ${JSON.stringify(user)}: ${error}`)
     }
-    if (faults.length > 0) return yield* new AuthenticationInvalid({ faults })
+    if (errors.length > 0) return yield* new AuthenticationInvalid({ errors })
     for (const entry of security.warnings) log.warning("an entry of this file has no effect", { file: path, entry })
     if (yield* isReadableByAll(path)) log.warning("password file can be read by everybody: chmod o-r", { file: path })
     return dynamicSecurityAuthenticator(`dynamic_security ${path}`, security.clients, passwords)

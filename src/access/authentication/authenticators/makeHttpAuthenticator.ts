@@ -1,4 +1,4 @@
-// Makes the authenticator "http" from `[auth_http]`. A template with a fault is never used.
+// Makes the authenticator "http" from `[auth_http]`. An invalid template is never used.
 import { Effect } from "effect"
 import { headersOf, makeHttpBackend } from "../../http/makeHttpBackend.ts"
 import { placeholdersOfConnect, type RequestSettings, RequestTemplate } from "../../http/RequestTemplate.ts"
@@ -9,27 +9,27 @@ export const makeHttpAuthenticator: AuthenticatorFactory = ({ auth_http: authHtt
   Effect.gen(function* () {
     const { authReq, authReqMethod, authReqParams, superReq, superReqMethod, superReqParams } = authHttp
     const headers = headersOf(authHttp)
-    const faults: Array<string> = []
+    const errors: Array<string> = []
     const template = (key: string, request: RequestSettings): RequestTemplate | undefined => {
       const parsed = RequestTemplate.parse(request, headers, placeholdersOfConnect)
       if (typeof parsed !== "string") return parsed
-      faults.push(`auth_http.${key}: ${parsed}`)
+      errors.push(`auth_http.${key}: ${parsed}`)
       return undefined
     }
-    if (authReq === "") faults.push("auth_http.auth_req: needed by the authenticator")
+    if (authReq === "") errors.push("auth_http.auth_req: needed by the authenticator")
     const auth = authReq === ""
       ? undefined
       : template("auth_req", { url: authReq, method: authReqMethod, params: authReqParams })
     const superuser = superReq === ""
       ? undefined
       : template("super_req", { url: superReq, method: superReqMethod, params: superReqParams })
-    const backend = yield* Effect.catch(makeHttpBackend(authHttp, parts), (fault) =>
+    const backend = yield* Effect.catch(makeHttpBackend(authHttp, parts), (error) =>
       Effect.sync(() => {
-        faults.push(fault)
+        errors.push(error)
         return undefined
       }))
-    if (auth === undefined || backend === undefined || faults.length > 0) {
-      return yield* new AuthenticationInvalid({ faults })
+    if (auth === undefined || backend === undefined || errors.length > 0) {
+      return yield* new AuthenticationInvalid({ errors })
     }
     return new HttpAuthenticator(backend, auth, superuser)
   })

@@ -63,11 +63,11 @@ export const makePasswordFileAuthenticator = Effect.fnUntraced(function* (
   log: EventLog
 ) {
   const { users } = yield* readLineFile("auth_password_file.path", path, passwordFileParser())
-  const faults = [...users.values()].flatMap(({ hash, line }) => {
-    const fault = unsupported(hash)
-    return fault === undefined ? [] : [`${path}:${line}: ${fault}`]
+  const errors = [...users.values()].flatMap(({ hash, line }) => {
+    const error = unsupported(hash)
+    return error === undefined ? [] : [`${path}:${line}: ${error}`]
   })
-  if (faults.length > 0) return yield* new AuthenticationInvalid({ faults })
+  if (errors.length > 0) return yield* new AuthenticationInvalid({ errors })
   if (yield* isReadableByAll(path)) log.warning("password file can be read by everybody: chmod o-r", { file: path })
   return passwordFileAuthenticator(`password_file ${path}`, users, passwords)
 })

@@ -1,6 +1,6 @@
 // Parses a file of users and password hashes, one a line: `user:hash`, as mosquitto_passwd and `emqttd passwd` write
 // it. `:superuser` may follow.
-// Invariants: a fault names its line and never quotes what follows the name. A file with a fault is not used.
+// Invariants: an error names its line and never quotes what follows the name. An invalid file is not used.
 import { parsePasswordHash, type PasswordHash } from "../passwords/PasswordHash.ts"
 
 export interface PasswordEntry {
@@ -9,13 +9,13 @@ export interface PasswordEntry {
   readonly line: number
 }
 
-export interface FileFault {
+export interface FileError {
   readonly line: number
   readonly message: string
 }
 
 /** Takes a file line by line, so a long one can be read in several turns. */
-export interface LineParser<A extends { readonly faults: ReadonlyArray<FileFault> }> {
+export interface LineParser<A extends { readonly errors: ReadonlyArray<FileError> }> {
   /** `line` counts from 1. `content` has no line end. */
   take(content: string, line: number): void
   readonly parsed: A
@@ -26,11 +26,11 @@ export const linesOfFile = (text: string): ReadonlyArray<string> => text.replace
 
 export interface ParsedPasswordFile {
   readonly users: ReadonlyMap<string, PasswordEntry>
-  readonly faults: ReadonlyArray<FileFault>
+  readonly errors: ReadonlyArray<FileError>
 }
 
 /** Returns why this cannot be a user name in such a file, or undefined if it can. */
-export const userNameFault = (name: string): string | undefined =>
+export const userNameError = (name: string): string | undefined =>
   name === ""
     ? "an empty user name"
     : name.includes(":")
@@ -49,25 +49,25 @@ export const userOnLine = (line: string): string | undefined =>
 
 export const passwordFileParser = (): LineParser<ParsedPasswordFile> => {
   const users = new Map<string, PasswordEntry>()
-  const faults: Array<FileFault> = []
+  const errors: Array<FileError> = []
   const take = (content: string, line: number): void => {
     if (isComment(content)) return
-    const fault = (message: string): void => void faults.push({ line, message })
+    const error = (message: string): void => void errors.push({ line, message })
     const name = userOnLine(content)
-    if (name === undefined) return fault("expected user:hash")
+    if (name === undefined) return error("expected user:hash")
     const [hashText = "", ...flags] = content.slice(name.length + 1).split(":")
-    const nameFault = userNameFault(name)
-    if (nameFault !== undefined) return fault(nameFault)
+    const nameError = userNameError(name)
+    if (nameError !== undefined) return error(nameError)
     const before = users.get(name)
-    if (before !== undefined) return fault(`this user is already on line ${before.line}`)
+    if (before !== undefined) return error(`this user is already on line ${before.line}`)
     const hash = parsePasswordHash(hashText.trim())
-    if (hash === undefined) return fault(noHash(hashText))
+    if (hash === undefined) return error(noHash(hashText))
     if (flags.length > 1 || (flags.length === 1 && flags[0]?.trim() !== "superuser")) {
-      return fault(`after the hash only ":superuser" may follow`)
+      return error(`after the hash only ":superuser" may follow`)
     }
     users.set(name, { hash, superuser: flags.length === 1, line })
   }
-  return { take, parsed: { users, faults } }
+  return { take, parsed: { users, errors } }
 }
 
 const noHash = (text: string): string =>

@@ -1,33 +1,33 @@
-// Reads a file for an authenticator, at the start and at each reload. Faults are reported with file and line. A long
+// Reads a file for an authenticator, at the start and at each reload. Errors are reported with file and line. A long
 // file is read in several turns, so clients do not wait.
 import { Effect, FileSystem } from "effect"
 import { readTextFile } from "../../../config/readTextFile.ts"
 import { isWindows } from "../../../platform/windows/isWindows.ts"
 import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
-import { type FileFault, type LineParser, linesOfFile } from "./passwordFileParser.ts"
+import { type FileError, type LineParser, linesOfFile } from "./passwordFileParser.ts"
 
 /** Reading this many lines takes a few ms. Then other work runs, because a file may have a hundred thousand lines. */
 const linesAtATime = 500
 
 /** `key` is the setting that names the file. */
-export const readLineFile = Effect.fnUntraced(function* <A extends { readonly faults: ReadonlyArray<FileFault> }>(
+export const readLineFile = Effect.fnUntraced(function* <A extends { readonly errors: ReadonlyArray<FileError> }>(
   key: string,
   path: string,
   { parsed, take }: LineParser<A>
 ) {
-  if (path === "") return yield* new AuthenticationInvalid({ faults: [`${key}: not set`] })
+  if (path === "") return yield* new AuthenticationInvalid({ errors: [`${key}: not set`] })
   const text = yield* Effect.mapError(
     readTextFile(path),
-    ({ message }) => new AuthenticationInvalid({ faults: [`${message} (${key})`] })
+    ({ message }) => new AuthenticationInvalid({ errors: [`${message} (${key})`] })
   )
   const lines = linesOfFile(text)
   for (let index = 0; index < lines.length; index++) {
     take(lines[index] ?? "", index + 1)
     if (index % linesAtATime === linesAtATime - 1) yield* Effect.yieldNow
   }
-  if (parsed.faults.length > 0) {
+  if (parsed.errors.length > 0) {
     return yield* new AuthenticationInvalid({
-      faults: parsed.faults.map(({ line, message }) => `${path}:${line}: ${message}`)
+      errors: parsed.errors.map(({ line, message }) => `${path}:${line}: ${message}`)
     })
   }
   return parsed

@@ -2,7 +2,7 @@
 import { performance } from "node:perf_hooks"
 import { hostPort } from "../../../platform/hostPort.ts"
 import { onSignals } from "../../../platform/Signals.ts"
-import { type ClientArguments, UsageFault } from "../ClientArguments.ts"
+import { type ClientArguments, UsageError } from "../ClientArguments.ts"
 import { brokerOf, versionOf } from "../brokerOf.ts"
 import type { benchOptions } from "../options.ts"
 import { printError, type Warn } from "../printError.ts"
@@ -16,8 +16,8 @@ const requestOf = (args: BenchArguments, warn: Warn): LoadRequest => {
   const clients = args.integer("clients", 1, 60_000) ?? 10
   const publishers = args.integer("publishers", 1, 60_000) ?? clients
   const topics = args.integer("topics", 1, 60_000) ?? clients
-  if (publishers > clients) throw new UsageFault(`--publishers ${publishers}: there are only ${clients} clients (-n)`)
-  if (topics > clients) throw new UsageFault(`-t ${topics}: there are only ${clients} clients (-n)`)
+  if (publishers > clients) throw new UsageError(`--publishers ${publishers}: there are only ${clients} clients (-n)`)
+  if (topics > clients) throw new UsageError(`-t ${topics}: there are only ${clients} clients (-n)`)
   return {
     broker: brokerOf(args, warn),
     version: versionOf(args),

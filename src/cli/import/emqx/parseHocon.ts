@@ -1,5 +1,5 @@
 // Parses HOCON as EMQX 5 reads and writes it. Every value knows its file and line. Plain code without I/O.
-// Invariant: a text is read completely or not at all. A fault names its line and quotes no value.
+// Invariant: a text is read completely or not at all. An error names its line and quotes no value.
 
 export interface HoconTable {
   readonly _tag: "Table"
@@ -15,17 +15,17 @@ export type Hocon =
   /** Removes an earlier value. */
   | { readonly _tag: "Null"; readonly location: string }
 
-export class HoconFault extends Error {}
+export class HoconError extends Error {}
 
 /** Returns the content of an included file, or undefined if there is none. */
 export type Include = (path: string) => HoconTable | undefined
 
 /** `file` is the name in locations. */
-export const parseHocon = (file: string, text: string, include: Include = () => undefined): HoconTable | HoconFault => {
+export const parseHocon = (file: string, text: string, include: Include = () => undefined): HoconTable | HoconError => {
   try {
     return new Reader(file, text, include).root()
   } catch (error) {
-    if (error instanceof HoconFault) return error
+    if (error instanceof HoconError) return error
     throw error
   }
 }
@@ -208,6 +208,6 @@ class Reader {
   }
 
   #fail(message: string, location = this.#location): never {
-    throw new HoconFault(`${location}: ${message}`)
+    throw new HoconError(`${location}: ${message}`)
   }
 }

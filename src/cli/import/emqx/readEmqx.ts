@@ -8,7 +8,7 @@ import { convertEmq } from "../convertEmq.ts"
 import { type FlatSetting, flatSetting, flattenHocon, flattenLines } from "../flatSettings.ts"
 import { convertRules, tablesOfRules } from "./convertRules.ts"
 import type { Installation } from "./Installation.ts"
-import { hoconAt, HoconFault, type HoconTable, mergeTables, parseHocon } from "./parseHocon.ts"
+import { hoconAt, HoconError, type HoconTable, mergeTables, parseHocon } from "./parseHocon.ts"
 import { Section } from "./Section.ts"
 import { type Variable, variablesAsLines, variablesAsTables } from "./variables.ts"
 
@@ -83,7 +83,7 @@ const readHocon = Effect.fnUntraced(function* (
     if (!within.includes(other)) included.set(path, yield* readHocon(other, [...within, resolve(file)], home))
   }
   const parsed = parseHocon(basename(file), text, (path) => included.get(path))
-  return parsed instanceof HoconFault
+  return parsed instanceof HoconError
     ? yield* new TextFileUnreadable({ message: parsed.message, why: "unreadable" })
     : parsed
 })

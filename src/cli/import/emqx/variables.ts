@@ -1,7 +1,7 @@
 // Reads the variables `EMQX_…`, with which most containers of EMQX are configured. Plain code without I/O.
 import { emqxReleaseOf } from "../../../config/otherBrokers.ts"
 import { type FlatSetting, flatSetting } from "../flatSettings.ts"
-import { type Hocon, HoconFault, type HoconTable, parseHocon } from "./parseHocon.ts"
+import { type Hocon, HoconError, type HoconTable, parseHocon } from "./parseHocon.ts"
 
 export interface Variable {
   readonly file: string
@@ -45,7 +45,7 @@ export const variablesAsTables = (variables: ReadonlyArray<Variable>, etc: strin
   settingsOf(variables).map(({ file, key, line, value }) => {
     const [location, text] = [`${file}:${line}`, value.trim().replaceAll("${EMQX_ETC_DIR}", () => etc)]
     const parsed = /^["[{]/.test(text) ? parseHocon(file, `${"\n".repeat(line - 1)}value = ${text}`) : undefined
-    const read = parsed instanceof HoconFault || parsed?.entries.size !== 1 ? undefined : parsed.entries.get("value")
+    const read = parsed instanceof HoconError || parsed?.entries.size !== 1 ? undefined : parsed.entries.get("value")
     const tableOf = (below: Hocon, name: string): HoconTable => ({
       _tag: "Table",
       location,

@@ -121,7 +121,7 @@ const convertTls = (to: Conversion, options: Options, set: Set): boolean => {
   else if (version !== undefined && wordOf(version) !== "tlsv1.2") to.note(version, "emqttd accepts TLS 1.2 and 1.3")
   const [isRequired, byName, bySubject] = tlsSwitches.map((option) => options.flag(option, true) === true)
   if (isRequired) set("client_certificate", "required")
-  // Without require_certificate, Mosquitto refuses every client then. Here this becomes a fault that closes the listener.
+  // Without require_certificate, Mosquitto refuses every client then. Here this is an error that closes the listener.
   if (byName || bySubject) set("certificate_as", byName ? "user_name_cn" : "user_name_dn")
   return byName === true || bySubject === true
 }

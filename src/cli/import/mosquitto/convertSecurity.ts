@@ -41,7 +41,7 @@ const convertPlugin = (to: Conversion, { line, options, path }: Plugin, machine:
   if (known.kind === "dynamic_security") {
     const security = machine.dynamicSecurity.get(file.value) ?? "the file was not read"
     if (typeof security === "string") return unknown(security, file)
-    if (security.faults.length > 0) return unknown(security.faults.slice(0, 10).join("; "), file)
+    if (security.errors.length > 0) return unknown(security.errors.slice(0, 10).join("; "), file)
     for (const change of changesOf(security)) to.note(file, change)
   }
   return { kind: known.kind, path: file.value, line: file }

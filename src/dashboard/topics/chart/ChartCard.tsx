@@ -3,7 +3,7 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks"
 import type { ListedStream } from "../../../manage/streams/api.ts"
 import { texts } from "../../texts.ts"
 import { Card } from "../../widgets/Card.tsx"
-import { Fault } from "../../widgets/notices.tsx"
+import { Alert } from "../../widgets/notices.tsx"
 import { MissingNodes } from "../../widgets/Table.tsx"
 import { Text } from "../../widgets/Text.tsx"
 import { chart, type ChartedField, chooseRange, chosenRange, keyOf } from "../address.ts"
@@ -58,7 +58,7 @@ export const ChartCard = ({ fields, streams }: Props) => {
     <div class="chart" ref={top}>
       <Card title={t.title} tools={<Tools offered={offeredRanges(used)} range={range} />}>
         {fields.map(sourceOf)}
-        {[...new Set([library, ...curves].map(({ fault }) => fault))].map((fault) => <Fault key={fault} of={fault} />)}
+        {[...new Set([library, ...curves].map(({ error }) => error))].map((error) => <Alert key={error} of={error} />)}
         <MissingNodes of={curves.find(({ missing = [] }) => missing.length > 0)?.missing} />
         {library.value === undefined ? <div class="plot" /> : (
           <Plot

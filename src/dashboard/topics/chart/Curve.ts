@@ -10,7 +10,7 @@ export interface Curve {
   /** The end of the range that the broker has read. */
   readonly until?: number
   readonly missing?: ReadonlyArray<Missing>
-  readonly fault?: string
+  readonly error?: string
 }
 
 /** "switch" is for curves of 0 and 1 beside others. It has no labels, and takes only the lower part of the chart. */

@@ -18,18 +18,18 @@ interface Props extends ChartedField {
 const mostLivePoints = 20_000
 
 export const LiveCurve = ({ field, report, topic }: Props) => {
-  const { answer: { fault, value }, values } = useValues(topic, true)
+  const { answer: { error, value }, values } = useValues(topic, true)
   const points = useRef(new Map<string, Point>()).current
   useEffect(() => {
-    if (value === undefined && fault === undefined) return
+    if (value === undefined && error === undefined) return
     for (const { at, content, id } of values.toReversed()) {
       const number = points.has(id) ? undefined : numberIn(content, field)
       if (number !== undefined) points.set(id, { time: at, min: number, mean: number, max: number })
     }
     for (const oldest of [...points.keys()].slice(0, -mostLivePoints)) points.delete(oldest)
     const sorted = [...points.values()].sort((one, other) => one.time - other.time)
-    report({ points: sorted, missing: value?.missing ?? [], ...(fault !== undefined && { fault }) })
-  }, [values, fault])
+    report({ points: sorted, missing: value?.missing ?? [], ...(error !== undefined && { error }) })
+  }, [values, error])
   return null
 }
 
@@ -49,10 +49,10 @@ const readCurve = async (path: string, report: Props["report"]): Promise<number>
     const { interval_millis: width, lost, missing, points, until } = await ask<Chart>(path)
     const centred = points.map((point) => ({ ...point, time: Math.min(until, point.time + width / 2) }))
     const damaged = [...new Set(lost.map(({ node }) => node))]
-    report({ points: centred, until, missing, ...(damaged.length > 0 && { fault: texts.chart.damaged(damaged) }) })
+    report({ points: centred, until, missing, ...(damaged.length > 0 && { error: texts.chart.damaged(damaged) }) })
     return Math.max(Math.min(width, longestPauseMillis), (performance.now() - begun) * pauseFactor)
-  } catch (fault) {
-    report({ points: [], fault: messageOf(fault) })
+  } catch (error) {
+    report({ points: [], error: messageOf(error) })
     return 0
   }
 }

@@ -11,7 +11,7 @@ export const useUPlot = (): Answer<UPlot> => {
   useEffect(() => {
     import(new URL("dashboard/uplot.js", location.href).href).then(
       (module: { readonly default: UPlot }) => setAnswer({ value: module.default }),
-      (fault: unknown) => setAnswer({ fault: messageOf(fault) })
+      (error: unknown) => setAnswer({ error: messageOf(error) })
     )
   }, [])
   return answer

@@ -25,7 +25,7 @@ export const optional = <T, const D>(parameter: Parameter<T>, value: D): Paramet
 
 type Arguments<P> = { readonly [K in keyof P]: P[K] extends Parameter<infer T> ? T : never }
 
-type Traits = Pick<ExactFunction, "fault" | "isLookup" | "isVolatile" | "mistake">
+type Traits = Pick<ExactFunction, "error" | "isLookup" | "isVolatile" | "mistake">
 
 export type Functions = Readonly<Record<string, ExactFunction>>
 

@@ -59,7 +59,7 @@ const constantPattern = (literals: Literals): Regex | RegexRefused | undefined =
   return pattern === undefined ? undefined : compiled(pattern, true)
 }
 
-const fault = (literals: Literals): string | undefined => {
+const patternError = (literals: Literals): string | undefined => {
   const regex = constantPattern(literals)
   return regex instanceof RegexRefused ? regex.message : undefined
 }
@@ -123,14 +123,14 @@ export const patternFunctions: Functions = {
   regex_match: define(
     [binary, binary],
     ([value, pattern], { budget }) => searchIn(bytesOf(value), pattern, false, budget)?.next(),
-    { fault: (literals) => wasAccepted(literals) ? undefined : fault(literals), mistake: fault }
+    { error: (literals) => wasAccepted(literals) ? undefined : patternError(literals), mistake: patternError }
   ),
   regex_extract: define([binary, binary], ([value, pattern], { budget }) => {
     const subject = bytesOf(value)
     const search = searchIn(subject, pattern, true, budget)
     return search && (search.next() ? groupsOf(subject, search, budget) : [])
   }, {
-    fault,
+    error: patternError,
     mistake: (literals) => {
       const regex = constantPattern(literals)
       if (regex === undefined || regex instanceof RegexRefused || regex.groups > 0 || isConstantCall(literals)) {
@@ -145,7 +145,7 @@ export const patternFunctions: Functions = {
     budget.spend(template.length * partSteps * 8)
     return search && replaced(subject, search, replacementOf(template), budget)
   }, {
-    fault,
+    error: patternError,
     mistake: (literals) => {
       const regex = constantPattern(literals)
       const template = binary.read(literals[2])

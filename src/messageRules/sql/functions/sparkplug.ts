@@ -1,7 +1,7 @@
 // The functions of message rules that read Sparkplug B. The names of aliases come from the births that the broker knows.
 import { decodeSparkplug, firstError, mostValues } from "../../../mqtt/sparkplug/decodeSparkplug.ts"
 import { type MetricNames, noNames, type ResolvedMetric } from "../../../mqtt/sparkplug/MetricNames.ts"
-import { orFault, ProtobufFault, ValueCount } from "../../../mqtt/sparkplug/readProtobuf.ts"
+import { orError, ProtobufError, ValueCount } from "../../../mqtt/sparkplug/readProtobuf.ts"
 import { readWireEnvelope, readWirePayload, type WireMetric } from "../../../mqtt/sparkplug/wirePayload.ts"
 import { unpackSparkplug } from "../../../platform/unpackSparkplug.ts"
 import { partSteps, RuleLimit } from "../Budget.ts"
@@ -19,19 +19,19 @@ interface Decoding {
   readonly values: ValueCount
 }
 
-type Decode = (decoding: Decoding, scope: Scope) => Value | ProtobufFault
+type Decode = (decoding: Decoding, scope: Scope) => Value | ProtobufError
 
 const decoding = (decode: Decode) =>
   define([bytes], ([payload], scope) => {
     const values = new ValueCount(mostValues)
     const names = scope.columns.metricNames?.() ?? noNames
     const unpacked = unpackSparkplug(payload, (size) => scope.budget.spend(zlibSteps + size))
-    const result = unpacked instanceof ProtobufFault ? unpacked : decode({ payload, unpacked, names, values }, scope)
-    if (result instanceof ProtobufFault && result.isLimit) {
+    const result = unpacked instanceof ProtobufError ? unpacked : decode({ payload, unpacked, names, values }, scope)
+    if (result instanceof ProtobufError && result.isLimit) {
       throw new RuleLimit(`the payload of Sparkplug B is too large: ${result.message}`)
     }
     scope.budget.spend(values.count * partSteps)
-    if (!(result instanceof ProtobufFault)) return result
+    if (!(result instanceof ProtobufError)) return result
     scope.notSparkplug ??= result.message
     return undefined
   })
@@ -52,7 +52,7 @@ const emqxPayload: Decode = ({ names, payload, unpacked, values }, scope) => {
         { template_value: { ...template, metrics: template.metrics.map((one) => metricOf(one, resolved)) } })
     }
   }
-  return orFault(() => {
+  return orError(() => {
     // `uuid` and `body` of an envelope stay, because a message rule may unpack the body itself.
     const envelope = unpacked === payload ? undefined : readWireEnvelope(payload, values)
     const { body, metrics, ...head } = { ...envelope, ...readWirePayload(unpacked, values) }
@@ -63,7 +63,7 @@ const emqxPayload: Decode = ({ names, payload, unpacked, values }, scope) => {
 /** A metric without a time of its own gets that of its payload. */
 const typedMetrics: Decode = ({ names, unpacked, values }, scope) => {
   const decoded = decodeSparkplug(unpacked, names, values)
-  if (decoded instanceof ProtobufFault) return decoded
+  if (decoded instanceof ProtobufError) return decoded
   const { metrics, timestamp } = decoded
   scope.badMetric ??= firstError(metrics)
   return timestamp === undefined ? metrics : metrics.map((one) => ({ ...one, timestamp: one.timestamp ?? timestamp }))

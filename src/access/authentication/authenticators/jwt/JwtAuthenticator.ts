@@ -5,7 +5,7 @@ import { Clock, Effect } from "effect"
 import { decodeProtectedHeader, errors, jwtVerify, type JWTVerifyOptions, type ProtectedHeaderParameters } from "jose"
 import { type AuthJwtSettings, keyAlgorithms, secretAlgorithms } from "../../../../config/sections/authJwt.ts"
 import { ReasonCode } from "../../../../mqtt/ReasonCode.ts"
-import { JsonFault, readJson } from "../../../../platform/json/readJson.ts"
+import { JsonError, readJson } from "../../../../platform/json/readJson.ts"
 import { rulesFromJson } from "../../../rules/rulesFromJson.ts"
 import type { Allow, Answer, Authenticator, AuthenticatorFailure, Credentials, Deny } from "../../Authenticator.ts"
 import { ignore } from "../../Authenticator.ts"
@@ -150,7 +150,7 @@ export class JwtAuthenticator implements Authenticator {
 
 const isShallow = (encoded: string): boolean => {
   const value = readJson(Buffer.from(encoded, "base64url").toString())
-  return !(value instanceof JsonFault && value.isTooDeep)
+  return !(value instanceof JsonError && value.isTooDeep)
 }
 
 const headerOf = (token: string): ProtectedHeaderParameters | undefined => {

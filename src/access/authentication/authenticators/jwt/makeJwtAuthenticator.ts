@@ -1,4 +1,4 @@
-// Makes the authenticator "jwt" from `[auth_jwt]`: reads the secret and the keys, and reports all their faults.
+// Makes the authenticator "jwt" from `[auth_jwt]`: reads the secret and the keys, and reports all their errors.
 // Invariant: there is always a secret or a key. A secret is accepted only if it is long enough to resist guessing.
 import { Effect, Redacted } from "effect"
 import { HttpClientRequest } from "effect/http"
@@ -22,28 +22,28 @@ const maxKeySetBytes = 262_144
 
 export const makeJwtAuthenticator: AuthenticatorFactory = ({ auth_jwt: authJwt }, parts) =>
   Effect.gen(function* () {
-    const faults: Array<string> = []
+    const errors: Array<string> = []
     const given = [authJwt.publicKeyFile, authJwt.jwksFile, authJwt.jwksUrl].filter((one) => one !== "")
-    if (given.length > 1) faults.push("auth_jwt: give one of public_key_file, jwks_file and jwks_url")
+    if (given.length > 1) errors.push("auth_jwt: give one of public_key_file, jwks_file and jwks_url")
     if (authJwt.from === "user_name" && authJwt.claimUserName === "") {
-      faults.push(`auth_jwt.claim_user_name: needed with from = "user_name"`)
+      errors.push(`auth_jwt.claim_user_name: needed with from = "user_name"`)
     }
-    const secret = yield* Effect.catch(secretOf(authJwt), (fault) => noted(faults, fault))
-    const keys = yield* Effect.catch(keysOf(authJwt, parts), (fault) => noted(faults, fault))
-    if (faults.length === 0 && secret === undefined && keys === undefined) {
-      faults.push("auth_jwt: needs secret, public_key_file, jwks_file or jwks_url")
+    const secret = yield* Effect.catch(secretOf(authJwt), (error) => noted(errors, error))
+    const keys = yield* Effect.catch(keysOf(authJwt, parts), (error) => noted(errors, error))
+    if (errors.length === 0 && secret === undefined && keys === undefined) {
+      errors.push("auth_jwt: needs secret, public_key_file, jwks_file or jwks_url")
     }
     const authenticator = new JwtAuthenticator({ ...authJwt, secret, keys })
-    if (faults.length === 0 && !authenticator.verifiesAny) {
-      faults.push("auth_jwt.algorithms: there is no secret or key for any of them")
+    if (errors.length === 0 && !authenticator.verifiesAny) {
+      errors.push("auth_jwt.algorithms: there is no secret or key for any of them")
     }
-    if (faults.length > 0) return yield* new AuthenticationInvalid({ faults })
+    if (errors.length > 0) return yield* new AuthenticationInvalid({ errors })
     return authenticator
   })
 
-const noted = (faults: Array<string>, fault: string): Effect.Effect<undefined> =>
+const noted = (errors: Array<string>, error: string): Effect.Effect<undefined> =>
   Effect.sync(() => {
-    faults.push(fault)
+    errors.push(error)
     return undefined
   })
 

@@ -1,5 +1,5 @@
 // Describes a request that is refused before it reaches its handler. The reason goes to the client and to the log.
-export interface RequestFault {
+export interface HttpError {
   readonly status: number
   readonly reason: string
   /** The setting whose limit was reached, such as "http.max_body". */

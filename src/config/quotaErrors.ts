@@ -1,8 +1,8 @@
 // Finds the errors of `[[quotas.users]]`. Pure.
-import type { FaultAcross } from "./listenerFaults.ts"
+import type { CrossError } from "./listenerErrors.ts"
 import type { Settings } from "./Settings.ts"
 
-export const quotaFaults = ({ quotas: { users } }: Settings): ReadonlyArray<FaultAcross> => {
+export const quotaErrors = ({ quotas: { users } }: Settings): ReadonlyArray<CrossError> => {
   const lastIndex = new Map(users.map(({ name }, index) => [name, index]))
   return users.flatMap(({ name }, index) => {
     if (name !== "" && lastIndex.get(name) === index) return []

@@ -1,12 +1,12 @@
 // The errors of the management API. Their messages are written for people.
 import { Schema } from "effect"
 
-/** A fault of one setting. The key is "" if the fault belongs to no single setting. */
-export const KeyFault = Schema.Struct({ key: Schema.String, message: Schema.String })
-export type KeyFault = typeof KeyFault.Type
+/** An error in one setting. The key is "" if the error belongs to no single setting. */
+export const KeyError = Schema.Struct({ key: Schema.String, message: Schema.String })
+export type KeyError = typeof KeyError.Type
 
 /** Only the refusal of a change of settings has this field. */
-const faults = Schema.optional(Schema.Array(KeyFault))
+const faults = Schema.optional(Schema.Array(KeyError))
 
 /** The client, user, rule, ban or listener of the request does not exist. */
 export class NotFound extends Schema.TaggedError<NotFound>()("NotFound", {

@@ -1,12 +1,12 @@
-// Finds the faults that decoding cannot see: in the files that settings name, and in the SQL of message rules. It starts
-// nothing and opens no connection. `emqttd check` uses it, and so does a node before it takes stored settings.
+// Finds the errors that decoding cannot see: in the files that settings name, and in the SQL of message rules. It
+// starts nothing and opens no connection. `emqttd check` uses it, and so does a node before it takes stored settings.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Clock, Effect } from "effect"
 import { existsSync } from "node:fs"
 import { checkAuthenticators } from "../../access/authentication/makeAuthenticators.ts"
 import { checkBridges } from "../../bridge/checkBridges.ts"
 import { databaseFiles } from "../../config/database/databasesIn.ts"
-import type { KeyFault } from "../../config/guard/tablesOf.ts"
+import type { KeyError } from "../../config/guard/tablesOf.ts"
 import { asMqttListener, enabledHttpListeners } from "../../config/httpListeners.ts"
 import type { ListenerSettings, Settings } from "../../config/Settings.ts"
 import { readCertificates } from "../../listener/certificateFiles.ts"
@@ -15,25 +15,25 @@ import { tlsContexts } from "../../platform/TlsContext.ts"
 import { makeRulesReaderWith } from "../access/makeRulesReader.ts"
 
 /** `onWarning` gets the warnings about access rules. */
-export const accessFaults = Effect.fnUntraced(
+export const accessErrors = Effect.fnUntraced(
   function* (settings: Settings, onWarning: (line: string) => void = () => {}) {
     const readRules = yield* makeRulesReaderWith((_, message, fields) =>
       onWarning([message, ...Object.entries(fields).map(([name, value]) => `${name}=${value}`)].join(" "))
     )
     return [
-      ...yield* faultsOf("authorization.sources", readRules(settings)),
-      ...yield* faultsOf("authentication.links", checkAuthenticators(settings))
+      ...yield* errorsOf("authorization.sources", readRules(settings)),
+      ...yield* errorsOf("authentication.links", checkAuthenticators(settings))
     ]
   },
   Effect.scoped,
   Effect.provide(NodeFileSystem.layer)
 )
 
-const faultsOf = <A, R>(
+const errorsOf = <A, R>(
   key: string,
-  checked: Effect.Effect<A, { readonly faults: ReadonlyArray<string> }, R>
-): Effect.Effect<ReadonlyArray<KeyFault>, never, R> =>
-  Effect.match(checked, { onFailure: ({ faults }) => faults.map((message) => ({ key, message })), onSuccess: () => [] })
+  checked: Effect.Effect<A, { readonly errors: ReadonlyArray<string> }, R>
+): Effect.Effect<ReadonlyArray<KeyError>, never, R> =>
+  Effect.match(checked, { onFailure: ({ errors }) => errors.map((message) => ({ key, message })), onSuccess: () => [] })
 
 /** The enabled listeners with TLS, for MQTT and for HTTP. */
 const encryptedListeners = (settings: Settings): ReadonlyArray<readonly [table: string, ListenerSettings]> =>
@@ -43,7 +43,7 @@ const encryptedListeners = (settings: Settings): ReadonlyArray<readonly [table: 
   ].filter(([, { enabled, type }]) => enabled && (type === "tls" || type === "wss"))
 
 /** Uses the messages that a start of the broker would end with. */
-export const certificateFaults = (settings: Settings): Effect.Effect<ReadonlyArray<KeyFault>> =>
+export const certificateErrors = (settings: Settings): Effect.Effect<ReadonlyArray<KeyError>> =>
   Effect.map(
     Effect.forEach(encryptedListeners(settings), ([table, listener]) => {
       const { ciphers, clientCertificate, name, tlsVersions: versions } = listener
@@ -55,14 +55,14 @@ export const certificateFaults = (settings: Settings): Effect.Effect<ReadonlyArr
         })
       )
     }),
-    (faults) => faults.flat()
+    (errors) => errors.flat()
   )
 
 /** Their code is loaded only if the settings have a message rule. */
 const ruleChecks = Effect.promise(() => import("../../messageRules/checkRules.ts"))
 
 /** Each line begins with the key of its setting. */
-export const messageRuleFaults = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
+export const messageRuleErrors = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
   settings.message_rules.length === 0
     ? Effect.succeed([])
     : Effect.flatMap(ruleChecks, ({ checkRules }) => checkRules(settings, { dataDir: settings.node.dataDir }))

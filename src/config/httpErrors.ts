@@ -1,9 +1,9 @@
 // Checks of the HTTP listeners that need several settings, such as a certificate without its key, or two listeners on
 // one address. Pure; used only by decodeSettings.
-import { type FaultAcross, isListenerName, listenerNameRule } from "./listenerFaults.ts"
-import type { HttpListenerSettings, Settings } from "./Settings.ts"
+import { type CrossError, isListenerName, listenerNameRule } from "./listenerErrors.ts"
 import { givesWay, httpDefaults } from "./sections/http.ts"
 import { unixPathOf } from "./sections/listener.ts"
+import type { HttpListenerSettings, Settings } from "./Settings.ts"
 
 interface Binding {
   /** Its table, such as ["http"] or ["listeners", "ws"]. */
@@ -20,8 +20,8 @@ const collides = (a: Binding, b: Binding): boolean => {
     (a.address === b.address || everyAddress.has(a.address) || everyAddress.has(b.address))
 }
 
-export const httpFaults = ({ http, http_listeners: others, listeners }: Settings): ReadonlyArray<FaultAcross> => {
-  const found: Array<FaultAcross> = []
+export const httpErrors = ({ http, http_listeners: others, listeners }: Settings): ReadonlyArray<CrossError> => {
+  const found: Array<CrossError> = []
   const taken: Array<Binding> = listeners.filter(({ enabled }) => enabled)
     .map(({ address, name, port }) => ({ table: ["listeners", name], address, port }))
   const check = (table: ReadonlyArray<string>, listener: HttpListenerSettings) => {

@@ -1,8 +1,8 @@
-// The faults of `[streams.<name>]` that the declarations cannot find. Pure.
-import type { FaultAcross } from "./listenerFaults.ts"
+// The errors of `[streams.<name>]` that the declarations cannot find. Pure.
+import type { CrossError } from "./listenerErrors.ts"
 import type { Settings } from "./Settings.ts"
 
-export const streamFaults = ({ streams }: Settings): ReadonlyArray<FaultAcross> =>
+export const streamErrors = ({ streams }: Settings): ReadonlyArray<CrossError> =>
   streams.flatMap(({ filters, name }) =>
     !/^[\w-]{1,64}$/.test(name)
       ? { paths: [["streams", name]], message: "a stream's name has 1 to 64 letters a-z, digits, - and _" }

@@ -1,6 +1,6 @@
 // Finds out whether this node can apply settings, without changing anything: it reads their files and tries their ports.
 import { Effect, type Scope } from "effect"
-import type { KeyFault } from "../../config/guard/tablesOf.ts"
+import type { KeyError } from "../../config/guard/tablesOf.ts"
 import { enabledHttpListeners, httpTable } from "../../config/httpListeners.ts"
 import { clusterListensOn } from "../../config/nodeAddresses.ts"
 import { isClustered } from "../../config/sections/cluster.ts"
@@ -9,7 +9,7 @@ import { unixPathOf } from "../../config/sections/listener.ts"
 import { defaultWebSocketListener, type ListenerSettings, type Settings } from "../../config/Settings.ts"
 import { tcp } from "../../platform/runtimeTcp.ts"
 import { hostPort, type TcpHandlers } from "../../platform/Tcp.ts"
-import { accessFaults, certificateFaults, messageRuleFaults } from "./fileFaults.ts"
+import { accessErrors, certificateErrors, messageRuleErrors } from "./fileErrors.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
 
 /** The ports that this process has open. A listener may take over a port from another one of its kind. */
@@ -28,22 +28,22 @@ export const portsOf = ({ currentSettings, httpAddresses, listeners }: SettingsH
 })
 
 /** Without `open` it tries no port. */
-export const nodeFaults = Effect.fnUntraced(function* (
+export const nodeErrors = Effect.fnUntraced(function* (
   settings: Settings,
   open?: OpenPorts
-): Effect.fn.Return<ReadonlyArray<KeyFault>> {
+): Effect.fn.Return<ReadonlyArray<KeyError>> {
   return [
-    ...yield* accessFaults(settings),
-    ...yield* certificateFaults(settings),
-    ...(yield* messageRuleFaults(settings)).map(faultOfLine),
-    ...(open === undefined ? [] : yield* portFaults(settings, open))
+    ...yield* accessErrors(settings),
+    ...yield* certificateErrors(settings),
+    ...(yield* messageRuleErrors(settings)).map(errorOfLine),
+    ...(open === undefined ? [] : yield* portErrors(settings, open))
   ]
 })
 
 /** Splits "message_rules.a.sql:1:8: expected FROM" into its key and "line 1, column 8: expected FROM". */
-const faultOfLine = (whole: string): KeyFault => {
+const errorOfLine = (whole: string): KeyError => {
   const [, key = "", line, column, message = whole] = /^([^:]*)(?::(\d+):(\d+))?: (.*)$/s.exec(whole) ?? []
-  // The fault of a rule may begin with the key of its sink that causes it.
+  // The error of a rule may begin with the key of its sink that causes it.
   const [, ofSink, rest = ""] = /^(sinks\.[\w-]+\.\w+):? (.*)$/s.exec(message) ?? []
   if (ofSink !== undefined) return { key: ofSink, message: rest }
   return { key, message: line === undefined ? message : `line ${line}, column ${column}: ${message}` }
@@ -53,9 +53,9 @@ const turnAway: TcpHandlers<void> = { open: (socket) => socket.destroy(), data()
 
 /**
  * Holds all ports at the same time, so that two parts cannot count on the same one. The port of the cluster is open
- * already unless the node starts, and the broker goes on without a default listener. So their failures are no faults.
+ * already unless the node starts, and the broker goes on without a default listener. So their failures do not count.
  */
-const portFaults = (settings: Settings, open: OpenPorts): Effect.Effect<ReadonlyArray<KeyFault>> => {
+const portErrors = (settings: Settings, open: OpenPorts): Effect.Effect<ReadonlyArray<KeyError>> => {
   const { cluster, http, listeners, node: { worker } } = settings
   const ofCluster = isClustered(cluster) ? [clusterListensOn(cluster)] : []
   const ofHttp = worker > 1 ? [] : enabledHttpListeners(settings)
@@ -68,7 +68,7 @@ const portFaults = (settings: Settings, open: OpenPorts): Effect.Effect<Readonly
     ...ofHttp.filter(({ name }) => name !== "http" || http !== httpDefaults)
       .map((one) => tryPort(httpTable(one), one, open.http, false))
   ]
-  return Effect.scoped(Effect.map(Effect.partition(tried, (one) => one), ([, faults]) => faults))
+  return Effect.scoped(Effect.map(Effect.partition(tried, (one) => one), ([, errors]) => errors))
 }
 
 /** If this process has the port already, only the address is tried. */
@@ -77,7 +77,7 @@ const tryPort = (
   { address, port }: Pick<ListenerSettings, "address" | "port">,
   open: ReadonlyArray<number>,
   reusePort: boolean
-): Effect.Effect<unknown, KeyFault, Scope.Scope> => {
+): Effect.Effect<unknown, KeyError, Scope.Scope> => {
   if (unixPathOf(address) !== undefined) return Effect.void
   if (port === 0 && reusePort) {
     return Effect.fail({ key: `${table}.port`, message: "0 does not work with several workers; choose a port" })

@@ -1,5 +1,5 @@
 // Says why the example of a page must not run in a test. Examples may reach only the broker that the test has started.
-// Invariant: an example that names any other address, or runs another program, has a fault. If in doubt, it has one.
+// Invariant: an example that names any other address, or runs another program, is invalid. If in doubt, it is invalid.
 
 /** The address of the broker in all pages. The test puts its own in this place. */
 export const documentedUrl = "http://127.0.0.1:18083"
@@ -11,7 +11,7 @@ const allowedCommand = /^(curl|emqttd ctl|export) (?!.*\bcluster join\b)/
 const address =
   /\w+:\/\/[^\s'"]*|(?<![\w./%-])[\w-]+(\.[\w-]+)+(:\d+)?|(?<![\w./%-])[\w-]+:\d+(?![\w-])|\[[\da-f:]+\]/gi
 
-export const exampleFault = (script: string): string | undefined => {
+export const exampleError = (script: string): string | undefined => {
   const lines = script.replaceAll("\\\n", " ").split("\n").filter((line) => !/^(#.*|\s*)$/.test(line))
   const command = lines.find((line) => !allowedCommand.test(line) || /[;|&`]|\$\(/.test(withoutTexts(line)))
   if (command !== undefined) return `it runs something else than curl and emqttd ctl: ${command}`

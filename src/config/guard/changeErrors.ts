@@ -9,7 +9,7 @@ import { serversIn } from "../database/splitUrl.ts"
 import type { DialLimits } from "../sections/outbound.ts"
 import type { Settings } from "../Settings.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
-import { decidesTrust, type Entry, isAddress, type KeyFault, secretsBehind, tablesOf, textsOf } from "./tablesOf.ts"
+import { decidesTrust, type Entry, isAddress, type KeyError, secretsBehind, tablesOf, textsOf } from "./tablesOf.ts"
 
 /** Returns undefined for a host name. Each connection checks it, when it is resolved. */
 export const addressRefusal = (limits: DialLimits, address: string): string | undefined => {
@@ -19,7 +19,7 @@ export const addressRefusal = (limits: DialLimits, address: string): string | un
 }
 
 /** `setKeys` are the keys for which the change has a value. A secret that was sent back as ******** is not among them. */
-export const changeFaults = (before: Settings, after: Settings, setKeys: Iterable<string>): ReadonlyArray<KeyFault> => {
+export const changeErrors = (before: Settings, after: Settings, setKeys: Iterable<string>): ReadonlyArray<KeyError> => {
   const given = new Set(setKeys)
   const former = new Map(tablesOf(before).flat().map(({ key, value }) => [key, value]))
   const limits = dialLimitsOf(after)
@@ -29,7 +29,7 @@ export const changeFaults = (before: Settings, after: Settings, setKeys: Iterabl
       : []
   const hasNewTrust = (entry: Entry, table: ReadonlyArray<Entry>): boolean =>
     decidesTrust(entry, table) && former.has(entry.key) && former.get(entry.key) !== entry.value
-  const inherited = (cause: Entry | undefined, table: ReadonlyArray<Entry>, reason: string): ReadonlyArray<KeyFault> =>
+  const inherited = (cause: Entry | undefined, table: ReadonlyArray<Entry>, reason: string): ReadonlyArray<KeyError> =>
     cause === undefined ? [] : secretsBehind(cause, table).filter(({ key }) => !given.has(key)).map(({ key }) => ({
       key,
       message: `${cause.key} ${reason}, which does not get the old secret. Set it again, or remove it`

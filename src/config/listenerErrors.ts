@@ -1,11 +1,11 @@
 // Checks of listeners that need several settings, such as two listeners on one address, an unknown zone, or TLS without
 // a certificate. Pure; used only by decodeSettings.
+import { unixPathOf } from "./sections/listener.ts"
 import type { ListenerSettings, Settings } from "./Settings.ts"
 import type { Path } from "./SettingsSource.ts"
-import { unixPathOf } from "./sections/listener.ts"
 
-/** The first path is reported. The others also contribute to the fault. */
-export interface FaultAcross {
+/** The first path is reported. The others also contribute to the error. */
+export interface CrossError {
   readonly paths: ReadonlyArray<Path>
   readonly message: string
 }
@@ -27,16 +27,16 @@ const separated = (mountpoint: string): string => {
   }).join("")
 }
 
-const faultsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyArray<FaultAcross> => {
-  const found: Array<FaultAcross> = []
+const errorsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyArray<CrossError> => {
+  const found: Array<CrossError> = []
   const table = ["listeners", listener.name]
-  const fault = (key: string, message: string) => found.push({ paths: [[...table, key], table], message })
+  const error = (key: string, message: string) => found.push({ paths: [[...table, key], table], message })
   if (listener.zone !== "" && !settings.zones.some(({ name }) => name === listener.zone)) {
-    fault("zone", `there is no table [zones.${listener.zone}]`)
+    error("zone", `there is no table [zones.${listener.zone}]`)
   }
   const mountpoint = separated(listener.mountpoint)
   if (mountpoint !== listener.mountpoint) {
-    fault(
+    error(
       "mountpoint",
       `${JSON.stringify(listener.mountpoint)} lets the client "an" read the topics of "ann": write ${
         JSON.stringify(mountpoint)
@@ -44,24 +44,24 @@ const faultsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyAr
     )
   }
   if (listener.type === "tls" || listener.type === "wss") {
-    if (listener.certificate === "") fault("certificate", `missing: a listener of type ${listener.type} needs one`)
-    if (listener.key === "") fault("key", `missing: a listener of type ${listener.type} needs one`)
-    if (listener.tlsVersions.length === 0) fault("tls_versions", "expected at least one version")
+    if (listener.certificate === "") error("certificate", `missing: a listener of type ${listener.type} needs one`)
+    if (listener.key === "") error("key", `missing: a listener of type ${listener.type} needs one`)
+    if (listener.tlsVersions.length === 0) error("tls_versions", "expected at least one version")
     if (listener.clientCertificate !== "off" && listener.ca === "") {
-      fault(
+      error(
         "ca",
         `missing: client_certificate = "${listener.clientCertificate}" needs the CAs that sign client certificates`
       )
     }
   }
   if (listener.certificateAs !== "none" && listener.clientCertificate === "off") {
-    fault("certificate_as", `needs client_certificate = "optional" or "required"`)
+    error("certificate_as", `needs client_certificate = "optional" or "required"`)
   }
   return found
 }
 
-export const listenerFaults = (settings: Settings): ReadonlyArray<FaultAcross> => {
-  const found: Array<FaultAcross> = []
+export const listenerErrors = (settings: Settings): ReadonlyArray<CrossError> => {
+  const found: Array<CrossError> = []
   const taken = new Map<string, string>()
   for (const { name } of settings.zones) {
     if (!isListenerName(name)) found.push({ paths: [["zones", name]], message: `a zone's name ${listenerNameRule}` })
@@ -72,7 +72,7 @@ export const listenerFaults = (settings: Settings): ReadonlyArray<FaultAcross> =
       found.push({ paths: [["listeners", name]], message: `a listener's name ${listenerNameRule}` })
     }
     if (!enabled) continue
-    found.push(...faultsOfOne(listener, settings))
+    found.push(...errorsOfOne(listener, settings))
     const isUnix = unixPathOf(address) !== undefined
     if (port === 0 && !isUnix) continue
     const binding = isUnix ? address : `${address}:${port}`

@@ -1,38 +1,38 @@
-// Finds the faults of `[rewrite]` and `[auto_subscribe]`. Pure.
+// Finds the errors of `[rewrite]` and `[auto_subscribe]`. Pure.
 import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import { compileRegex, type Regex } from "../platform/regex/compileRegex.ts"
 import { RegexRefused } from "../platform/regex/parseRegex.ts"
-import type { FaultAcross } from "./listenerFaults.ts"
+import type { CrossError } from "./listenerErrors.ts"
 import type { RewriteRule } from "./sections/rewrite.ts"
 import type { Settings } from "./Settings.ts"
 import { TopicTemplate } from "./TopicTemplate.ts"
 
-type Fault = readonly [key: string, message: string]
+type Issue = readonly [key: string, message: string]
 
 /** Patterns match the bytes of UTF-8, as in the original. Throws RegexRefused. */
 export const regexOf = ({ pattern }: RewriteRule): Regex => compileRegex(Buffer.from(pattern).toString("latin1"), true)
 
-export const topicFaults = ({ auto_subscribe, rewrite, zones }: Settings): ReadonlyArray<FaultAcross> => [
-  ...located(["rewrite", "rules"], rewrite.rules.map(rewriteRuleFault)),
+export const topicErrors = ({ auto_subscribe, rewrite, zones }: Settings): ReadonlyArray<CrossError> => [
+  ...located(["rewrite", "rules"], rewrite.rules.map(rewriteRuleError)),
   ...located(
     ["auto_subscribe", "topics"],
-    auto_subscribe.topics.map((one) => subscriptionFault(one) ?? unknownZone(one.zones, zones))
+    auto_subscribe.topics.map((one) => subscriptionError(one) ?? unknownZone(one.zones, zones))
   )
 ]
 
-const unknownZone = (names: ReadonlyArray<string>, zones: Settings["zones"]): Fault | undefined => {
+const unknownZone = (names: ReadonlyArray<string>, zones: Settings["zones"]): Issue | undefined => {
   const unknown = names.find((name) => !zones.some((zone) => zone.name === name))
   return unknown === undefined ? undefined : ["zones", `there is no table [zones.${unknown}]`]
 }
 
-const located = (list: ReadonlyArray<string>, faults: ReadonlyArray<Fault | undefined>): ReadonlyArray<FaultAcross> =>
-  faults.flatMap((fault, index) => {
-    if (fault === undefined) return []
+const located = (list: ReadonlyArray<string>, errors: ReadonlyArray<Issue | undefined>): ReadonlyArray<CrossError> =>
+  errors.flatMap((error, index) => {
+    if (error === undefined) return []
     const table = [...list, String(index)]
-    return [{ paths: [[...table, fault[0]], table, list], message: fault[1] }]
+    return [{ paths: [[...table, error[0]], table, list], message: error[1] }]
   })
 
-const expected = (key: string, what: string, value: string): Fault => [
+const expected = (key: string, what: string, value: string): Issue => [
   key,
   value === "" ? "missing: this setting is required" : `expected ${what}, got ${JSON.stringify(value)}`
 ]
@@ -41,7 +41,7 @@ const isFilter = (text: string): boolean => validateTopicFilter(parseSharedFilte
 
 const knownNames = "${clientid}, ${username} or ${host}"
 
-export const rewriteRuleFault = (rule: RewriteRule): Fault | undefined => {
+export const rewriteRuleError = (rule: RewriteRule): Issue | undefined => {
   const { action, filter, to } = rule
   if (!validateTopicFilter(filter)) return expected("filter", "a topic filter", filter)
   if (parseSharedFilter(filter)?.filter !== filter) {
@@ -64,9 +64,9 @@ export const rewriteRuleFault = (rule: RewriteRule): Fault | undefined => {
     : expected("to", `a topic without wildcards, or action = "subscribe"`, to)
 }
 
-export const subscriptionFault = (
+export const subscriptionError = (
   { filter, noLocal }: { readonly filter: string; readonly noLocal: boolean }
-): Fault | undefined => {
+): Issue | undefined => {
   const template = new TopicTemplate(filter)
   const unknown = template.unknownPlaceholder(0)
   if (unknown !== undefined) return expected("filter", knownNames, unknown)

@@ -6,9 +6,9 @@ import { hasWildcard, isSystemTopic, parseSharedFilter, validateTopicFilter, val
 import { type DialAddress, dialAddress } from "../platform/dialAddress.ts"
 import { loopsBetween } from "./bridgeLoops.ts"
 import { azureDevice, azureTopics } from "./bridgePresets.ts"
-import type { FaultAcross } from "./listenerFaults.ts"
+import type { CrossError } from "./listenerErrors.ts"
 import { formatDuration } from "./Quantity.ts"
-import { type RemoteLimits, remoteLimits, topicFault } from "./remoteLimits.ts"
+import { type RemoteLimits, remoteLimits, topicError } from "./remoteLimits.ts"
 import { describeValue } from "./settingCodecs.ts"
 import type { BridgeSettings, BridgeTopic, Settings } from "./Settings.ts"
 import type { Path } from "./SettingsSource.ts"
@@ -18,13 +18,13 @@ import { shownAddress } from "./shownAddress.ts"
 const mostTopics = 1000
 
 /**
- * `causes` are other keys that contribute to the fault. If the user did not write the main key, the fault names one of
+ * `causes` are other keys that contribute to the error. If the user did not write the main key, the error names one of
  * these keys.
  */
 type Report = (key: string, message: string, ...causes: ReadonlyArray<string>) => void
 
-export const bridgeFaults = ({ bridges }: Settings): ReadonlyArray<FaultAcross> => {
-  const found: Array<FaultAcross> = []
+export const bridgeErrors = ({ bridges }: Settings): ReadonlyArray<CrossError> => {
+  const found: Array<CrossError> = []
   const names = new Map<string, string>()
   const neighbours = new Map<string, Array<BridgeSettings>>()
   for (const bridge of bridges) {
@@ -97,8 +97,8 @@ const checkConnection = (bridge: BridgeSettings, limits: RemoteLimits, report: R
     report("local_status_topic", "expected a topic without + and #, and not under $SYS")
   }
   if (remoteStatusTopic !== "") {
-    const fault = validateTopicName(remoteStatusTopic) ? topicFault(limits, remoteStatusTopic) : "a wildcard"
-    if (fault !== undefined) report("remote_status_topic", `${describeValue(remoteStatusTopic)} has ${fault}`)
+    const error = validateTopicName(remoteStatusTopic) ? topicError(limits, remoteStatusTopic) : "a wildcard"
+    if (error !== undefined) report("remote_status_topic", `${describeValue(remoteStatusTopic)} has ${error}`)
   }
   const { maxClientIdBytes, maxConnections, maxKeepAliveSeconds, service } = limits
   if (service === "") return
@@ -127,7 +127,7 @@ const checkTopics = (
   bridge: BridgeSettings,
   limits: RemoteLimits,
   table: Path,
-  found: Array<FaultAcross>
+  found: Array<CrossError>
 ): void => {
   const { connections, name, protocol, topics } = bridge
   const list = [...table, "topics"]
@@ -144,8 +144,8 @@ const checkTopics = (
   }
   for (const [index, topic] of topics.entries()) {
     const report = reportAt(index)
-    const fault = filterFault(topic)
-    if (fault !== undefined) report(...fault)
+    const error = filterError(topic)
+    if (error !== undefined) report(...error)
     else checkTopicOfService(bridge, topic, limits, report)
   }
   const filters = topics.filter(({ direction }) => direction !== "out").length
@@ -169,7 +169,7 @@ const checkTopics = (
 }
 
 /** Returns the key to blame and what is wrong with it. */
-const filterFault = (
+const filterError = (
   { direction, filter, localPrefix, maxAgeMillis, remotePrefix }: BridgeTopic
 ): readonly [key: string, message: string] | undefined => {
   if (filter === "" && (localPrefix === "" || remotePrefix === "")) {
@@ -207,8 +207,8 @@ const checkTopicOfService = (
   if (qos > maximumQoS) report("qos", `${service} accepts at most QoS ${maximumQoS}`)
   // An outgoing "a/#" also matches "a", so its "#" does not count as a level. For incoming messages the remote broker
   // gets the whole filter, so its "#" counts.
-  const fault = topicFault(limits, direction === "out" ? remote.replace(/\/#$/, "") : remote)
-  if (fault !== undefined) report("filter", `${describeValue(remote)} has ${fault}, which ${service} refuses`)
+  const error = topicError(limits, direction === "out" ? remote.replace(/\/#$/, "") : remote)
+  if (error !== undefined) report("filter", `${describeValue(remote)} has ${error}, which ${service} refuses`)
   if (peer !== "azure-iot-hub" || clientId === "") return
   const { commands: from, events: to } = azureTopics(clientId)
   const isFree = remote.startsWith("$iothub/")
@@ -223,7 +223,7 @@ const checkTopicOfService = (
  * The remote broker sees two bridges as two clients, so it sends each bridge the messages of the other. With MQTT 5, a
  * property marks messages that have been here.
  */
-const checkNeighbours = (a: BridgeSettings, b: BridgeSettings, found: Array<FaultAcross>): void => {
+const checkNeighbours = (a: BridgeSettings, b: BridgeSettings, found: Array<CrossError>): void => {
   if (a.protocol !== "3.1.1" && b.protocol !== "3.1.1") return
   const [index] = loopsBetween(a.topics, b.topics)
   if (index === undefined) return

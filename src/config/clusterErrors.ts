@@ -1,6 +1,6 @@
 // Checks of `[cluster]` that need several settings. Pure; used only by decodeSettings.
 import { isIP } from "node:net"
-import type { FaultAcross } from "./listenerFaults.ts"
+import type { CrossError } from "./listenerErrors.ts"
 import { clusterListensOn, hasSecret, hasToken, isLoopback } from "./nodeAddresses.ts"
 import { isClustered, nodeAddressOf } from "./sections/cluster.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"
@@ -33,38 +33,38 @@ export const clusterWarnings = ({ cluster }: Settings): ReadonlyArray<string> =>
     ? otherHosts(cluster).map((host) => `cluster.peers: if ${host} is another machine, ${inviteHint}`)
     : []
 
-export const clusterFaults = ({ cluster, connection, store }: Settings): ReadonlyArray<FaultAcross> => {
-  const found: Array<FaultAcross> = []
-  const fault = (key: string, message: string) => found.push({ paths: [["cluster", key], ["cluster"]], message })
+export const clusterErrors = ({ cluster, connection, store }: Settings): ReadonlyArray<CrossError> => {
+  const found: Array<CrossError> = []
+  const error = (key: string, message: string) => found.push({ paths: [["cluster", key], ["cluster"]], message })
   if (!isClustered(cluster)) return found
   if (cluster.ownership === "database") {
-    if (store.engine !== "postgres") fault("ownership", `"database" needs store.engine = "postgres" and store.url`)
-    else if (store.durability === "memory") fault("ownership", `"database" needs store.durability = "fsync"`)
+    if (store.engine !== "postgres") error("ownership", `"database" needs store.engine = "postgres" and store.url`)
+    else if (store.durability === "memory") error("ownership", `"database" needs store.durability = "fsync"`)
   }
   if (cluster.secret !== "" && cluster.secretFile !== "") {
-    fault("secret_file", "cluster.secret is set too: remove one of them")
+    error("secret_file", "cluster.secret is set too: remove one of them")
   }
   if (cluster.token !== "" && cluster.tokenFile !== "") {
-    fault("token_file", "cluster.token is set too: remove one of them")
+    error("token_file", "cluster.token is set too: remove one of them")
   }
   const { host } = clusterListensOn(cluster)
   if (lacksSecret(cluster) && !isLoopback(host)) {
-    fault(
+    error(
       "listen",
       `other machines can reach ${host}: set cluster.secret_file (or cluster.secret), or start without this setting and run "emqttd ctl cluster invite --listen ${cluster.listen}"`
     )
   }
   const elsewhere = otherHosts(cluster).find((host) => isIP(host) !== 0)
   if (lacksSecret(cluster) && elsewhere !== undefined) {
-    fault("peers", `${elsewhere} is not a loopback address: ${inviteHint}`)
+    error("peers", `${elsewhere} is not a loopback address: ${inviteHint}`)
   }
   if (cluster.tls) {
     for (const key of ["certificate", "key", "ca"] as const) {
-      if (cluster[key] === "") fault(key, "missing: cluster.tls = true needs it")
+      if (cluster[key] === "") error(key, "missing: cluster.tls = true needs it")
     }
   }
   if (cluster.maxFrameBytes < connection.maxPacketSize + aroundMessage) {
-    fault("max_frame", "must be at least 256 KiB larger than connection.max_packet_size")
+    error("max_frame", "must be at least 256 KiB larger than connection.max_packet_size")
   }
   return found
 }

@@ -1,6 +1,6 @@
 // Examples that would reach another address than the broker of the test are found before they run.
 import { assert, describe, it } from "@effect/vitest"
-import { exampleFault } from "./exampleFault.ts"
+import { exampleError } from "./exampleError.ts"
 
 describe("an example is refused if it", () => {
   for (
@@ -24,7 +24,7 @@ describe("an example is refused if it", () => {
       ["runs another program in a text", 'emqttd ctl publish a "$(mosquitto_sub -h broker -C 1 -t a)"'],
       ["runs a client, which takes the port 1883", "emqttd ctl status\nemqttd pub -t a -m b"]
     ] as const
-  ) it(what, () => assert.isString(exampleFault(script)))
+  ) it(what, () => assert.isString(exampleError(script)))
 })
 
 it("an example is not refused if it only uses the broker", () => {
@@ -35,5 +35,5 @@ it("an example is not refused if it only uses the broker", () => {
       "curl --unix-socket data/emqttd.sock -X DELETE http://localhost/api/v1/clients/meter-17",
       "export EMQTTD_CTL_URL=http://127.0.0.1:18083\nemqttd ctl keys add shop --topic 'orders/#' --for 90d"
     ]
-  ) assert.isUndefined(exampleFault(script))
+  ) assert.isUndefined(exampleError(script))
 })
