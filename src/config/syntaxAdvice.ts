@@ -1,4 +1,4 @@
-// Advice for mistakes that are hard to see in a settings text: special characters of web pages and word processors, and
+// Advice for errors that are hard to see in a settings text: special characters of web pages and word processors, and
 // backslashes.
 
 export const backslashAdvice =

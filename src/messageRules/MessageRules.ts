@@ -248,7 +248,7 @@ export class MessageRules implements Extension {
       })
       rule.change(definition)
       for (const mistake of rule.warnings) {
-        log.about(`${one.name}.${mistake}`, "warning", "message rule has a mistake", { rule: one.name, mistake })
+        log.about(`${one.name}.${mistake}`, "warning", "message rule has a warning", { rule: one.name, mistake })
       }
       if (present !== undefined) yield* this.endWriter(present)
       const batching = sink ?? sinkOfRepublish

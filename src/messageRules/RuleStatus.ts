@@ -13,7 +13,7 @@ export interface RuleStatus {
   readonly sinkAnswer: string | undefined
   /** The sink is tried again within this time. Undefined unless the rule pauses after a failure. */
   readonly retryMillis: number | undefined
-  /** The mistakes of the rule, one line each. */
+  /** The warnings about the rule, one line each. */
   readonly warnings: ReadonlyArray<string>
   /** "" = the results are published again. */
   readonly sink: string

@@ -85,7 +85,7 @@ export class RunningRule {
   settings: MessageRuleSettings
   rule: ParsedRule
   isAbout: (message: Message) => boolean = () => true
-  /** The mistakes of the rule, one line each. */
+  /** The warnings about the rule, one line each. */
   warnings: ReadonlyArray<string> = []
   readonly notices: RuleNotices
   readonly tally: RuleTally = {

@@ -69,8 +69,8 @@ export const checkRules = Effect.fnUntraced(function* (settings: Settings, host:
   return errors.map((error) => error.withWholeKey)
 })
 
-/** Returns one line for each mistake that does not keep its rule from starting. */
-export const checkMistakes = Effect.fnUntraced(function* (settings: Settings) {
+/** Returns one line for each warning. A warning does not keep its rule from starting. */
+export const lintRules = Effect.fnUntraced(function* (settings: Settings) {
   const [lines] = yield* Effect.partition(
     settings.message_rules,
     (rule) =>

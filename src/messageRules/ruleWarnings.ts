@@ -1,9 +1,9 @@
-// Finds the mistakes of a message rule and its templates that do not keep it from starting. Pure.
+// Collects the warnings about a message rule and its templates. They do not keep it from starting. Pure.
 import { Redacted, Result } from "effect"
 import type { MessageRuleSettings, SinkSettings } from "../config/Settings.ts"
+import { lintTemplate } from "./lintTemplate.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import { parseTemplate, type Template } from "./template.ts"
-import { templateMistakes } from "./templateMistakes.ts"
 
 /** The templates that get the results of a rule, each with the key of its setting. */
 export const templatesOf = (
@@ -21,17 +21,17 @@ export const templatesOf = (
   })
 }
 
-/** One line for each mistake. It begins with the key of the setting. */
+/** One line for each warning. It begins with the key of the setting. */
 export const ruleWarnings = (
   settings: MessageRuleSettings,
-  { mistakes, statement }: ParsedRule,
+  { warnings, statement }: ParsedRule,
   sink: SinkSettings | undefined
 ): ReadonlyArray<string> => {
   const templates = templatesOf(settings, sink)
   const hasWildcard = templates.some(([key, { texts }]) => key === "publish_topic" && /[+#]/.test(texts.join("")))
   return [
-    ...mistakes.map(({ column, line, message }) => `sql:${line}:${column}: ${message}`),
-    ...templates.flatMap(([key, template]) => templateMistakes(template, statement).map((one) => `${key}: ${one}`)),
+    ...warnings.map(({ column, line, message }) => `sql:${line}:${column}: ${message}`),
+    ...templates.flatMap(([key, template]) => lintTemplate(template, statement).map((one) => `${key}: ${one}`)),
     ...hasWildcard ? ["publish_topic: a topic must not have + or #, so every result is dead-lettered"] : [],
     ...sink !== undefined && settings.publishTopic !== "" ? ["publish_topic: a rule with a sink does not use it"] : []
   ]

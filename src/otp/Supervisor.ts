@@ -122,7 +122,7 @@ export class Supervisor {
 
   /**
    * Starts the first life of a child synchronously, from plain code or effects. Returns false if the supervisor is not
-   * running. Throws if a child with this name is running, because that is a mistake of the caller.
+   * running. Throws if a child with this name is running, because that is a bug in the caller.
    */
   startChild(spec: ChildSpec): boolean {
     if (!this.isRunning) return false

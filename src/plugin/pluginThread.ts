@@ -70,7 +70,7 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
       flush(false)
     })
   }
-  // A promise that nobody awaits is a mistake of one call. The thread can go on.
+  // A promise that nobody awaits is a bug in one call. The thread can go on.
   process.on("unhandledRejection", (error) => {
     deeds.push({ _tag: "Log", level: "warning", text: `a promise that nobody awaits has failed: ${reasonOf(error)}` })
     flushSoon()

@@ -16,7 +16,7 @@ describe("emqttd rule test", () => {
     assert.deepEqual([status, stdout], [0, `{"name":"a\\"b"}\n{"name": "a\\"b"}\n`])
   })
 
-  it("exits with 2 for a mistake, and only warns if the rule may be right", () => {
+  it("exits with 2 for a logic error, and only warns if the rule may be right", () => {
     const sql = `SELECT payload.dht-1 AS n FROM "t"`
     const [wrong, right] = [run(sql, "--payload", `{"dht-1": 5}`), run(sql, "--payload", `{"dht": 5}`)]
     assert.deepEqual([wrong.status, wrong.stdout, right.status, right.stdout], [2, `{"n":null}\n`, 0, `{"n":4}\n`])

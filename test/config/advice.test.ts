@@ -1,4 +1,4 @@
-// Mistakes that are hard to see: the message says what is wrong and what to write instead.
+// Errors that are hard to see: the message says what is wrong and what to write instead.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"

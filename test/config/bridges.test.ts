@@ -122,7 +122,7 @@ bridges:
 
 const bridgeNone = { addresses: [], topics: [] }
 
-describe("mistakes are named with their line", () => {
+describe("errors are named with their line", () => {
   it("in the keys of a bridge and of its topics", () => {
     const text = `[bridges.cloud]
 adresses = ["mqtts://broker.invalid"]

@@ -77,7 +77,7 @@ describe("start", () => {
     }
   })
 
-  it("a mistake in the configuration: all errors with their path and line, exit 78", async () => {
+  it("an invalid configuration: all errors with their path and line, exit 78", async () => {
     await withFile(`[connection]\nconnect_timeout = "soon"\nmax_packet_sise = "1MiB"\n`, async (file) => {
       const { code, output } = await exited(["--config", file])
       assert.strictEqual(code, 78, output)

@@ -149,7 +149,7 @@ describe("a message rule", () => {
     ])
   })
 
-  it("points to errors and mistakes", async () => {
+  it("points to errors and warnings", async () => {
     const { faults } = await dryRunRule({ sql: "SELECT a\nFORM b" })
     assert.deepInclude(faults[0], { key: "sql", line: 2 })
     const { warnings } = await dryRunRule({ sql: `SELECT payload.t AS temp FROM "x"`, template: "${tmp}" })

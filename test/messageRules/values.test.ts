@@ -109,9 +109,9 @@ describe("a rule", () => {
     assert.match(await at.get("/metrics"), /emqttd_message_rule_unreadable_total\{[^}]*rule="late"[^}]*\} 3/)
   })
 
-  it("with a mistake starts, and needs attention", async (context) => {
+  it("with a warning starts, and needs attention", async (context) => {
     const at = await start(context, { sql: `SELECT payload.l[0] AS n FROM "t"`, sink: "f" })
-    assert.lengthOf(at.logged("message rule has a mistake"), 1)
+    assert.lengthOf(at.logged("message rule has a warning"), 1)
     assert.include(await at.get("/api/v1/attention"), "lists count from 1")
     assert.deepInclude(JSON.parse(await at.get("/api/v1/message-rules/r")), { state: "running" })
   })

@@ -82,7 +82,7 @@ const inOurWords = (rule: object): { readonly [key: string]: unknown } =>
     })
   )
 
-/** As in the lists of a token, placeholders have to be whole levels. Otherwise the filter counts as a mistake. */
+/** As in the lists of a token, placeholders have to be whole levels. Otherwise the filter counts as an error. */
 const specOf = (filter: string): NonNullable<Rule["topics"]>[number] | undefined => {
   if (filter.startsWith("eq ") && filter.length > 3) {
     return { filter: filter.slice(3), exact: true, placeholders: "none" }

@@ -67,7 +67,7 @@ export const messageRuleErrors = (settings: Settings): Effect.Effect<ReadonlyArr
     ? Effect.succeed([])
     : Effect.flatMap(ruleChecks, ({ checkRules }) => checkRules(settings, { dataDir: settings.node.dataDir }))
 
-/** Warns of certificates that expire soon, of the files of bridges and databases, and of mistakes in message rules. */
+/** Warns of certificates that expire soon, of the files of bridges and databases, and of suspect message rules. */
 export const fileWarnings = Effect.fnUntraced(function* (settings: Settings) {
   const now = yield* Clock.currentTimeMillis
   const ending = yield* Effect.forEach(
@@ -78,8 +78,8 @@ export const fileWarnings = Effect.fnUntraced(function* (settings: Settings) {
         onSuccess: (certificates) => expiring(listener, certificates, now)
       })
   )
-  const mistakes = settings.message_rules.length === 0 ? [] : yield* (yield* ruleChecks).checkMistakes(settings)
+  const ofRules = settings.message_rules.length === 0 ? [] : yield* (yield* ruleChecks).lintRules(settings)
   const missing = databaseFiles(settings).filter(({ file }) => !existsSync(file))
     .map(({ file, key }) => `${key}: ${file} does not exist, so TLS to the database fails`)
-  return [...ending.flat(), ...missing, ...yield* checkBridges(settings.bridges), ...mistakes]
+  return [...ending.flat(), ...missing, ...yield* checkBridges(settings.bridges), ...ofRules]
 })

@@ -9,7 +9,7 @@ import { accessErrors, certificateErrors } from "../../app/settings/fileErrors.t
 import { isWithin, networksOf } from "../../config/network.ts"
 import { unixPathOf } from "../../config/sections/listener.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { checkMistakes, checkRules } from "../../messageRules/checkRules.ts"
+import { checkRules, lintRules } from "../../messageRules/checkRules.ts"
 import type { Conversion } from "./Conversion.ts"
 
 export const ensureStart = Effect.fnUntraced(function* (to: Conversion) {
@@ -31,7 +31,7 @@ export const ensureStart = Effect.fnUntraced(function* (to: Conversion) {
     const alone = { ...settings, message_rules: [rule] }
     const [error] = yield* checkRules(alone, { dataDir: settings.node.dataDir })
     if (error !== undefined) to.leaveOut(path, `the rule is left out: ${error}`)
-    else for (const mistake of yield* checkMistakes(alone)) to.noteAbout(path, mistake)
+    else for (const warning of yield* lintRules(alone)) to.noteAbout(path, warning)
   }
   return to
 })

@@ -19,7 +19,7 @@ const test = Command.make("test", {
   })).pipe(
     Command.withDescription(
       "Run the SQL of a message rule on one message and print its results as JSON, one line each. No broker is needed. " +
-        "An error or a mistake in the rule is shown with its line and column, and the exit code is 2."
+        "An error in the rule's syntax or logic is shown with its line and column, and the exit code is 2."
     ),
     Command.withShortDescription("Run the SQL of a message rule on one message"),
     Command.withExamples([

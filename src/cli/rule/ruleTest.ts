@@ -2,12 +2,12 @@
 import { Console, Effect } from "effect"
 import { readTextFile } from "../../config/readTextFile.ts"
 import { eventError, eventOf, isEventSource } from "../../messageRules/eventSources.ts"
+import { lintTemplate } from "../../messageRules/lintTemplate.ts"
 import { newMessageId } from "../../messageRules/RunningRule.ts"
-import { type ParsedRule, parseRule, type RuleError, type RuleMistake } from "../../messageRules/sql/parseRule.ts"
+import { type ParsedRule, parseRule, type RuleError, type RuleWarning } from "../../messageRules/sql/parseRule.ts"
 import { columnsOf } from "../../messageRules/sql/Scope.ts"
 import { isMap, jsonOf, parseJson, type ValueMap } from "../../messageRules/sql/Value.ts"
 import { parseTemplate, type Template } from "../../messageRules/template.ts"
-import { templateMistakes } from "../../messageRules/templateMistakes.ts"
 import { bridgeOf } from "../../messageRules/topicSources.ts"
 import { tryRule } from "../../messageRules/tryRule.ts"
 import { matches } from "../../mqtt/Topic.ts"
@@ -91,13 +91,13 @@ export const ruleTest = Effect.fn("ruleTest")(function* (asked: RuleTest) {
     yield* printResults(rule, { ...messageOf(asked, topic), ...fieldsOfSource(first), ...more }, template)
   } else yield* Console.error(`No result: the rule is not about the topic ${JSON.stringify(topic)}.`)
   // The message can settle what the message rule alone leaves open.
-  const isWrong = ({ field, isCertain, key }: RuleMistake): boolean =>
+  const isWrong = ({ field, isCertain, key }: RuleWarning): boolean =>
     (isCertain && !(field !== undefined && Object.hasOwn(more, field))) ||
     (key !== undefined && asked.payload.includes(`"${key}"`))
-  for (const one of rule.mistakes) if (!isWrong(one)) yield* Console.error(`warning: ${pointedOut(sql, one)}`)
-  const mistakes = [
-    ...rule.mistakes.filter(isWrong).map((one) => pointedOut(sql, one)),
-    ...(template === undefined ? [] : templateMistakes(template, rule.statement)).map((one) => `--template: ${one}`)
+  for (const one of rule.warnings) if (!isWrong(one)) yield* Console.error(`warning: ${pointedOut(sql, one)}`)
+  const errors = [
+    ...rule.warnings.filter(isWrong).map((one) => pointedOut(sql, one)),
+    ...(template === undefined ? [] : lintTemplate(template, rule.statement)).map((one) => `--template: ${one}`)
   ]
-  if (mistakes.length > 0) return yield* exitWith(ExitCode.Usage, mistakes)
+  if (errors.length > 0) return yield* exitWith(ExitCode.Usage, errors)
 })

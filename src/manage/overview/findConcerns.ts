@@ -117,7 +117,7 @@ function* ofNode(node: ManagedNode): Iterable<Found> {
 }
 
 const troublesOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
-  const { last_unreadable: last, reason, set_aside, state, unreadable = 0, warnings: [mistake] = [] } = rule
+  const { last_unreadable: last, reason, set_aside, state, unreadable = 0, warnings: [warning] = [] } = rule
   if (rule.retry_seconds !== undefined) return [reason, `(next attempt within ${rule.retry_seconds} s)`]
   if (state === "troubled" || state === "faulty") return [reason]
   const tooLarge = rule.dropped["too_large"] ?? 0
@@ -128,7 +128,7 @@ const troublesOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
       counted(unreadable, "payload")
     } as JSON. The last one: ${last.reason} at position ${last.position}.`,
     tooLarge > 0 && `It has dropped the results of ${counted(tooLarge, "message")} at a limit, which the log names.`,
-    mistake !== undefined && state !== "disabled" && `It has a mistake: ${mistake}`
+    warning !== undefined && state !== "disabled" && `It has a warning: ${warning}`
   ].filter((trouble) => trouble !== false)
 }
 

@@ -1,13 +1,13 @@
 // Runs the SQL of a message rule that is not stored yet on recent messages, and proposes a table for its results.
 import { Effect, Result } from "effect"
 import { eventError } from "../../messageRules/eventSources.ts"
+import { lintTemplate, unusedFields } from "../../messageRules/lintTemplate.ts"
 import { MessageColumns } from "../../messageRules/MessageColumns.ts"
 import { newMessageId } from "../../messageRules/RunningRule.ts"
 import { isTableName, proposeTable } from "../../messageRules/sinks/sql/proposeTable.ts"
 import { type ParsedRule, parseRule } from "../../messageRules/sql/parseRule.ts"
 import { jsonOf, textOf } from "../../messageRules/sql/Value.ts"
 import { parseTemplate, type Template } from "../../messageRules/template.ts"
-import { templateMistakes, unusedFields } from "../../messageRules/templateMistakes.ts"
 import { bridgeError, topicFiltersOf } from "../../messageRules/topicSources.ts"
 import { type TriedRule, tryRule } from "../../messageRules/tryRule.ts"
 import { Message } from "../../mqtt/Message.ts"
@@ -133,9 +133,9 @@ export const tryDraftRule = Effect.fnUntraced(function* (
   return {
     faults: [],
     warnings: [
-      ...rule.mistakes.map(({ column, line, message }): RuleRemark => ({ key: "sql", message, line, column })),
+      ...rule.warnings.map(({ column, line, message }): RuleRemark => ({ key: "sql", message, line, column })),
       ...[
-        ...templateMistakes(parsed.success, rule.statement),
+        ...lintTemplate(parsed.success, rule.statement),
         ...template === undefined ? [] : unusedFields(template, rule.statement)
       ].map((message): RuleRemark => ({ key: "template", message }))
     ],

@@ -9,7 +9,7 @@ interface Signature {
   readonly fewest: number
   readonly most: number
   /** Returns a text if the call can never do what its writer meant. The rule starts with a warning. */
-  readonly mistake?: (literals: Literals) => string | undefined
+  readonly warning?: (literals: Literals) => string | undefined
   /** Returns a text if the rule must be refused. */
   readonly error?: (literals: Literals) => string | undefined
   /** True if equal arguments can give another result. FOREACH calls other functions once if they ignore its element. */

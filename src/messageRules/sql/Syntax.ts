@@ -1,4 +1,4 @@
-// A message rule as the parser has read it. `compile.ts` makes functions of it, and `findMistakes.ts` checks it.
+// A message rule as the parser has read it. `compile.ts` makes functions of it, and `findWarnings.ts` checks it.
 import type { RuleFunction } from "./RuleFunction.ts"
 import type { Step, Value } from "./Value.ts"
 

@@ -4,7 +4,7 @@ import { messageRuleDefaults } from "../../config/sections/messageRules.ts"
 import { atOnce, type Work } from "../../otp/inSlices.ts"
 import { RuleLimit } from "./Budget.ts"
 import { Compiler, type Select } from "./compile.ts"
-import { findMistakes, type Mistake } from "./findMistakes.ts"
+import { findWarnings, type Warning } from "./findWarnings.ts"
 import type { JsonMemo } from "./JsonMemo.ts"
 import { Parser } from "./Parser.ts"
 import { type Columns, messageSize, Scope } from "./Scope.ts"
@@ -14,7 +14,7 @@ import { isList, isMap, lengthOf, newMap, partOf, type Step, type ValueMap } fro
 
 export type { RuleError } from "./tokens.ts"
 
-export type RuleMistake = RuleError & Omit<Mistake, "at">
+export type RuleWarning = RuleError & Omit<Warning, "at">
 
 export interface ParsedRule {
   readonly statement: Statement
@@ -22,7 +22,7 @@ export interface ParsedRule {
   readonly sources: ReadonlyArray<string>
   readonly calledFunctions: ReadonlyArray<string>
   /** The parts that cannot do what their writer meant. The rule runs all the same. */
-  readonly mistakes: ReadonlyArray<RuleMistake>
+  readonly warnings: ReadonlyArray<RuleWarning>
   /** `json` may be shared by the rules of a message. */
   readonly scopeFor: (columns: Columns, json?: JsonMemo) => Scope
   /** SELECT gives one result or none, FOREACH one for each element. Throws RuleLimit. */
@@ -70,7 +70,7 @@ const ruleOf = (statement: Statement, sql: string): ParsedRule => {
     statement,
     sources: sources.map(({ text }) => text),
     calledFunctions: all.flatMap((one) => one.kind === "call" ? [one.name] : []),
-    mistakes: findMistakes(statement, sql).map(({ at, ...one }) => ({ ...one, ...errorAt(sql, at, one.message) })),
+    warnings: findWarnings(statement, sql).map(({ at, ...one }) => ({ ...one, ...errorAt(sql, at, one.message) })),
     scopeFor,
     forTemplates: (result, paths, scope) => {
       const complete = each?.selections.length === 0 ? withNames(result, paths, each.name, scope) : result

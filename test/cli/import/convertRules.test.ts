@@ -79,7 +79,7 @@ describe("rules of EMQX", () => {
     assert.notInclude(notes.join(), "hush")
   })
 
-  it("a mistake and another filling of a template are named", async () => {
+  it("a warning and another filling of a template are named", async () => {
     const action = `{ function = republish, args { topic = a, payload = """{"all": \${payload}}""" } }`
     const { notes, tree } = await emqx(rule(`SELECT payload, payload.AM2301-2.Humidity AS h FROM "t"`, action))
     assert.isDefined(tree.message_rules.r)

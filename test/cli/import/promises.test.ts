@@ -1,5 +1,5 @@
-// Random settings in every format, with and without mistakes. The result never grants more than its source, and the
-// broker can start with it. Without a mistake it also grants no less. SEED=7 repeats one run.
+// Random settings in every format, with and without errors. The result never grants more than its source, and the
+// broker can start with it. Without an error it also grants no less. SEED=7 repeats one run.
 import { assert, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { once } from "node:events"

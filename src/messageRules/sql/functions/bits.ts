@@ -99,7 +99,7 @@ const subbits = define(
   ],
   ([from, start, length, type, sign, order], { budget }) =>
     fieldOf(from, { start, length, type, isSigned: sign === "signed", isLittle: order === "little" }, budget),
-  { mistake: wrongFloat }
+  { warning: wrongFloat }
 )
 
 export const bitFunctions: Functions = {

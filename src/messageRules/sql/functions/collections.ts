@@ -89,7 +89,7 @@ const nthFor = ([a, b]: ReadonlyArray<Answer>) => {
 export const collectionFunctions: Functions = {
   nth: {
     ...nthOfList,
-    mistake: (literals) => nthFor(literals).mistake?.(literals),
+    warning: (literals) => nthFor(literals).warning?.(literals),
     callExactly: (values, scope) => nthFor(values).callExactly(values, scope)
   },
   length: define([list], ([from]) => lengthOf(from), lookup),

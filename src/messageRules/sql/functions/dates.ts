@@ -108,7 +108,7 @@ export const parseRfc3339 = (text: string): { readonly time: bigint; readonly fr
 }
 
 /** Returns a text if the format can never do what its writer meant. */
-export const formatMistake = (format: string, use: "read" | "write"): string | undefined => {
+export const formatWarning = (format: string, use: "read" | "write"): string | undefined => {
   const known = use === "read" ? readable : written
   const unknown = /%[-:\d]*[A-Za-z]/.exec(format.replace(known, " "))?.[0]
   const all = [...widths.keys()].map((sign) => `%${sign}`).join(" ")

@@ -25,7 +25,7 @@ export const optional = <T, const D>(parameter: Parameter<T>, value: D): Paramet
 
 type Arguments<P> = { readonly [K in keyof P]: P[K] extends Parameter<infer T> ? T : never }
 
-type Traits = Pick<ExactFunction, "error" | "isLookup" | "isVolatile" | "mistake">
+type Traits = Pick<ExactFunction, "error" | "isLookup" | "isVolatile" | "warning">
 
 export type Functions = Readonly<Record<string, ExactFunction>>
 
@@ -51,7 +51,7 @@ export const define = <const P extends ReadonlyArray<Parameter<unknown>>>(
   ...traits,
   fewest: parameters.filter(({ otherwise }) => otherwise === undefined).length,
   most: parameters.length,
-  mistake: (literals) => wrongConstant(parameters, literals) ?? traits.mistake?.(literals),
+  warning: (literals) => wrongConstant(parameters, literals) ?? traits.warning?.(literals),
   callExactly: (values, scope) => {
     const converted: Array<unknown> = []
     for (let index = 0; index < parameters.length; index++) {
@@ -68,7 +68,7 @@ export const define = <const P extends ReadonlyArray<Parameter<unknown>>>(
 export const overloaded = (short: ExactFunction, long: ExactFunction): ExactFunction => ({
   ...long,
   fewest: short.fewest,
-  mistake: (literals) => (literals.length > short.most ? long : short).mistake?.(literals),
+  warning: (literals) => (literals.length > short.most ? long : short).warning?.(literals),
   callExactly: (values, scope) => (values.length > short.most ? long : short).callExactly(values, scope)
 })
 

@@ -38,7 +38,7 @@ export const messageFunctions: Functions = {
     budget.spend((topic.length + filter.length) * partSteps / 2)
     return matches(filter, topic)
   }, {
-    mistake: ([, filter]) =>
+    warning: ([, filter]) =>
       typeof filter === "string" && !validateTopicFilter(filter) ? `'${filter}' is not a topic filter` : undefined
   }),
   uuid_v4: define([], () => randomUUID(), volatile),

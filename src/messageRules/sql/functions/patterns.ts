@@ -123,7 +123,7 @@ export const patternFunctions: Functions = {
   regex_match: define(
     [binary, binary],
     ([value, pattern], { budget }) => searchIn(bytesOf(value), pattern, false, budget)?.next(),
-    { error: (literals) => wasAccepted(literals) ? undefined : patternError(literals), mistake: patternError }
+    { error: (literals) => wasAccepted(literals) ? undefined : patternError(literals), warning: patternError }
   ),
   regex_extract: define([binary, binary], ([value, pattern], { budget }) => {
     const subject = bytesOf(value)
@@ -131,7 +131,7 @@ export const patternFunctions: Functions = {
     return search && (search.next() ? groupsOf(subject, search, budget) : [])
   }, {
     error: patternError,
-    mistake: (literals) => {
+    warning: (literals) => {
       const regex = constantPattern(literals)
       if (regex === undefined || regex instanceof RegexRefused || regex.groups > 0 || isConstantCall(literals)) {
         return undefined
@@ -146,7 +146,7 @@ export const patternFunctions: Functions = {
     return search && replaced(subject, search, replacementOf(template), budget)
   }, {
     error: patternError,
-    mistake: (literals) => {
+    warning: (literals) => {
       const regex = constantPattern(literals)
       const template = binary.read(literals[2])
       if (regex === undefined || regex instanceof RegexRefused || template === undefined) return undefined

@@ -170,7 +170,7 @@ const formatted = (format: string, values: ReadonlyArray<Answer>, budget: Budget
 }
 
 /** `given` is the number of values, if the rule shows it. */
-const formatMistake = (format: Answer, given: number | undefined): string | undefined => {
+const formatWarning = (format: Answer, given: number | undefined): string | undefined => {
   if (typeof format !== "string") return undefined
   let wanted = 0
   for (const [all, , width, precision, pad, , letter = ""] of format.matchAll(controls)) {
@@ -192,9 +192,9 @@ export const sprintfFunctions: Functions = {
       const format = binary.read(given)
       return format === undefined ? undefined : formatted(byteString(format), values, budget)
     }),
-    mistake: (literals: Literals) => formatMistake(literals[0], literals.length - 1)
+    warning: (literals: Literals) => formatWarning(literals[0], literals.length - 1)
   },
   sprintf_s: define([binary, list], ([format, values], { budget }) => formatted(byteString(format), values, budget), {
-    mistake: ([format, values]) => formatMistake(format, isList(values) ? values.length : undefined)
+    warning: ([format, values]) => formatWarning(format, isList(values) ? values.length : undefined)
   })
 }

@@ -6,7 +6,7 @@ import { byteString } from "./binary.ts"
 import {
   floorDivided,
   formatDate,
-  formatMistake,
+  formatWarning,
   type Offset,
   offsetAt,
   parseDate,
@@ -87,9 +87,9 @@ const read = (name: Unit, zone: Offset, [format, date]: readonly [string, string
 }
 
 const formatAt = (index: number, use: "read" | "write") => ({
-  mistake: (literals: Literals) => {
+  warning: (literals: Literals) => {
     const format = literals[index]
-    return typeof format === "string" ? formatMistake(format, use) : undefined
+    return typeof format === "string" ? formatWarning(format, use) : undefined
   }
 })
 

@@ -18,7 +18,7 @@ describe("docs/rule-functions.md", () => {
     assert.isAbove(examples.length, 40)
     for (const [, expression = "", expected] of examples) {
       assert.strictEqual(jsonOf(valueOf(expression)), expected, expression)
-      assert.deepEqual(ruleFor(expression).mistakes, [], expression)
+      assert.deepEqual(ruleFor(expression).warnings, [], expression)
     }
   })
 })

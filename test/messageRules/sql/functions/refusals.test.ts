@@ -6,7 +6,7 @@ import { parseRule } from "../../../../src/messageRules/sql/parseRule.ts"
 import type { Value } from "../../../../src/messageRules/sql/Value.ts"
 import { ruleFor, valueOf } from "./evaluate.ts"
 
-describe("a rule starts, and its mistake is named", () => {
+describe("a rule starts, and its warning is shown", () => {
   const cases: ReadonlyArray<readonly [string, string]> = [
     ["now_timestamp('ms')", "value 1 must be 'second', 'millisecond', 'microsecond' or 'nanosecond', not 'ms'"],
     ["format_date('second', 'Europe/Berlin', '%Y', timestamp)", "value 2 must be an offset"],
@@ -37,7 +37,7 @@ describe("a rule starts, and its mistake is named", () => {
     ["regex_replace(payload, '(a)', '\\2')", "names group 2"]
   ]
   for (const [expression, words] of cases) {
-    it(expression, () => assert.include(ruleFor(expression).mistakes.map(({ message }) => message).join(), words))
+    it(expression, () => assert.include(ruleFor(expression).warnings.map(({ message }) => message).join(), words))
   }
 })
 

@@ -1,7 +1,7 @@
 // Finds the parts of a message rule that are valid SQL, but cannot do what their writer meant: names that do not exist,
 // indexes that find nothing, conditions that never change. Pure. Invariant: it changes nothing about how the rule runs.
 import { nearest } from "../../config/suggest.ts"
-import { comparisonMistake, reasonMistake } from "./comparisonMistakes.ts"
+import { comparisonWarning, reasonWarning } from "./comparisonWarning.ts"
 import { type Fields, fieldsOf, fieldsOfEmqxOnly, isFieldName, keysOfField, type Kind } from "./fields.ts"
 import { isNumeric, numericOf } from "./numbers.ts"
 import {
@@ -15,7 +15,7 @@ import {
 } from "./Syntax.ts"
 import { isList, isMap, jsonOf, type Value } from "./Value.ts"
 
-export interface Mistake {
+export interface Warning {
   readonly at: number
   readonly message: string
   /** False if the writer may have meant it. */
@@ -26,7 +26,7 @@ export interface Mistake {
   readonly key?: string
 }
 
-export const findMistakes = (statement: Statement, sql: string): ReadonlyArray<Mistake> =>
+export const findWarnings = (statement: Statement, sql: string): ReadonlyArray<Warning> =>
   new Checker(statement, sql).check()
 
 const kindOfValue = (value: Value): Kind =>
@@ -61,7 +61,7 @@ class Checker {
   private readonly fields: Fields
   /** The names that AS has given so far. */
   private readonly names = new Map<string, Kind>()
-  private readonly found: Array<Mistake> = []
+  private readonly found: Array<Warning> = []
 
   constructor(statement: Statement, sql: string) {
     this.statement = statement
@@ -70,7 +70,7 @@ class Checker {
     this.fields = fieldsOf(this.sources)
   }
 
-  check(): ReadonlyArray<Mistake> {
+  check(): ReadonlyArray<Warning> {
     const { each, selections, sources, where } = this.statement
     for (const { at, text } of sources) {
       if (/^\$(?:event|bridge)s?\//i.test(text) && !/^\$(?:events|bridges)\//.test(text)) {
@@ -95,7 +95,7 @@ class Checker {
     return this.found.toSorted((a, b) => a.at - b.at)
   }
 
-  private add(at: number, message: string, isCertain = true, more: Pick<Mistake, "field" | "key"> = {}): void {
+  private add(at: number, message: string, isCertain = true, more: Pick<Warning, "field" | "key"> = {}): void {
     this.found.push({ at, message, isCertain, ...more })
   }
 
@@ -167,7 +167,7 @@ class Checker {
 
   private expression(expression: Expression, mayBeMissing = false): void {
     if (expression.kind === "arithmetic" && this.isKeyWithDash(expression)) {
-      // The halves of the key are no mistakes of their own.
+      // The halves of the key get no warnings of their own.
       const { left } = expression
       return this.expression(left.kind === "part" ? left.from : left)
     }
@@ -209,8 +209,8 @@ class Checker {
         return this.compared({ at, sign: "=" }, expression.subject, whens)
       }
       case "call": {
-        const mistake = expression.called.mistake?.(expression.operands.map(constantOf))
-        if (mistake !== undefined) this.add(at, `${expression.name}: ${mistake}`)
+        const warning = expression.called.warning?.(expression.operands.map(constantOf))
+        if (warning !== undefined) this.add(at, `${expression.name}: ${warning}`)
         return this.reasons(expression.operands)
       }
       default:
@@ -308,8 +308,8 @@ class Checker {
   ): void {
     const side = (one: Expression) => ({ kind: this.kindOf(one), field: this.fieldOf(one), value: constantOf(one) })
     for (const right of others) {
-      const mistake = comparisonMistake(sign, side(left), side(right), this.sources)
-      if (mistake !== undefined) this.add(others.length === 1 ? at : right.at, mistake)
+      const warning = comparisonWarning(sign, side(left), side(right), this.sources)
+      if (warning !== undefined) this.add(others.length === 1 ? at : right.at, warning)
     }
     this.reasons([left, ...others])
   }
@@ -320,8 +320,8 @@ class Checker {
     for (const operand of operands) {
       const value = constantOf(operand)
       for (const word of isList(value) ? value : [value]) {
-        const mistake = typeof word === "string" ? reasonMistake(word, this.sources) : undefined
-        if (mistake !== undefined) this.add(operand.at, mistake, false)
+        const warning = typeof word === "string" ? reasonWarning(word, this.sources) : undefined
+        if (warning !== undefined) this.add(operand.at, warning, false)
       }
     }
   }

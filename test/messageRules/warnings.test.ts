@@ -13,7 +13,7 @@ const warningsOf = (sql: string, template = "", publishTopic = "out"): ReadonlyA
 const where = (condition: string, source = "t/#") => `SELECT node FROM "${source}" WHERE ${condition}`
 const gone = "$events/client_disconnected"
 
-describe("a mistake", () => {
+describe("a warning", () => {
   it.each([
     [
       `SELECT payload.AM2301-2.Humidity AS h FROM "t"`,

@@ -26,7 +26,7 @@ const overlap = (a: ReadonlyArray<Step>, b: ReadonlyArray<Step>): boolean =>
     index >= b.length || step === b[index] || (typeof step === "number" && typeof b[index] === "number")
   )
 
-const mistakeOf = (path: ReadonlyArray<Step>, statement: Statement): string | undefined => {
+const warningOf = (path: ReadonlyArray<Step>, statement: Statement): string | undefined => {
   const [name] = path
   if (path.includes(0)) return "lists count from 1"
   if (name === undefined || (name === "id" && path.length === 1)) return undefined
@@ -38,11 +38,11 @@ const mistakeOf = (path: ReadonlyArray<Step>, statement: Statement): string | un
   return `${statement.each === undefined ? "SELECT" : "DO"} does not give it${advice}`
 }
 
-/** One line for each mistake. */
-export const templateMistakes = ({ paths, texts }: Template, statement: Statement): ReadonlyArray<string> => [
+/** One line for each warning. */
+export const lintTemplate = ({ paths, texts }: Template, statement: Statement): ReadonlyArray<string> => [
   ...new Set(paths.flatMap((path) => {
-    const mistake = mistakeOf(path, statement)
-    return mistake === undefined ? [] : [`\${${shown(path)}} is always null: ${mistake}`]
+    const warning = warningOf(path, statement)
+    return warning === undefined ? [] : [`\${${shown(path)}} is always null: ${warning}`]
   })),
   ...texts.some((text) => text.includes("${")) ? ["a ${ has no closing }, so it is no placeholder"] : []
 ]

@@ -16,8 +16,8 @@ export interface Side {
 
 const eventsOf = (sources: ReadonlyArray<string>) => sources.filter(isEventSource).map(eventOf)
 
-/** Returns the mistake in words. */
-export const comparisonMistake = (
+/** Returns a warning. */
+export const comparisonWarning = (
   sign: Comparison,
   left: Side,
   right: Side,
@@ -86,8 +86,8 @@ const ofDeliveries: ReadonlyMap<string, string> = new Map([
 
 const ofEmqxOnly = ["no_local", "expired", "receive_maximum_exceeded", "packet_identifier_inuse"]
 
-/** Returns the mistake in words if `word` is a reason that only EMQX gives for these sources. */
-export const reasonMistake = (word: string, sources: ReadonlyArray<string>): string | undefined => {
+/** Returns a warning if `word` is a reason that only EMQX gives for these sources. */
+export const reasonWarning = (word: string, sources: ReadonlyArray<string>): string | undefined => {
   const events = eventsOf(sources)
   const isEnd = events.includes("client_disconnected") || sources.some((source) => source.startsWith("$SYS/"))
   const isDrop = events.some((event) => event?.endsWith("dropped"))
