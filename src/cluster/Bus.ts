@@ -76,7 +76,7 @@ export const FrameKind = {
   Closing: 0x50,
   LateRefused: 0x51,
   AskBarrier: 0x52,
-  Trouble: 0x53,
+  Unsettled: 0x53,
   Connections: 0x54,
   ConnectionsQuestion: 0x55,
   ConnectionsAnswer: 0x56,

@@ -92,7 +92,7 @@ export const texts = {
   },
   state: {
     healthy: "Healthy",
-    troubled: "Running with an error",
+    degraded: "Running with an error",
     offline: "No connection",
     storeFails: "The store cannot write",
     refuses: "Refusing new clients",

@@ -237,7 +237,7 @@ export class MessageRules implements Extension {
         readers: undefined,
         writer: undefined,
         scope: undefined,
-        trouble: undefined,
+        sinkError: undefined,
         error: undefined
       }
       const writer = yield* Effect.tapError(this.writerOf(active, one), ({ message }) => {
@@ -278,9 +278,9 @@ export class MessageRules implements Extension {
               done()
             }
           },
-          troubled: (reason, retryMillis, answer) => {
+          failing: (reason, retryMillis, answer) => {
             active.answer = answer
-            this.troubled(active, reason, retryMillis)
+            this.failing(active, reason, retryMillis)
           }
         }
       )
@@ -315,13 +315,13 @@ export class MessageRules implements Extension {
     return Scope.provide(openWriter(one, active.sink, services.settings.node), active.scope)
   }
 
-  private troubled(active: Active, reason: string | undefined, retryMillis: number): void {
+  private failing(active: Active, reason: string | undefined, retryMillis: number): void {
     const { log } = this.parts.services
     const { name, sink } = active.rule.settings
     if (reason === undefined) log.info("message rule: the sink takes results again", { rule: name, sink })
     else {
       active.rule.tally.retried++
-      if (active.trouble === undefined) {
+      if (active.sinkError === undefined) {
         log.warning("message rule: the sink takes nothing now, the results wait", {
           rule: name,
           sink,
@@ -330,7 +330,7 @@ export class MessageRules implements Extension {
         })
       }
     }
-    active.trouble = reason
+    active.sinkError = reason
     active.retryAt = performance.now() + retryMillis
   }
 

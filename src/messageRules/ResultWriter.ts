@@ -19,7 +19,7 @@ export interface WriterOwner {
    * Reports that the target accepts no results at the moment. `undefined` means that it works again. `answer` has the
    * words of the target, which may quote values.
    */
-  troubled(reason: string | undefined, retryMillis: number, answer?: string): void
+  failing(reason: string | undefined, retryMillis: number, answer?: string): void
 }
 
 export type RunWrite = (
@@ -143,7 +143,7 @@ class Partition {
   private finished(attempt: Attempt, result: void | SinkFailed): void {
     const { batch, isHeld } = attempt
     if (!(result instanceof SinkFailed)) this.settle(attempt)
-    else if (result.trouble !== "data") {
+    else if (result.kind !== "data") {
       const { done = 0, refused } = result
       if (isHeld) this.held.unshift(...batch)
       else this.cut.unshift(batch.slice(done))
@@ -211,7 +211,7 @@ export class ResultWriter {
   private refusedInARow = 0
   /** The target answers, but its refusals point to wrong settings. The next written result ends this. */
   private suspicion: SinkFailed | undefined
-  private isTroubled = false
+  private isFailing = false
   /** A written result has ended the suspicion, so held results have to be tried again. */
   private hasReleased = false
   private isStopped = false
@@ -276,7 +276,7 @@ export class ResultWriter {
     const advice = this.writer.adviceIfAllRefused
     if (++this.refusedInARow !== manyRefusals || advice === undefined) return
     const message = `${manyRefusals} results in a row were dead-lettered, so ${advice}. ${logged}`
-    this.suspect(new SinkFailed({ trouble: "data", message }))
+    this.suspect(new SinkFailed({ kind: "data", message }))
   }
 
   private suspect(failure: SinkFailed): void {
@@ -285,12 +285,12 @@ export class ResultWriter {
       this.retryHeld = undefined
       for (const partition of this.partitions) partition.tryOldestHeld()
     }, this.settings.retryMaxMillis)
-    this.troubled(failure, this.settings.retryMaxMillis)
+    this.failing(failure, this.settings.retryMaxMillis)
   }
 
-  private troubled({ answer, message }: SinkFailed, retryMillis: number): void {
-    this.isTroubled = true
-    this.owner.troubled(message, retryMillis, answer)
+  private failing({ answer, message }: SinkFailed, retryMillis: number): void {
+    this.isFailing = true
+    this.owner.failing(message, retryMillis, answer)
   }
 
   /** The target has answered, so it works again, even if it has refused all results. */
@@ -301,23 +301,23 @@ export class ResultWriter {
     this.probing = undefined
     this.pauseMillis = 0
     this.hasReleased = false
-    if (this.isTroubled && this.suspicion === undefined) {
-      this.isTroubled = false
-      this.owner.troubled(undefined, 0)
+    if (this.isFailing && this.suspicion === undefined) {
+      this.isFailing = false
+      this.owner.failing(undefined, 0)
     }
     if (wakesAll) { for (const partition of this.partitions) partition.go() }
   }
 
   /** `hasProgress` is true if the target took some results before it failed. */
   failed(partition: Partition, failure: SinkFailed, hasProgress: boolean): void {
-    // Batches that were under way when the trouble began fail too. Their partitions wait.
+    // Batches that were under way when the outage began fail too. Their partitions wait.
     if (this.probing !== undefined && this.probing !== partition) return
     const { retryMaxMillis, retryMinMillis } = this.settings
     const next = this.pauseMillis === 0 || hasProgress ? retryMinMillis : this.pauseMillis * (2 + Math.random())
-    this.pauseMillis = failure.trouble === "setting" ? retryMaxMillis : Math.min(retryMaxMillis, next)
+    this.pauseMillis = failure.kind === "setting" ? retryMaxMillis : Math.min(retryMaxMillis, next)
     const pause = Math.max(this.pauseMillis, Math.min(failure.retryAfterMillis ?? 0, 3_600_000))
     this.probing = partition
-    this.troubled(failure, pause)
+    this.failing(failure, pause)
     this.retry = setTimeout(() => this.endPause(), pause)
   }
 

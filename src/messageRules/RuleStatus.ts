@@ -9,7 +9,7 @@ export interface RuleStatus {
   readonly state: RuleState
   /** Why it is in this state, in words. "" = running. */
   readonly reason: string
-  /** The words of the sink about its trouble. They may quote payloads. */
+  /** The words of the sink about its failure. They may quote payloads. */
   readonly sinkAnswer: string | undefined
   /** The sink is tried again within this time. Undefined unless the rule pauses after a failure. */
   readonly retryMillis: number | undefined

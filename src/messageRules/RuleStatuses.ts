@@ -12,8 +12,8 @@ import type { RunningRule } from "./RunningRule.ts"
 export interface RuleHealth {
   readonly rule: RunningRule
   /** Why the sink fails. Undefined while it works. */
-  trouble: string | undefined
-  /** The words of the sink about its trouble. */
+  sinkError: string | undefined
+  /** The words of the sink about its failure. */
   answer?: string | undefined
   /** The end of the pause after a failure, as a time of `performance.now()`. */
   retryAt?: number
@@ -22,10 +22,10 @@ export interface RuleHealth {
 
 const storePatienceMillis = 1_000
 
-const stateOf = ({ error, rule, trouble }: RuleHealth): RuleState => {
+const stateOf = ({ error, rule, sinkError }: RuleHealth): RuleState => {
   if (error !== undefined) return "faulty"
   if (!rule.settings.enabled) return "disabled"
-  return trouble === undefined ? "running" : "troubled"
+  return sinkError === undefined ? "running" : "troubled"
 }
 
 export class RuleStatuses {
@@ -56,7 +56,7 @@ export class RuleStatuses {
   }
 
   of(health: RuleHealth): RuleStatus {
-    const { answer, error, rule: { notices, settings: { name, sink }, tally, warnings }, trouble } = health
+    const { answer, error, rule: { notices, settings: { name, sink }, tally, warnings }, sinkError } = health
     const waiting = this.sessions.all().filter(({ ruleName }) => ruleName === name)
       .map((session) => this.waitingIn(session).look(session))
     const ages = waiting.flatMap(({ oldestMillis }) => oldestMillis ?? [])
@@ -65,7 +65,7 @@ export class RuleStatuses {
     return {
       name,
       state: stateOf(health),
-      reason: error ?? trouble ?? "",
+      reason: error ?? sinkError ?? "",
       sink,
       sinkAnswer: answer,
       retryMillis: retryMillis > 0 ? retryMillis : undefined,

@@ -10,10 +10,10 @@ import type { Parsed } from "./template.ts"
  * target refuses at least one result permanently. "setting" means that an operator has to change the settings or the
  * target, for example add a missing table. The writer then tries again after its longest pause.
  */
-export type SinkTrouble = "passing" | "data" | "setting"
+export type FailureKind = "passing" | "data" | "setting"
 
 export class SinkFailed extends Data.TaggedError("SinkFailed")<{
-  readonly trouble: SinkTrouble
+  readonly kind: FailureKind
   /** One line in the broker's own words, without secrets and without values. The log and all viewers may show it. */
   readonly message: string
   /** The words of the target. They may quote values, so only those who may read payloads see them. */
@@ -37,14 +37,14 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
 }> {}
 
 /** "doubtful" is "data" with `isDoubtful`. */
-export type Verdict = SinkTrouble | "doubtful"
+export type Verdict = FailureKind | "doubtful"
 
 export const sinkFailed = (
   verdict: Verdict,
   said: Pick<SinkFailed, "answer" | "message" | "retryAfterMillis">
 ): SinkFailed =>
   new SinkFailed(
-    verdict === "doubtful" ? { ...said, trouble: "data", isDoubtful: true } : { ...said, trouble: verdict }
+    verdict === "doubtful" ? { ...said, kind: "data", isDoubtful: true } : { ...said, kind: verdict }
   )
 
 /** A text is a `message` without an answer. */
@@ -61,7 +61,7 @@ export interface Writer {
   readonly write: (results: ReadonlyArray<Envelope>) => Effect.Effect<void, SinkFailed>
   /** Returns how many of the waiting results the next batch should have, at least one. Undefined: all. */
   readonly fitting?: (results: number) => number
-  /** If this is defined, a long run of refusals counts as trouble, and this text says where to look. */
+  /** If this is defined, a long run of refusals counts as a failure, and this text says where to look. */
   readonly adviceIfAllRefused?: string
   /** Lets the target check the template without writing. Returns the finding, or undefined if it cannot check it. */
   readonly check?: Effect.Effect<string | undefined, SinkFailed>
@@ -90,7 +90,7 @@ export const failureOfDefect = (defect: unknown): SinkFailed => {
   const { message = String(defect), name = "Error", stack = "" } = defect instanceof Error ? defect : {}
   const location = /^\s+at .*?([\w.-]+:\d+):\d+\)?$/m.exec(stack.replace(message, ""))?.[1]
   return new SinkFailed({
-    trouble: "data",
+    kind: "data",
     isDoubtful: true,
     message: `the sink has failed with a defect (${name}${location === undefined ? "" : ` at ${location}`})`,
     answer: message.replace(/\s+/g, " ").slice(0, 300)

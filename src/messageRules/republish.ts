@@ -139,5 +139,5 @@ export const republishing = (
   return { write }
 }
 
-const failed = (trouble: SinkFailed["trouble"], message: string, refused: ReadonlyMap<number, string>, done = 0) =>
-  Effect.fail(new SinkFailed({ trouble, message, refused, done }))
+const failed = (kind: SinkFailed["kind"], message: string, refused: ReadonlyMap<number, string>, done = 0) =>
+  Effect.fail(new SinkFailed({ kind, message, refused, done }))

@@ -38,7 +38,7 @@ export class HookFailures {
   }
 
   /** Undefined unless the hook has failed `maxFailures` times since its last answer. */
-  get trouble(): string | undefined {
+  get failure(): string | undefined {
     return this.inARow < this.maxFailures
       ? undefined
       : `${this.inARow} failures in a row, the last one: ${this.lastReason}`
@@ -67,6 +67,6 @@ export class HookFailures {
       this.isOff = false
       this.events.switchedOn()
     })
-    this.events.switchedOff(this.trouble ?? "", millis, Effect.delay(switchOn, millis))
+    this.events.switchedOff(this.failure ?? "", millis, Effect.delay(switchOn, millis))
   }
 }

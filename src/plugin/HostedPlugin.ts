@@ -64,10 +64,10 @@ export class HostedPlugin {
   }
 
   /** Names the hooks that fail again and again. It is "" if there are none. */
-  get trouble(): string {
+  get failure(): string {
     return this.goneBecause ?? this.info.hooks.flatMap((hook) => {
-      const { isOff, trouble } = this.failures[hook]
-      return trouble === undefined ? [] : `${hook}${isOff ? " is off" : ""}: ${trouble}`
+      const { isOff, failure } = this.failures[hook]
+      return failure === undefined ? [] : `${hook}${isOff ? " is off" : ""}: ${failure}`
     }).join("; ")
   }
 

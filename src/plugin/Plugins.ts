@@ -149,7 +149,7 @@ export class Plugins implements Extension {
         : current.isOff
         ? "off"
         : "running",
-      reason: current?.trouble || ofFile,
+      reason: current?.failure || ofFile,
       inProcess,
       topics: current?.info.topics ?? [],
       hooks: current?.info.hooks ?? [],
@@ -190,7 +190,7 @@ export class Plugins implements Extension {
       const inProcess = settings.plugin_settings.find((one) => one.name === name)?.inProcess === true
       const start = () => startOf(settings, name, file, this.states.of(name))
       const fork = yield* FiberSet.makeRuntime()
-      // A host reports trouble only after it was opened.
+      // A host reports failures only after it was opened.
       const events: HostEvents = {
         deed: (deed) => this.carryOut(name, deed),
         crashed: (reason) => plugin.failed(reason),

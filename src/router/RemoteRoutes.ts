@@ -48,7 +48,7 @@ export interface RemoteRoutes {
   /** The position of the last message from each node that has arrived here, and the last position of this node. */
   lastIds(): ReadonlyArray<MessageId>
   /** Returns `lastIds` while a node is away, and null while all nodes are reachable. */
-  lastIdsInTrouble(): ReadonlyArray<MessageId> | null
+  lastIdsInOutage(): ReadonlyArray<MessageId> | null
   /** Returns the positions that this node has not reached yet. */
   behind(ids: ReadonlyArray<MessageId>): ReadonlyArray<MessageId>
   /** Whether the message that is being delivered comes before one of these positions. */
@@ -86,7 +86,7 @@ const forwardedToNone: ForwardResult = { receivers: 0, forward: null }
 export const noRemoteRoutes: RemoteRoutes = {
   origin: null,
   lastIds: () => [],
-  lastIdsInTrouble: () => null,
+  lastIdsInOutage: () => null,
   behind: () => [],
   wasSeen: () => false,
   publish: () => forwardedToNone,

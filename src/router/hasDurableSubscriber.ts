@@ -1,4 +1,4 @@
-// Says whether a message with QoS 1 or 2 needs the store of this node. It is asked only while a store is in trouble.
+// Says whether a message with QoS 1 or 2 needs the store of this node. It is asked only while a store is failing.
 import type { Matches } from "./Matches.ts"
 import type { Route } from "./Route.ts"
 

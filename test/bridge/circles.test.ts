@@ -1,7 +1,7 @@
 // Three brokers in a ring, each with a bridge to the next one in both directions, and two parallel bridges between the same
 // brokers. There are several ways from each broker to each other one. Under load, while a link fails and a broker is
 // killed, every subscriber still gets each message. It gets it once, except that a killed broker has forgotten which
-// messages came the other way before. test/bridge/loops.test.ts has more shapes, without trouble.
+// messages came the other way before. test/bridge/loops.test.ts has more shapes, without faults.
 import { setTimeout as delay } from "node:timers/promises"
 import { describe, expect, it } from "vitest"
 import { eventually } from "../support/eventually.ts"
@@ -63,7 +63,7 @@ describe("several ways between brokers", () => {
       await traffic.begin()
       traffic.publish()
       await delay(300)
-      await settled("without trouble")
+      await settled("without faults")
       traffic.publish()
       await delay(100)
       paths[0]?.cut()

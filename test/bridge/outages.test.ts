@@ -23,8 +23,8 @@ const nothing = { lost: [], doubled: [], disordered: [], sessionsLost: [] }
 const shown = (findings: object): object =>
   Object.fromEntries(Object.entries(findings).map(([kind, all]) => [kind, Array.isArray(all) ? all.slice(0, 5) : all]))
 
-/** A kill follows some trouble of the link, so messages wait on both sides when a broker dies. */
-const troubles: ReadonlyArray<(link: Link) => void> = [
+/** A kill follows a fault of the link, so messages wait on both sides when a broker dies. */
+const faults: ReadonlyArray<(link: Link) => void> = [
   (link) => link.cut(),
   (link) => link.stall(),
   (link) => void (link.delayMillis = 50)
@@ -53,10 +53,10 @@ describe(`outages under load, seed ${seed}`, () => {
       await traffic.begin()
       for (let round = 1; round <= rounds; round++) {
         const killed = random(2) === 0 ? near : far
-        const trouble = random(troubles.length)
+        const fault = random(faults.length)
         traffic.publish()
         await delay(random(500))
-        troubles[trouble]?.(far.link)
+        faults[fault]?.(far.link)
         await delay(random(500))
         // The link may be well again before the kill, or after it.
         const isCalmBefore = random(2) === 0
@@ -68,7 +68,7 @@ describe(`outages under load, seed ${seed}`, () => {
         await traffic.restart(killed)
         calm(far.link)
         const findings = await traffic.settle()
-        const what = `round ${round}, trouble ${trouble}, ${
+        const what = `round ${round}, fault ${fault}, ${
           killed === near ? "the broker with the bridge" : "the remote broker"
         } killed`
         expect(shown(findings), `${what}, seed ${seed}\n${traffic.logs}`).toEqual(nothing)

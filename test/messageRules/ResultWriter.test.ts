@@ -17,7 +17,7 @@ const taken = (count: number, clientId = "c"): ReadonlyArray<Taken> =>
   }))
 
 const start = (write: Writer["write"]) => {
-  const seen = { written: [] as Array<string>, refused: [] as Array<string>, trouble: [] as Array<string | undefined> }
+  const seen = { written: [] as Array<string>, refused: [] as Array<string>, errors: [] as Array<string | undefined> }
   const settings = { ...sinkDefaults, batchMillis: 0, retryMinMillis: 10, retryMaxMillis: 20 }
   const writer = new ResultWriter(settings, { write }, (effect, done) =>
     Effect.runFork(
@@ -29,7 +29,7 @@ const start = (write: Writer["write"]) => {
     written: (all) => seen.written.push(...all.map(({ result }) => result.id)),
     refused: ({ result }) => seen.refused.push(result.id),
     expired: () => {},
-    troubled: (reason) => seen.trouble.push(reason)
+    failing: (reason) => seen.errors.push(reason)
   })
   return { seen, writer }
 }
@@ -38,18 +38,16 @@ describe("the writer of a rule", () => {
   it("goes on with all clients after a target that did not answer has refused the waiting result", async () => {
     let isAway = true
     const { seen, writer } = start((results) => {
-      if (isAway) return Effect.fail(new SinkFailed({ trouble: "passing", message: "away" }))
-      return results[0]?.clientId === "c"
-        ? Effect.fail(new SinkFailed({ trouble: "data", message: "no" }))
-        : Effect.void
+      if (isAway) return Effect.fail(new SinkFailed({ kind: "passing", message: "away" }))
+      return results[0]?.clientId === "c" ? Effect.fail(new SinkFailed({ kind: "data", message: "no" })) : Effect.void
     })
     writer.push(taken(1))
-    await eventually("the target is in trouble", () => seen.trouble.length > 0)
+    await eventually("the target is failing", () => seen.errors.length > 0)
     // None of them shares the partition of the first.
     for (const clientId of ["d", "e", "f"]) writer.push(taken(1, clientId))
     isAway = false
     await eventually("the results of the others are written", () => seen.written.length === 3)
-    assert.deepEqual([seen.refused, seen.trouble.at(-1)], [["c0"], undefined])
+    assert.deepEqual([seen.refused, seen.errors.at(-1)], [["c0"], undefined])
     writer.stop()
   })
 
@@ -58,28 +56,28 @@ describe("the writer of a rule", () => {
     const { seen, writer } = start(([first]) => {
       if (first?.clientId !== "c") return Effect.void
       for (const one of old) one.expiresAt = 0
-      return Effect.fail(new SinkFailed({ trouble: "passing", message: "away" }))
+      return Effect.fail(new SinkFailed({ kind: "passing", message: "away" }))
     })
     writer.push(old)
-    await eventually("the target is in trouble", () => seen.trouble.length > 0)
+    await eventually("the target is failing", () => seen.errors.length > 0)
     writer.push(taken(1, "d"))
     await eventually("the result of the other client is written", () => seen.written.length === 1)
     writer.stop()
   })
 
-  it("reports a defect of its sink as trouble, and dead-letters the result once others are written", async () => {
+  it("reports a defect of its sink as a failure, and dead-letters the result once others are written", async () => {
     const { seen, writer } = start((results) => {
       if (results.some(({ id }) => id === "c0")) throw new TypeError("private")
       return Effect.void
     })
     writer.push(taken(1))
-    await eventually("the sink is in trouble", () => seen.trouble.length > 0)
-    assert.match(seen.trouble[0] ?? "", /^the sink has failed with a defect \(TypeError at ResultWriter.test.ts:\d+\)$/)
+    await eventually("the sink is failing", () => seen.errors.length > 0)
+    assert.match(seen.errors[0] ?? "", /^the sink has failed with a defect \(TypeError at ResultWriter.test.ts:\d+\)$/)
     assert.isEmpty(seen.refused)
     writer.push(taken(4).slice(1))
     await eventually("it is dead-lettered", () => seen.refused.length > 0)
     await eventually("the others are written", () => seen.written.length === 3)
-    assert.deepEqual([seen.written, seen.refused, seen.trouble.at(-1)], [["c1", "c2", "c3"], ["c0"], undefined])
+    assert.deepEqual([seen.written, seen.refused, seen.errors.at(-1)], [["c1", "c2", "c3"], ["c0"], undefined])
     writer.stop()
   })
 
@@ -105,7 +103,7 @@ describe("the writer of a rule", () => {
         written: (all) => sizes.push(all.length),
         refused: () => {},
         expired: () => {},
-        troubled: () => {}
+        failing: () => {}
       })
       for (const one of taken(results)) {
         writer.push([one])
@@ -134,7 +132,7 @@ describe("the writer of a rule", () => {
     let isAway = true
     const write = () => {
       attempts++
-      return isAway ? Effect.fail(new SinkFailed({ trouble: "passing", message: "away" })) : Effect.void
+      return isAway ? Effect.fail(new SinkFailed({ kind: "passing", message: "away" })) : Effect.void
     }
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] })
     try {
@@ -143,7 +141,7 @@ describe("the writer of a rule", () => {
         written: (all) => written.push(...all.map(({ result }) => result.id)),
         refused: () => {},
         expired: () => {},
-        troubled: () => {}
+        failing: () => {}
       })
       for (const clientId of "cdef") writer.push(taken(20, clientId))
       vi.advanceTimersByTime(minutes * 60_000)
@@ -167,7 +165,7 @@ describe("the writer of a rule", () => {
       asked.push(...results.slice(0, 3).map(({ id }) => id))
       return results.length <= 3
         ? Effect.void
-        : Effect.fail(new SinkFailed({ trouble: "passing", message: "busy", done: 3, refused: new Map([[1, "no"]]) }))
+        : Effect.fail(new SinkFailed({ kind: "passing", message: "busy", done: 3, refused: new Map([[1, "no"]]) }))
     })
     writer.push(taken(10))
     await eventually("all are written or refused", () => seen.written.length + seen.refused.length === 10)

@@ -31,13 +31,11 @@ describe.each([1, 2, 3])("message rules, seed %i", (seed) => {
       Effect.suspend(() => {
         const ids = results.map(({ id }) => Number(id))
         if (ids.some((id) => fates[id] === "refused")) {
-          return Effect.fail(new SinkFailed({ trouble: "data", message: "" }))
+          return Effect.fail(new SinkFailed({ kind: "data", message: "" }))
         }
         const done = random(4) === 0 ? random(ids.length) : ids.length
         arrived.push(...ids.slice(0, done))
-        return done === ids.length
-          ? Effect.void
-          : Effect.fail(new SinkFailed({ trouble: "passing", message: "", done }))
+        return done === ids.length ? Effect.void : Effect.fail(new SinkFailed({ kind: "passing", message: "", done }))
       })
     const run: RunWrite = (effect, done) => {
       setTimeout(() => Effect.runSync(Effect.match(effect, { onFailure: done, onSuccess: done })), random(200))
@@ -47,7 +45,7 @@ describe.each([1, 2, 3])("message rules, seed %i", (seed) => {
       written: (all) => all.forEach(({ result }) => (reported[Number(result.id)] += "written")),
       expired: (all) => all.forEach(({ result }) => (reported[Number(result.id)] += "expired")),
       refused: ({ result }) => (reported[Number(result.id)] += "refused"),
-      troubled: () => {}
+      failing: () => {}
     })
     for (const [id, fate] of fates.entries()) {
       writer.push([{

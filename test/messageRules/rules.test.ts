@@ -305,11 +305,11 @@ describe("a message rule", () => {
   })
 
   it("waits for a web service that is silent, hangs up, or answers 429 and 500, and keeps the id of the result", () => {
-    const troubles = ["silent", "hangs up", 429, 500]
+    const faults = ["silent", "hangs up", 429, 500]
     return withService((_, response) => {
-      const trouble = troubles.shift() ?? 200
-      if (typeof trouble === "number") response.writeHead(trouble).end()
-      else if (trouble === "hangs up") response.destroy()
+      const fault = faults.shift() ?? 200
+      if (typeof fault === "number") response.writeHead(fault).end()
+      else if (fault === "hangs up") response.destroy()
     }, (url, seen) => {
       const sink = { ...file, type: "http", url, timeoutMillis: 1_000, retryMinMillis: 10, retryMaxMillis: 10 } as const
       return withRules([rule({ sink: "f", template: "${id}" })], [sink], async (at) => {

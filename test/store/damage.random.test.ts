@@ -5,7 +5,7 @@ import { Effect } from "effect"
 import * as fs from "node:fs"
 import { isDeepStrictEqual } from "node:util"
 import type { Loss } from "../../src/store/Loss.ts"
-import { StoreTrouble } from "../../src/store/sqlite/failures.ts"
+import { StoreError } from "../../src/store/sqlite/failures.ts"
 import { Random } from "../mqtt/generators.ts"
 import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { type Files, flipped, frameBytes, pageBytes, putFiles, readAll, type Row, writeStores } from "./damagedCopy.ts"
@@ -89,7 +89,7 @@ it.live(
           check(files)
           return []
         } catch (error) {
-          const isRefused = error instanceof StoreTrouble && fs.readFileSync(folder.file).equals(files.database)
+          const isRefused = error instanceof StoreError && fs.readFileSync(folder.file).equals(files.database)
           return files.mayRefuse === true && isRefused ? [] : `SEED=${seed}: ${String(error)}`
         }
       })

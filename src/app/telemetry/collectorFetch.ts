@@ -16,12 +16,12 @@ export interface CollectorParts {
 export const collectorFetch = (
   { log, onFailure, signal, timeoutMillis, trusting }: CollectorParts
 ): typeof globalThis.fetch => {
-  let trouble: string | undefined
+  let lastError: string | undefined
   /** The log gets one line for each change. */
   const report = (host: string, reason: string | undefined): void => {
     if (reason !== undefined) onFailure()
-    if (reason === trouble) return
-    trouble = reason
+    if (reason === lastError) return
+    lastError = reason
     if (reason === undefined) log.info("OpenTelemetry: the collector takes the export again", { signal, host })
     else log.warning("OpenTelemetry: the collector does not take the export", { signal, host, reason })
   }

@@ -598,7 +598,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return origin === null || this.spreading ? origin : undefined
   }
 
-  lastIdsInTrouble(): ReadonlyArray<MessageId> | null {
+  lastIdsInOutage(): ReadonlyArray<MessageId> | null {
     const { bus: { peers, self }, members } = this.options
     // The loop visits the same names as `others` returns. Making that set for each SUBSCRIBE would cost too much.
     for (const names of [this.routes.peerNames(), this.expected, members.present]) {

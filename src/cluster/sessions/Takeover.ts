@@ -138,7 +138,7 @@ export class Takeover implements BusPart {
 
   private onStep({ clientId, phase }: Move, from: Phase, event: MoveEvent): void {
     this.onTransition?.(clientId, from, event)
-    if (event === "failed" || event === "no link" || phase === "relaying") this.options.reconciler?.absences.trouble()
+    if (event === "failed" || event === "no link" || phase === "relaying") this.options.reconciler?.absences.unsettle()
     if (event === "failed" && (from === "installing" || from === "catching up")) this.outdateCopies(clientId)
     if (event === "detached") this.moved(clientId)
     if (phase !== "done" && phase !== "lingering") return

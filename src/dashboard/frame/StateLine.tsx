@@ -22,7 +22,7 @@ const stateOf = (status: JointStatus | undefined, hasError: boolean): readonly [
   if (store.failure !== "") return ["bad", t.storeFails]
   if (overload.length > 0) return ["bad", t.refuses]
   if (missing.length > 0) return ["warn", t.missing(missing.length)]
-  return hasError ? ["warn", t.troubled] : ["good", t.healthy]
+  return hasError ? ["warn", t.degraded] : ["good", t.healthy]
 }
 
 export const StateLine = () => {

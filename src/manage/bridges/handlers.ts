@@ -96,7 +96,7 @@ const isMember = (nodes: ReadonlyArray<string>, name: string): boolean =>
   nodes.some((one) => one === name || nodeOfWorker(one) === name)
 
 /** The bridge shows the state of its worst connection. */
-const trouble: { readonly [State in BridgeState]: number } = {
+const severity: { readonly [State in BridgeState]: number } = {
   waiting: 5,
   connecting: 4,
   stopped: 3,
@@ -110,7 +110,7 @@ const rowOf = (bridge: BridgeStatus, toSystemTime: (at: number) => number): List
   const connections = bridge.connections.map((status) => connectionOf(status, toSystemTime))
   const [first, ...others] = connections
   if (first === undefined) throw new Error(`bridge ${name} has no connection`)
-  const worst = others.reduce((one, other) => trouble[other.state] > trouble[one.state] ? other : one, first)
+  const worst = others.reduce((one, other) => severity[other.state] > severity[one.state] ? other : one, first)
   const longest = (numbers: ReadonlyArray<number | null>): number | null =>
     numbers.reduce((most, one) => one === null || (most !== null && most > one) ? most : one, null)
   return {

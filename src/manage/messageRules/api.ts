@@ -25,7 +25,7 @@ export const ListedMessageRule = Schema.Struct({
   state: Schema.Literals(["running", "troubled", "disabled", "faulty"]),
   /** The reason for the state, in words. It is empty while the rule runs. */
   reason: Schema.String,
-  /** The words of the sink about its trouble. Only principals who may read payloads get them. */
+  /** The words of the sink about its failure. Only principals who may read payloads get them. */
   sink_answer: Schema.optional(Schema.String),
   /** The sink is tried again within this time. It is missing unless the rule pauses after a failure. */
   retry_seconds: Schema.optional(Schema.Int),
@@ -88,11 +88,11 @@ export type DeadLetterCount = typeof DeadLetterCount.Type
 
 const name = { params: { name: Schema.String } }
 
-const trouble = { faulty: 3, troubled: 2, running: 1, disabled: 0 } as const
+const severity = { faulty: 3, troubled: 2, running: 1, disabled: 0 } as const
 
 /** Each node runs the rules on the messages of its own publishers, so the sums over all nodes are right. */
 const together = (one: ListedMessageRule, other: ListedMessageRule): ListedMessageRule => {
-  const worse = trouble[other.state] > trouble[one.state] ? other : one
+  const worse = severity[other.state] > severity[one.state] ? other : one
   const oldest = Math.max(one.oldest_seconds ?? -1, other.oldest_seconds ?? -1)
   const last = (other.last_unreadable?.at ?? 0) > (one.last_unreadable?.at ?? 0) ? other : one
   return {

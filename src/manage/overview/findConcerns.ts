@@ -116,7 +116,7 @@ function* ofNode(node: ManagedNode): Iterable<Found> {
   }
 }
 
-const troublesOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
+const problemsOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
   const { last_unreadable: last, reason, set_aside, state, unreadable = 0, warnings: [warning] = [] } = rule
   if (rule.retry_seconds !== undefined) return [reason, `(next attempt within ${rule.retry_seconds} s)`]
   if (state === "troubled" || state === "faulty") return [reason]
@@ -129,7 +129,7 @@ const troublesOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
     } as JSON. The last one: ${last.reason} at position ${last.position}.`,
     tooLarge > 0 && `It has dropped the results of ${counted(tooLarge, "message")} at a limit, which the log names.`,
     warning !== undefined && state !== "disabled" && `It has a warning: ${warning}`
-  ].filter((trouble) => trouble !== false)
+  ].filter((problem) => problem !== false)
 }
 
 const ofExtensions = Effect.fnUntraced(function* (node: ManagedNode) {
@@ -140,7 +140,7 @@ const ofExtensions = Effect.fnUntraced(function* (node: ManagedNode) {
     } else if (nearly_full.length > 0) found.push({ kind: "bridge", subject, message: "Its queue is nearly full." })
   }
   for (const rule of yield* listMessageRules(node)) {
-    const message = troublesOf(rule).join(" ")
+    const message = problemsOf(rule).join(" ")
     if (message !== "") found.push({ kind: "message_rule", subject: rule.name, message })
   }
   for (const { name: subject, reason, state } of listPlugins(node, false)) {

@@ -39,9 +39,9 @@ const change = {
   error: [NotFound, Refused]
 } as const
 
-const trouble: { readonly [State in ListedPlugin["state"]]: number } = { running: 0, unloaded: 1, off: 2, faulty: 3 }
+const severity: { readonly [State in ListedPlugin["state"]]: number } = { running: 0, unloaded: 1, off: 2, faulty: 3 }
 
-/** Each node runs its own plugins. The calls are added up, and the node with the most trouble decides the state. */
+/** Each node runs its own plugins. The calls are added up, and the worst state of any node is shown. */
 export const combinedPlugins = (all: All<PluginsList>): PluginsList => {
   const byName = new Map<string, ListedPlugin>()
   for (const { node, plugins } of all) {
@@ -56,7 +56,7 @@ export const combinedPlugins = (all: All<PluginsList>): PluginsList => {
 }
 
 const joined = (one: ListedPlugin, other: ListedPlugin): ListedPlugin => {
-  const worse = trouble[other.state] > trouble[one.state] || (one.reason === "" && other.state === one.state)
+  const worse = severity[other.state] > severity[one.state] || (one.reason === "" && other.state === one.state)
     ? other
     : one
   return { ...worse, results: sumByName([one.results, other.results]) }

@@ -11,8 +11,8 @@ const name = namedArgument("name", "The name of the plugin: its file in plugins.
 const lineOf = ({ description, name, reason, state, version }: ListedPlugin): string => {
   const isActive = state === "running"
   const info = `version=${plain(version)}, description=${plain(description)}, active=${isActive}`
-  const trouble = isActive ? "" : ` ${state}`
-  return `Plugin(${name}, ${info})${trouble}${reason === "" ? "" : `: ${plain(reason)}`}`
+  const suffix = isActive ? "" : ` ${state}`
+  return `Plugin(${name}, ${info})${suffix}${reason === "" ? "" : `: ${plain(reason)}`}`
 }
 
 const listLines = ({ plugins }: PluginsList): ReadonlyArray<string> =>

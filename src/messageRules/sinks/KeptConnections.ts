@@ -42,7 +42,7 @@ export class KeptConnections<C extends KeptConnection> {
     const inTime = Effect.timeoutOrElse({
       duration: timeoutMillis,
       orElse: () =>
-        Effect.fail(new SinkFailed({ trouble: "passing", message: `sinks.${name}: no answer in ${timeoutMillis} ms` }))
+        Effect.fail(new SinkFailed({ kind: "passing", message: `sinks.${name}: no answer in ${timeoutMillis} ms` }))
     })
     return this.slots.withPermits(1)(
       Effect.acquireUseRelease(
@@ -50,7 +50,7 @@ export class KeptConnections<C extends KeptConnection> {
         ({ connection }) => inTime(work(connection)),
         (held, exit) => {
           const failed = Exit.isFailure(exit) ? exit.cause.reasons.find((one) => one._tag === "Fail")?.error : undefined
-          const isUsable = Exit.isSuccess(exit) || failed?.trouble === "data"
+          const isUsable = Exit.isSuccess(exit) || failed?.kind === "data"
           if (!isUsable || !held.connection.isOpen()) return Scope.close(held.scope, Exit.void)
           return Effect.sync(() => void this.idle.push(held))
         }

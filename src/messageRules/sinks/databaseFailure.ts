@@ -8,7 +8,7 @@ export type Classify = (error: ServerError) => readonly [Verdict, meaning: strin
 /** A failure that the server has not reported concerns the connection. */
 export const databaseFailure =
   (name: string, classify: Classify) => ({ message, reported }: BackendFailure): SinkFailed => {
-    if (reported === undefined) return new SinkFailed({ trouble: "passing", message })
+    if (reported === undefined) return new SinkFailed({ kind: "passing", message })
     const [verdict, meaning] = classify(reported)
     // A script of Redis can begin its error with any word.
     const code = reported.number ?? (/^[A-Z0-9]{3,12}$/.test(reported.code) ? reported.code : "without a code")

@@ -10,12 +10,12 @@ type Write<A> = (result: A) => Effect.Effect<void, SinkFailed>
  * data.
  */
 const outcome = (failures: ReadonlyArray<readonly [index: number, SinkFailed]>): Effect.Effect<void, SinkFailed> => {
-  const other = failures.findIndex(([, { trouble }]) => trouble !== "data")
+  const other = failures.findIndex(([, { kind }]) => kind !== "data")
   const refused = new Map(failures.slice(0, other < 0 ? undefined : other))
   const [done, failure] = failures[Math.max(0, other)] ?? []
   if (done === undefined || failure === undefined) return Effect.void
-  const { answer, message, retryAfterMillis, trouble } = failure
-  return Effect.fail(new SinkFailed({ trouble, message, answer, refused, done, retryAfterMillis }))
+  const { answer, message, retryAfterMillis, kind } = failure
+  return Effect.fail(new SinkFailed({ kind, message, answer, refused, done, retryAfterMillis }))
 }
 
 /** Sends the results one after the other. Stops at the first failure that is not caused by bad data. */
@@ -26,7 +26,7 @@ export const eachAlone = <A>(results: ReadonlyArray<A>, write: Write<A>): Effect
       const done = yield* Effect.result(write(result))
       if (Result.isSuccess(done)) continue
       failures.push([index, done.failure])
-      if (done.failure.trouble !== "data") break
+      if (done.failure.kind !== "data") break
     }
     yield* outcome(failures)
   })

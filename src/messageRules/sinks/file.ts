@@ -52,7 +52,7 @@ const checkWritable = async (path: string, isFolder = false): Promise<void> => {
 export const openSink: OpenSink = (settings, { dataDir }) =>
   Effect.gen(function* () {
     const name = `sinks.${settings.name}`
-    if (settings.path === "") return yield* new SinkFailed({ trouble: "setting", message: `${name}.path is missing` })
+    if (settings.path === "") return yield* new SinkFailed({ kind: "setting", message: `${name}.path is missing` })
     const path = resolve(dataDir, settings.path)
     const file = new RotatingFile(path, settings)
     /** One write at a time. */
@@ -66,14 +66,14 @@ export const openSink: OpenSink = (settings, { dataDir }) =>
           last = next.catch(() => {})
           return next
         },
-        catch: (error) => new SinkFailed({ trouble: "passing", message: `${path}: ${codeOf(error)}` })
+        catch: (error) => new SinkFailed({ kind: "passing", message: `${path}: ${codeOf(error)}` })
       })
     const table: Writer["write"] = (results) =>
       writeFitting(name, results, rowOf, (rows) =>
         Effect.flatMap(inTurn(() => appendRows(file, rows)), (others) => {
           const message = `${name}: the first line of the file lacks a field of the result. Move the file away`
           const refused = new Map(others.map((index) => [index, message]))
-          return refused.size === 0 ? Effect.void : Effect.fail(new SinkFailed({ trouble: "data", message, refused }))
+          return refused.size === 0 ? Effect.void : Effect.fail(new SinkFailed({ kind: "data", message, refused }))
         }))
     return {
       probe: Effect.as(inTurn(() => checkWritable(path)), `the broker may write ${path}`),

@@ -16,7 +16,7 @@ import { writeFitting } from "./writeFitting.ts"
 const partsOf = (text: string, where: string): Effect.Effect<Template, SinkFailed> =>
   Effect.mapError(
     Effect.fromResult(parseTemplate(text)),
-    ({ message }) => new SinkFailed({ trouble: "setting", message: `${where}: ${message}` })
+    ({ message }) => new SinkFailed({ kind: "setting", message: `${where}: ${message}` })
   )
 
 export const openSink: OpenSink = (settings) =>
@@ -25,7 +25,7 @@ export const openSink: OpenSink = (settings) =>
     const table = `sinks.${settings.name}`
     const url = yield* partsOf(settings.url, `${table}.url`)
     if (url.paths.length > 0 && !/^\w+:\/\/[^/?]+[/?]/.test(url.texts[0] ?? "")) {
-      return yield* new SinkFailed({ trouble: "setting", message: `${table}.url: the host cannot have placeholders` })
+      return yield* new SinkFailed({ kind: "setting", message: `${table}.url: the host cannot have placeholders` })
     }
     const headers = yield* Effect.forEach(headersOf(settings), ([name, value]) =>
       Effect.map(partsOf(value, `${table}.headers`), (parsed) => [name, parsed] as const))
@@ -34,7 +34,7 @@ export const openSink: OpenSink = (settings) =>
     )
     if (settings.body !== "single" && hasPlaceholders) {
       const message = `${table}: url and headers can have placeholders only with body = "single"`
-      return yield* new SinkFailed({ trouble: "setting", message })
+      return yield* new SinkFailed({ kind: "setting", message })
     }
     // `${id}` names no device, so it cannot be the reason for a refusal.
     const isOwn = ({ paths }: Template) => paths.some((path) => path.join(".") !== "id")

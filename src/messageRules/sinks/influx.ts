@@ -39,7 +39,7 @@ export const openSink: OpenSink = (settings) =>
     const hasCredentials = headers.some(([key]) => key.toLowerCase() === "authorization")
     const validUrl = Effect.mapError(
       Effect.fromResult(databaseOf("influx", name, settings)),
-      (message) => new SinkFailed({ trouble: "setting", message })
+      (message) => new SinkFailed({ kind: "setting", message })
     )
     const requestOf = (url: string, body: string) =>
       Effect.map(Effect.andThen(validUrl, reach(settings)), ({ password }): HttpSend => ({
@@ -62,7 +62,7 @@ export const openSink: OpenSink = (settings) =>
           const precision = precisionOf(settings.url, line.time !== undefined)
           if (precision === undefined) {
             const message = `${name}: precision in url must be ns, us, ms or s`
-            const failure = Effect.fail(new SinkFailed({ trouble: "setting", message }))
+            const failure = Effect.fail(new SinkFailed({ kind: "setting", message }))
             return { write: () => failure, check: failure }
           }
           const clashes = new PointClashes()

@@ -179,7 +179,7 @@ export const openSink: OpenSink = (settings) => {
   const name = `sinks.${settings.name}`
   const failed = Effect.mapError((error: BackendFailure | Unfit) =>
     error instanceof Unfit
-      ? new SinkFailed({ trouble: "data", message: `${name}: ${error.message}` })
+      ? new SinkFailed({ kind: "data", message: `${name}: ${error.message}` })
       : databaseFailure(name, classifyMysql)(error)
   )
   return openSqlSink<Session, Parameter>(settings, {

@@ -12,7 +12,7 @@ export const reach = (settings: SinkSettings): Effect.Effect<ReachSettings, Sink
   readSecret(`sinks.${settings.name}.password`, settings.password).pipe(
     Effect.provide(NodeFileSystem.layer),
     Effect.map((password) => ({ ...settings, password: Redacted.value(password) })),
-    Effect.mapError(({ message }) => new SinkFailed({ trouble: "setting", message }))
+    Effect.mapError(({ message }) => new SinkFailed({ kind: "setting", message }))
   )
 
 const exampleUrls: Partial<Record<SinkSettings["type"], string>> = {
@@ -25,7 +25,7 @@ export const needsUrl = ({ name, type, url }: SinkSettings): Effect.Effect<void,
   url === ""
     ? Effect.fail(
       new SinkFailed({
-        trouble: "setting",
+        kind: "setting",
         message: `sinks.${name}.url is missing. Enter the address to write to, as in "${
           exampleUrls[type] ?? "https://host/path"
         }"`

@@ -97,7 +97,7 @@ export const openSink: OpenSink = (settings) =>
               )
             return all.pipe(
               Effect.tap(Effect.sync(() => isCareful = false)),
-              Effect.tapError(({ trouble }) => Effect.sync(() => isCareful = trouble !== "data"))
+              Effect.tapError(({ kind }) => Effect.sync(() => isCareful = kind !== "data"))
             )
           }
           return {

@@ -8,7 +8,7 @@ import type { SinkSettings } from "../../config/Settings.ts"
 import { hidden, shownAddress } from "../../config/shownAddress.ts"
 import { canSkipVerification, fetchTrusting } from "../../platform/fetchTrusting.ts"
 import { limitedFetch } from "../../platform/limitedFetch.ts"
-import { SinkFailed, sinkFailed, type SinkTrouble } from "../Sink.ts"
+import { type FailureKind, SinkFailed, sinkFailed } from "../Sink.ts"
 import type { ClassifyResponse } from "./classifyResponse.ts"
 
 export interface HttpSend {
@@ -53,8 +53,7 @@ export const openHttp = (
   Effect.gen(function* () {
     const name = `sinks.${settings.name}`
     const { dialLimits, tlsVerify } = settings
-    const failed = (trouble: SinkTrouble, message: string) =>
-      new SinkFailed({ trouble, message: `${name}: ${message}` })
+    const failed = (kind: FailureKind, message: string) => new SinkFailed({ kind, message: `${name}: ${message}` })
     const pem = (key: string, file: string) =>
       readPem(`${name}.${key}`, file).pipe(
         Effect.provide(NodeFileSystem.layer),

@@ -33,17 +33,17 @@ export const writeFitting = <Result, Formed>(
   })
   if (refused.size === 0) return write(formed)
   const positions = [...results.keys()].filter((index) => !refused.has(index))
-  const unfit = new SinkFailed({ trouble: "data", message: `${name}: some values do not fit`, refused })
+  const unfit = new SinkFailed({ kind: "data", message: `${name}: some values do not fit`, refused })
   if (formed.length === 0) return Effect.fail(unfit)
   return Effect.matchEffect(write(formed), {
     onSuccess: () => Effect.fail(unfit),
     onFailure: (failure) => {
-      const { answer, done = 0, message, retryAfterMillis, trouble } = failure
-      if (trouble === "data" && failure.refused === undefined) return Effect.fail(failure)
+      const { answer, done = 0, message, retryAfterMillis, kind } = failure
+      if (kind === "data" && failure.refused === undefined) return Effect.fail(failure)
       for (const [index, refusal] of failure.refused ?? []) refused.set(positions[index] ?? index, refusal)
       const rest = { answer, retryAfterMillis, done: done === 0 ? 0 : positions[done] ?? results.length }
       const inOrder = new Map([...refused].toSorted(([a], [b]) => a - b))
-      return Effect.fail(new SinkFailed({ trouble, message, refused: inOrder, ...rest }))
+      return Effect.fail(new SinkFailed({ kind, message, refused: inOrder, ...rest }))
     }
   })
 }

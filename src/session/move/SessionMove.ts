@@ -99,7 +99,7 @@ export class SessionMove {
   }
 
   subscribed(): void {
-    this.subscribedAt = this.session.services.router.remote.lastIdsInTrouble() ?? this.subscribedAt
+    this.subscribedAt = this.session.services.router.remote.lastIdsInOutage() ?? this.subscribedAt
   }
 
   /** Copies of the session on other nodes have to end too. */

@@ -14,7 +14,7 @@ import { mostWorkers } from "../../config/workerSettings.ts"
 import { syncFolder } from "../../platform/dataFiles.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
 import { storeFailure } from "../Engine.ts"
-import { StoreTrouble } from "../sqlite/failures.ts"
+import { StoreError } from "../sqlite/failures.ts"
 import { requireSoundStructure } from "../sqlite/integrity.ts"
 import { attempt } from "../sqlite/openReader.ts"
 import { numberOf, requireStore } from "../sqlite/schema.ts"
@@ -134,7 +134,7 @@ const ofBundle = (database: DatabaseSync, name: string): Pick<Backup, "extract" 
   const workers = database.prepare("SELECT DISTINCT worker FROM piece ORDER BY worker").all()
     .map(({ worker }) => Number(worker))
   if (!workers.every((worker) => Number.isInteger(worker) && worker >= 1 && worker <= mostWorkers)) {
-    throw new StoreTrouble("damaged", `store ${name}: the file is damaged`)
+    throw new StoreError("damaged", `store ${name}: the file is damaged`)
   }
   const pieces = database.prepare("SELECT bytes FROM piece WHERE worker = ? ORDER BY position")
   const extract = (worker: number, file: string) => {

@@ -7,7 +7,7 @@ import type { DatabaseSync } from "node:sqlite"
 import { parentPort, workerData } from "node:worker_threads"
 import { createFreshDataFile } from "../../platform/dataFiles.ts"
 import { newDatabase, sqlite } from "../../platform/sqlite.ts"
-import { StoreTrouble, troubleOf } from "../sqlite/failures.ts"
+import { StoreError, storeError } from "../sqlite/failures.ts"
 import { requireSoundStructure } from "../sqlite/integrity.ts"
 import { beginSnapshot, holdCommits } from "../sqlite/snapshots.ts"
 import type { CopyJob, CopyOrder, CopyReport } from "./LiveCopy.ts"
@@ -25,7 +25,7 @@ parentPort?.on("message", (order: CopyOrder) => {
 })
 
 const awaitOrder = async (order: keyof typeof orders): Promise<void> => {
-  if (await orders[order].promise === "end") throw new StoreTrouble("other", "the backup has ended")
+  if (await orders[order].promise === "end") throw new StoreError("other", "the backup has ended")
 }
 
 /** The copy must not fill the disk of the store. */
@@ -35,7 +35,7 @@ const requireRoom = (): void => {
   const { bavail, bsize } = fs.statfsSync(path.dirname(to))
   if (bavail * bsize >= needed) return
   const megabytes = Math.ceil(needed / 1e6)
-  throw new StoreTrouble("full", `store ${file}: the backup of this node needs ${megabytes} MB of free space beside it`)
+  throw new StoreError("full", `store ${file}: the backup of this node needs ${megabytes} MB of free space beside it`)
 }
 
 const takeSnapshot = async (database: DatabaseSync): Promise<void> => {
@@ -44,7 +44,7 @@ const takeSnapshot = async (database: DatabaseSync): Promise<void> => {
   try {
     beginSnapshot(database)
     report({ _tag: "Held" })
-    const late = new StoreTrouble("other", "the other members were too slow, so its commits go on")
+    const late = new StoreError("other", "the other members were too slow, so its commits go on")
     const tooLate = new Promise<never>((_, reject) => timer = setTimeout(() => reject(late), holdMillis))
     await Promise.race([awaitOrder("release"), tooLate])
   } finally {
@@ -74,5 +74,5 @@ const copy = async (): Promise<void> => {
 // LiveCopy.ts ends the thread after either report.
 copy().then(
   () => report({ _tag: "Copied" }),
-  (error: unknown) => report({ _tag: "Failed", message: troubleOf(file, error).message })
+  (error: unknown) => report({ _tag: "Failed", message: storeError(file, error).message })
 )

@@ -6,7 +6,7 @@ import { LogStore } from "../log/LogStore.ts"
 import { LossRecorder } from "../log/LossRecorder.ts"
 import { runNow } from "../log/Tables.ts"
 import type { Loss } from "../Loss.ts"
-import { BrokenStructure, StoreTrouble, troubleOf } from "./failures.ts"
+import { BrokenStructure, StoreError, storeError } from "./failures.ts"
 import { findDamage } from "./findDamage.ts"
 import { addTimeChecksum } from "./highestRow.ts"
 import { checkChunkHeads } from "./indexEntries.ts"
@@ -68,7 +68,7 @@ export class GuardedDatabase {
     try {
       return this.settled(work)
     } catch (error) {
-      if (error instanceof StoreTrouble || troubleOf("", error).kind !== "damaged") throw error
+      if (error instanceof StoreError || storeError("", error).kind !== "damaged") throw error
       this.database.close()
       try {
         this.salvage(error instanceof BrokenStructure ? error.message : "a page")
@@ -93,7 +93,7 @@ export class GuardedDatabase {
       if (!opened.store.losses.isSaved) runNow(opened.store.write())
     } catch (error) {
       // Reads go on while the disk is full. The next checkpoint stores the losses, or reports its failure.
-      if (troubleOf("", error).kind === "damaged") throw error
+      if (storeError("", error).kind === "damaged") throw error
     }
     return result
   }

@@ -10,7 +10,7 @@ import type { Read, ReadAnswer } from "../log/LogStore.ts"
 import { runNow } from "../log/Tables.ts"
 import type { Loss } from "../Loss.ts"
 import { highWatermarkOf, type Space } from "../Space.ts"
-import { troubleOf } from "./failures.ts"
+import { storeError } from "./failures.ts"
 import { GuardedDatabase, type Opened } from "./GuardedDatabase.ts"
 import type { Notice, OpenOptions } from "./protocol.ts"
 import { Reserve } from "./Reserve.ts"
@@ -73,7 +73,7 @@ export class StoreFile {
       this.open()
     } catch (error) {
       this.lock.close()
-      throw troubleOf(options.name, error)
+      throw storeError(options.name, error)
     }
     this.maintain((opened) => {
       this.measure(opened)
@@ -313,7 +313,7 @@ export class StoreFile {
     try {
       return work()
     } catch (error) {
-      if (troubleOf("", error).kind !== "full") throw error
+      if (storeError("", error).kind !== "full") throw error
     }
     return instead()
   }
@@ -332,7 +332,7 @@ export class StoreFile {
     } catch (error) {
       if (this.isMaintenanceFailing) return
       this.isMaintenanceFailing = true
-      this.notice("error", `${troubleOf(this.options.name, error).message} (maintenance)`, {})
+      this.notice("error", `${storeError(this.options.name, error).message} (maintenance)`, {})
     }
   }
 }

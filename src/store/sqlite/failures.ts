@@ -4,7 +4,7 @@ import { checkDataFile, createDataFile, NotOwnFile } from "../../platform/dataFi
 import type { StoreFailureKind } from "../Engine.ts"
 
 /** A failure whose kind and text are final. */
-export class StoreTrouble extends Error {
+export class StoreError extends Error {
   readonly kind: StoreFailureKind
   constructor(kind: StoreFailureKind, message: string) {
     super(message)
@@ -18,10 +18,10 @@ export class BrokenStructure extends Error {
   readonly errcode = 11
 }
 
-type Trouble = readonly [kind: StoreFailureKind, reason: string]
+type Diagnosis = readonly [kind: StoreFailureKind, reason: string]
 
 /** Primary result codes of SQLite. All other codes concern the change itself. */
-const troubles: ReadonlyMap<number, Trouble> = new Map<number, Trouble>([
+const sqliteErrors: ReadonlyMap<number, Diagnosis> = new Map<number, Diagnosis>([
   [3, ["read_only", "permission denied"]],
   [5, ["locked", "another process uses it"]],
   [6, ["locked", "another process uses it"]],
@@ -59,7 +59,7 @@ const codesByText: ReadonlyMap<string, number> = new Map([
 ])
 
 /** System errors from opening or creating a file. */
-const systemTroubles: ReadonlyMap<string, Trouble> = new Map<string, Trouble>([
+const systemErrors: ReadonlyMap<string, Diagnosis> = new Map<string, Diagnosis>([
   ["EROFS", ["read_only", "it cannot be written (read-only)"]],
   ["EACCES", ["read_only", "permission denied"]],
   ["EPERM", ["read_only", "permission denied"]],
@@ -70,8 +70,8 @@ const systemTroubles: ReadonlyMap<string, Trouble> = new Map<string, Trouble>([
   ["EISDIR", ["failing", "it is a directory"]]
 ])
 
-const ofTheSystem = (error: unknown): Trouble | undefined =>
-  error instanceof Error && "code" in error ? systemTroubles.get(String(error.code)) : undefined
+const ofTheSystem = (error: unknown): Diagnosis | undefined =>
+  error instanceof Error && "code" in error ? systemErrors.get(String(error.code)) : undefined
 
 const cannotOpen = 14
 
@@ -81,26 +81,26 @@ const codeOf = (error: Error): number | undefined => {
   return codesByText.get(error.message.replace(/: .*$/s, ""))
 }
 
-export const troubleOf = (name: string, error: unknown): StoreTrouble => {
-  if (error instanceof StoreTrouble) return error
-  if (error instanceof NotOwnFile) return new StoreTrouble("failing", `store ${name}: ${error.message}`)
+export const storeError = (name: string, error: unknown): StoreError => {
+  if (error instanceof StoreError) return error
+  if (error instanceof NotOwnFile) return new StoreError("failing", `store ${name}: ${error.message}`)
   const code = error instanceof Error ? codeOf(error) : undefined
-  const [kind, reason] = troubles.get(code ?? 0) ?? ofTheSystem(error) ??
+  const [kind, reason] = sqliteErrors.get(code ?? 0) ?? ofTheSystem(error) ??
     ["other", error instanceof Error ? error.message : String(error)]
-  return new StoreTrouble(kind, `store ${name}: ${reason}`)
+  return new StoreError(kind, `store ${name}: ${reason}`)
 }
 
 /** SQLite only says that it cannot open a file. This function finds out the reason from the system. */
-export const troubleOpening = (name: string, file: string, error: unknown): StoreTrouble => {
-  const trouble = troubleOf(name, error)
-  if (!(error instanceof Error) || codeOf(error) !== cannotOpen) return trouble
+export const openError = (name: string, file: string, error: unknown): StoreError => {
+  const failure = storeError(name, error)
+  if (!(error instanceof Error) || codeOf(error) !== cannotOpen) return failure
   try {
     checkDataFile(file)
     if (!createDataFile(file)) fs.closeSync(fs.openSync(file, "r+"))
-    return trouble
+    return failure
   } catch (reason) {
     const code = reason instanceof Error && "code" in reason ? String(reason.code) : ""
     const [kind, text] = ofTheSystem(reason) ?? ["failing", `it cannot be opened (${code})`]
-    return new StoreTrouble(kind, `store ${name}: ${text}`)
+    return new StoreError(kind, `store ${name}: ${text}`)
   }
 }

@@ -2,7 +2,7 @@
 // Invariant: a flipped bit frees no number that is in use, and does not move the time from which expiry continues.
 import type { StoredHighest } from "../Engine.ts"
 import { checksumOf } from "./checksum.ts"
-import { BrokenStructure, troubleOf } from "./failures.ts"
+import { BrokenStructure, storeError } from "./failures.ts"
 import { storeVersion, timeChecksumTable } from "./schema.ts"
 import type { Statements } from "./Statements.ts"
 
@@ -19,7 +19,7 @@ export const addTimeChecksum = (statements: Statements): void => {
   try {
     if (!hasChecksum(statements)) statements.exec(timeChecksumTable)
   } catch (error) {
-    if (troubleOf("", error).kind !== "full") throw error
+    if (storeError("", error).kind !== "full") throw error
   }
 }
 

@@ -1,7 +1,7 @@
 // Checks the whole file of a store for commands, which only read. A broker may be using it.
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
-import { StoreTrouble } from "./failures.ts"
+import { StoreError } from "./failures.ts"
 import { openWal, scanWal } from "./pages/scanWal.ts"
 import { isInUse } from "./takeLock.ts"
 
@@ -32,5 +32,5 @@ export const requireSoundStructure = (database: DatabaseSync, file: string, isSy
   const [error] = structureErrors(database, file, isSynced)
   if (error === undefined) return
   const reason = error.replaceAll("\n", " ")
-  throw new StoreTrouble("damaged", `store ${file}: the file is damaged (${reason}); see "emqttd store repair --help"`)
+  throw new StoreError("damaged", `store ${file}: the file is damaged (${reason}); see "emqttd store repair --help"`)
 }

@@ -6,7 +6,7 @@ import * as path from "node:path"
 import { migrateQueues } from "../log/format2.ts"
 import type { LossRecorder } from "../log/LossRecorder.ts"
 import { type OnDamage, runNow } from "../log/Tables.ts"
-import { StoreTrouble } from "./failures.ts"
+import { StoreError } from "./failures.ts"
 import type { Notice, OpenOptions } from "./protocol.ts"
 import { provenKey } from "./provenKey.ts"
 import { oldQueueTables } from "./queueTables.ts"
@@ -21,7 +21,7 @@ const requireRoom = (statements: Statements, { file, name }: OpenOptions): void 
   const needed = 2 * statements.usedBytes
   const { bavail, bsize } = fs.statfsSync(path.dirname(file))
   if (bavail * bsize >= needed) return
-  throw new StoreTrouble(
+  throw new StoreError(
     "full",
     `store ${name}: the migration to store version ${storeVersion} needs ${megabytes(needed)} of free space, and the ` +
       `disk has ${Math.floor(bavail * bsize / 1e6)} MB; make room or start the former release, the store is unchanged`

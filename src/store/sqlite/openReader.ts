@@ -10,7 +10,7 @@ import { LossRecorder, nameOf } from "../log/LossRecorder.ts"
 import { PageReader } from "../log/PageReader.ts"
 import { runNow } from "../log/Tables.ts"
 import type { WorkerStore } from "../workers/WorkerStore.ts"
-import { troubleOf } from "./failures.ts"
+import { storeError } from "./failures.ts"
 import { isWalDamaged, structureErrors } from "./integrity.ts"
 import { requireStore } from "./schema.ts"
 import { beginSnapshot, holdCommits } from "./snapshots.ts"
@@ -19,7 +19,7 @@ import { Statements } from "./Statements.ts"
 import { exclusiveMode, lacksSharedMemory } from "./walSpace.ts"
 
 export const failureOf = (name: string) => (error: unknown): StoreFailure => {
-  const { kind, message } = troubleOf(name, error)
+  const { kind, message } = storeError(name, error)
   return storeFailure(kind, message)
 }
 

@@ -3,7 +3,7 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { createDataFile, syncFolder } from "../../platform/dataFiles.ts"
-import { StoreTrouble } from "./failures.ts"
+import { StoreError } from "./failures.ts"
 import type { OpenOptions } from "./protocol.ts"
 
 const markOf = (file: string): string => `${file}.restoring`
@@ -21,5 +21,5 @@ export const unmarkRestore = (file: string): void => {
 
 export const requireNoRestore = ({ file, name }: Pick<OpenOptions, "file" | "name">): void => {
   if (!fs.existsSync(markOf(file))) return
-  throw new StoreTrouble("failing", `store ${name}: a restore was interrupted; run emqttd store restore again`)
+  throw new StoreError("failing", `store ${name}: a restore was interrupted; run emqttd store restore again`)
 }

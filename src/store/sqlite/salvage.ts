@@ -7,7 +7,7 @@ import { createFreshDataFile, syncFolder } from "../../platform/dataFiles.ts"
 import { errorMessage } from "../../platform/errors.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
 import type { Loss } from "../Loss.ts"
-import { StoreTrouble, troubleOf } from "./failures.ts"
+import { StoreError, storeError } from "./failures.ts"
 import { formatOf } from "./layout.ts"
 import { decodePage } from "./pages/cells.ts"
 import { Header, type Pages, withPages } from "./pages/Pages.ts"
@@ -48,11 +48,11 @@ export const salvage = (
     rescue = withPages(file, sync, (pages) => copy(pages, { file: unfinished, name }, unsaved, notice))
   } catch (error) {
     remove(unfinished)
-    const advice = troubleOf(name, error).kind === "full"
+    const advice = storeError(name, error).kind === "full"
       ? "the disk has no room for a repaired copy; free as much space as the file has"
       : `no data could be saved (${errorMessage(error)}); ` +
         `restore a backup with "emqttd store restore FILE", or move the file away`
-    throw new StoreTrouble("damaged", `store ${name}: the file is damaged and ${advice}`)
+    throw new StoreError("damaged", `store ${name}: the file is damaged and ${advice}`)
   }
   fs.renameSync(unfinished, finishedOf(file))
   const kept = putInPlace(file)

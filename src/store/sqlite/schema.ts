@@ -1,7 +1,7 @@
 // The tables of the database, which docs/store.md describes, and the settings of a connection.
 // Invariant: the broker never writes to a database of a newer version.
 import type { DatabaseSync } from "node:sqlite"
-import { StoreTrouble } from "./failures.ts"
+import { StoreError } from "./failures.ts"
 
 export const storeVersion = 3
 const journalBytes = 32 * 1024 * 1024
@@ -54,11 +54,11 @@ export const numberOf = (database: DatabaseSync, pragma: string): number =>
 /** Returns the version. Throws if the database is not a store, or if it has a newer version. */
 export const requireStore = (database: DatabaseSync, name: string): number => {
   if (numberOf(database, "application_id") !== applicationId) {
-    throw new StoreTrouble("other", `store ${name}: not a store of emqttd`)
+    throw new StoreError("other", `store ${name}: not a store of emqttd`)
   }
   const version = numberOf(database, "user_version")
   if (version <= storeVersion) return version
-  throw new StoreTrouble(
+  throw new StoreError(
     "newer_version",
     `store ${name}: written by a newer emqttd (store version ${version}, this version supports ${storeVersion}); ` +
       "start the newer version, or choose another directory with --data"

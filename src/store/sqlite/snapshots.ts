@@ -4,7 +4,7 @@
 // what a power failure at that moment would have left, and a cluster recovers from that.
 import type { DatabaseSync } from "node:sqlite"
 import { newDatabase } from "../../platform/sqlite.ts"
-import { troubleOf } from "./failures.ts"
+import { storeError } from "./failures.ts"
 
 /** How long a commit of the broker may take before `holdCommits` gives up, in ms. */
 const patienceMillis = 1_500
@@ -18,7 +18,7 @@ export const holdCommits = (file: string): DatabaseSync => {
       hold.exec("PRAGMA busy_timeout = 1; BEGIN IMMEDIATE")
       return hold
     } catch (error) {
-      if (troubleOf(file, error).kind === "locked" && performance.now() < deadline) continue
+      if (storeError(file, error).kind === "locked" && performance.now() < deadline) continue
       hold.close()
       throw error
     }

@@ -3,7 +3,7 @@ import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
 import { checkDataFile, createDataFile } from "../../platform/dataFiles.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
-import { StoreTrouble, troubleOf, troubleOpening } from "./failures.ts"
+import { openError, StoreError, storeError } from "./failures.ts"
 import type { OpenOptions } from "./protocol.ts"
 
 const prepareLockFile = (file: string): void => {
@@ -11,7 +11,7 @@ const prepareLockFile = (file: string): void => {
   try {
     createDataFile(file)
   } catch {
-    // SQLite reports the failure next, and troubleOpening finds the reason.
+    // SQLite reports the failure next, and openError finds the reason.
   }
 }
 
@@ -29,13 +29,13 @@ export const takeLock = ({ file, name }: Pick<OpenOptions, "file" | "name">): Da
     return lock
   } catch (error) {
     lock?.close()
-    const trouble = troubleOpening(name, `${file}.lock`, error)
-    throw trouble.kind === "locked"
-      ? new StoreTrouble(
+    const failure = openError(name, `${file}.lock`, error)
+    throw failure.kind === "locked"
+      ? new StoreError(
         "locked",
         `store ${name}: another emqttd uses this store; stop it, or start this one with another --data or node.data_dir`
       )
-      : trouble
+      : failure
   }
 }
 
@@ -47,7 +47,7 @@ export const isInUse = (file: string): boolean => {
     lock.prepare("PRAGMA schema_version").get()
     return false
   } catch (error) {
-    if (troubleOf(file, error).kind === "locked") return true
+    if (storeError(file, error).kind === "locked") return true
     throw error
   } finally {
     lock.close()

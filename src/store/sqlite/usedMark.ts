@@ -1,7 +1,7 @@
 // SQLite takes a file of 0 bytes for a new database. A mark beside the store tells a file that was cut from a new one.
 import * as fs from "node:fs"
 import { createDataFile } from "../../platform/dataFiles.ts"
-import { StoreTrouble } from "./failures.ts"
+import { StoreError } from "./failures.ts"
 import type { OpenOptions } from "./protocol.ts"
 
 const markOf = (file: string): string => `${file}.used`
@@ -14,5 +14,5 @@ export const requireNotEmptied = ({ file, name }: Pick<OpenOptions, "file" | "na
   if (!fs.existsSync(file)) return fs.rmSync(markOf(file))
   if (fs.statSync(file).size > 0) return
   const advice = `restore a backup with "emqttd store restore FILE", or delete the file to start with an empty store`
-  throw new StoreTrouble("damaged", `store ${name}: the file is damaged, it has 0 bytes; ${advice}`)
+  throw new StoreError("damaged", `store ${name}: the file is damaged, it has 0 bytes; ${advice}`)
 }

@@ -3,7 +3,7 @@
 // Invariant: it answers every request once, in the order of arrival.
 import { parentPort } from "node:worker_threads"
 import type { Space } from "../Space.ts"
-import { StoreTrouble, troubleOf } from "./failures.ts"
+import { StoreError, storeError } from "./failures.ts"
 import type { Answer, Ask, FromWriter, OpenOptions, ToWriter } from "./protocol.ts"
 import { StoreFile } from "./StoreFile.ts"
 
@@ -42,7 +42,7 @@ const answerTo = (ask: Ask): Answer => {
   }
   // If a new thread could not open the store after a crash, this tries again.
   if (store === undefined && opened !== undefined && ask._tag !== "Close") store = open(opened)
-  if (store === undefined) throw new StoreTrouble("failing", "the store is not open")
+  if (store === undefined) throw new StoreError("failing", "the store is not open")
   switch (ask._tag) {
     case "Commit":
       return store.commit(new Uint8Array(ask.batch, 0, ask.length))
@@ -84,7 +84,7 @@ parentPort?.on("message", ({ ask, id }: ToWriter) => {
     if (!(answer instanceof Uint8Array)) say({ _tag: "Done", id, answer })
     else say({ _tag: "Page", id, page: answer.buffer, length: answer.length }, [answer.buffer])
   } catch (error) {
-    const { kind, message } = troubleOf(opened?.name ?? "", error)
+    const { kind, message } = storeError(opened?.name ?? "", error)
     return say({ _tag: "Failed", id, kind, message })
   }
   if (ask._tag !== "Commit") return

@@ -214,7 +214,7 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
   "restart: with wait_after_crash, a crash during a CONNECT keeps the session": async (stage) => {
     const { a, b, machines } = stage
     for (const { broker } of machines) broker.services.settings.cluster.waitAfterCrash = true
-    for (const { broker } of machines) broker.clusteredNode.later.reconciler.absences.trouble()
+    for (const { broker } of machines) broker.clusteredNode.later.reconciler.absences.unsettle()
     const client = await sleeper(stage, a)
     a.disk.slowness = 60_000
     assert.equal(await answerTo(stage, client, a, 20), "no answer")

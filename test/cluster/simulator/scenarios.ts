@@ -17,7 +17,7 @@ const blindDirectory = ({ machines }: Stage): void => {
   for (const { broker: { clusteredNode: { later } } } of machines) {
     later.takeover.ownership.directory.table.holder = () => undefined
     later.takeover.ownership.directory.table.announce = () => {}
-    later.reconciler.absences.trouble()
+    later.reconciler.absences.unsettle()
   }
 }
 
@@ -29,7 +29,7 @@ const serveLate = async (stage: Stage, cleanStart: boolean): Promise<void> => {
   const { takeover } = a.broker.clusteredNode.later
   const parts = []
   takeover.onPart = (...part) => parts.push(part)
-  for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.trouble()
+  for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.unsettle()
   await stage.visit(client, a, 300)
   client.leave("close")
   client.terms = { cleanStart, isDurable: true }
@@ -48,7 +48,7 @@ const endLater = async (stage: Stage, how: "close" | "vanish"): Promise<void> =>
   // The session never arrives on a, so that CONNECT is served only after a time-out.
   const { takeover } = a.broker.clusteredNode.later
   takeover.onPart = () => {}
-  for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.trouble()
+  for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.unsettle()
   await stage.visit(client, a, 300)
   client.leave(how)
   client.terms = { cleanStart: true, isDurable: false }
@@ -75,7 +75,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const { machines, world } = stage
     if (world.chance(0.5)) await stage.restart(stage.c)
     for (const machine of machines) {
-      machine.broker.clusteredNode.later.reconciler.absences.trouble()
+      machine.broker.clusteredNode.later.reconciler.absences.unsettle()
       machine.disk.slowness = world.pick([0, 20, 200])
       stage.starve(machine, world.pick([20, 200, 600]))
     }
@@ -380,7 +380,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "a late CONNECT leaves no session if its claim meets the end of a later one": async (stage) => {
     const { b, c, world } = stage
     const client = stage.client()
-    for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.trouble()
+    for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.unsettle()
     const { claims } = c.broker.clusteredNode.later.takeover.ownership.directory
     const open = claims.open.bind(claims)
     claims.open = (...claim) => world.after(2_000, () => open(...claim), c.process)

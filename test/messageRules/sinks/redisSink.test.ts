@@ -16,7 +16,7 @@ describe.skipIf(missingRedis !== undefined)("the sink for Redis", () => {
   it("refuses only the result whose key is denied", async () => {
     const keys = ["open:a", "shut:a", "open:a"].map((key, n) => ({ key, n }))
     const failure = await writeOnce(sink(), "RPUSH ${key} ${n}", ...keys)
-    assert.deepStrictEqual([failure?.trouble, ...reasonsOf(failure).map(([index]) => index)], ["data", 1])
+    assert.deepStrictEqual([failure?.kind, ...reasonsOf(failure).map(([index]) => index)], ["data", 1])
     assert.strictEqual(server.command("LRANGE", "open:a", "0", "-1"), "0\n2")
   })
 

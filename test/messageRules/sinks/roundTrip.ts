@@ -130,7 +130,7 @@ export const roundTrip = async (
       values.map((value, k) => typeof value === "string" ? [`json/${k}`, `{"v":${value}}`] : [`raw/${k}`, value])
     )
     const isSettled = () => statuses().every(({ deadLetters, written }) => deadLetters + written === values.length)
-    // A long run of refusals shows as trouble in sinks over HTTP, but it does not block them.
+    // A long run of refusals shows as a failure in sinks over HTTP, but it does not block them.
     const isBlocked = () => sink.type !== "influx" && statuses().some(({ retried }) => retried > 0)
     await eventually("each result is written or dead-lettered", async () => {
       await delay(200) // The status of so many rules is costly.

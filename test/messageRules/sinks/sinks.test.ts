@@ -27,19 +27,19 @@ describe.skipIf(missingPostgres !== undefined)("PostgreSQL", () => {
       assert.strictEqual(server.query("SELECT count(*) FROM public.t").trim(), String(nasty.length))
       assert.strictEqual(server.query("SELECT name FROM public.t WHERE n = 1").trim(), nasty[1])
       const failure = await write(results({ name: "x", n: "no number" }))
-      assert.strictEqual(failure?.trouble, "data")
+      assert.strictEqual(failure?.kind, "data")
     })
     await withSink(
       { type: "postgres", url: server.url("public") },
       "INSERT INTO missing (a) VALUES (${a})",
-      async (write) => assert.strictEqual((await write(results({ a: 1 })))?.trouble, "setting")
+      async (write) => assert.strictEqual((await write(results({ a: 1 })))?.kind, "setting")
     )
     await withSink(
       { type: "postgres", url: server.url("public") },
       "UPDATE public.t SET n = ${n} WHERE name = ${name}",
       async (write) => {
         const failure = await write(results({ name: "", n: 7 }, { name: "", n: "x" }, { name: nasty[0] ?? "", n: 8 }))
-        assert.deepStrictEqual([failure?.trouble, ...failure?.refused?.keys() ?? []], ["data", 1])
+        assert.deepStrictEqual([failure?.kind, ...failure?.refused?.keys() ?? []], ["data", 1])
         assert.strictEqual(server.query("SELECT sum(n) FROM public.t WHERE n > 6").trim(), "15")
       }
     )
@@ -47,9 +47,9 @@ describe.skipIf(missingPostgres !== undefined)("PostgreSQL", () => {
       "INSERT INTO public.t (name, id, n) VALUES ('a', ${payload.key}, '1') ON CONFLICT (id) DO UPDATE SET n = 2"
     await withSink({ type: "postgres", url: server.url("public") }, upsert, async (write) => {
       const keyed = (...keys: ReadonlyArray<string>) => results(...keys.map((key) => ({ payload: `{"key":"${key}"}` })))
-      // With "data" the writer halves the batch. Any other trouble would stop the rule for ever.
-      assert.strictEqual((await write(keyed("k", "k")))?.trouble, "data")
-      assert.strictEqual((await write(keyed(randomBytes(9_000).toString("hex"))))?.trouble, "data")
+      // With "data" the writer halves the batch. Any other failure would stop the rule for ever.
+      assert.strictEqual((await write(keyed("k", "k")))?.kind, "data")
+      assert.strictEqual((await write(keyed(randomBytes(9_000).toString("hex"))))?.kind, "data")
       assert.isUndefined(await write(keyed("k", "l")))
       assert.strictEqual(server.query("SELECT string_agg(id, '' ORDER BY id) FROM public.t WHERE name = 'a'"), "kl")
     })
@@ -74,7 +74,7 @@ describe.skipIf(missingRedis !== undefined)("Redis", () => {
         assert.isUndefined(await write(results({ n: 1 })))
         assert.strictEqual(server.command("GET", "id-0").trim(), `{"n":1}`)
         server.command("CONFIG", "SET", "maxmemory", "1")
-        assert.strictEqual((await write(results({ n: 2 })))?.trouble, "passing")
+        assert.strictEqual((await write(results({ n: 2 })))?.kind, "passing")
       })
     } finally {
       await server.stop()
@@ -146,17 +146,17 @@ describe("a web service", () => {
       await withSink({ type: "http", url }, "", async (write) => {
         for (const status of [429, 500, 502, 503, 408]) {
           const failure = await write(results({ status }))
-          assert.strictEqual(failure?.trouble, "passing", String(status))
+          assert.strictEqual(failure?.kind, "passing", String(status))
           if (status === 429) assert.strictEqual(failure?.retryAfterMillis, 7_000)
         }
-        assert.strictEqual((await write(results({ status: 401 })))?.trouble, "setting")
+        assert.strictEqual((await write(results({ status: 401 })))?.kind, "setting")
         const refused = await write(results({ status: 200 }, { status: 422 }, { status: 400 }))
         assert.deepStrictEqual(reasonsOf(refused), [
           [1, "sinks.s: the answer has status 422: because"],
           [2, "sinks.s: the answer has status 400: because"]
         ])
         const busy = await write(results({ status: 200 }, { status: 422 }, { status: 429 }, { status: 200 }))
-        assert.deepStrictEqual([busy?.trouble, busy?.done, ...busy?.refused?.keys() ?? []], ["passing", 2, 1])
+        assert.deepStrictEqual([busy?.kind, busy?.done, ...busy?.refused?.keys() ?? []], ["passing", 2, 1])
       })
     }))
 
@@ -172,7 +172,7 @@ describe("a web service", () => {
         await withSink(
           settings,
           "",
-          async (write) => assert.strictEqual((await write(results({ a: 1 })))?.trouble, "passing")
+          async (write) => assert.strictEqual((await write(results({ a: 1 })))?.kind, "passing")
         )
         assert.strictEqual(server.asked.length, 0)
         await withSink({ ...settings, ...own }, "", async (write) => assert.isUndefined(await write(results({ a: 2 }))))
@@ -193,7 +193,7 @@ describe("a web service", () => {
       (url, seen) =>
         withSink({ type: "http", url: `${url}/items/\${name}/state` }, "", async (write) => {
           const failure = await write(results({ name: ".." }, { name: "a" }))
-          assert.deepStrictEqual([failure?.trouble, failure?.refused?.size], ["data", 2])
+          assert.deepStrictEqual([failure?.kind, failure?.refused?.size], ["data", 2])
           assert.deepStrictEqual(seen.map((one) => one.url), ["/items/a/state"])
         })
     ))
@@ -245,7 +245,7 @@ describe("a web service", () => {
           at: 1_700_000_000_123
         }))
         assert.deepStrictEqual([...(await write(results(...rows)))?.refused?.keys() ?? []], [3, 4])
-        assert.strictEqual((await write(results({ name: "x" })))?.trouble, undefined)
+        assert.strictEqual((await write(results({ name: "x" })))?.kind, undefined)
       })
       assert.strictEqual(seen[0]?.headers.authorization, "Token secret")
       assert.deepStrictEqual(seen[0]?.body.split("\n"), [

@@ -21,7 +21,7 @@ export const reasonsOf = (failure: SinkFailed | undefined) =>
 
 /** Says what the writer would do with the first result that has failed. */
 export const verdictOf = (failure: SinkFailed | undefined): string => {
-  if (failure?.trouble !== "data") return failure?.trouble ?? "written"
+  if (failure?.kind !== "data") return failure?.kind ?? "written"
   const [first = failure] = failure.refused?.values() ?? []
   return typeof first !== "string" && first.isDoubtful === true ? "doubtful" : "data"
 }

@@ -157,7 +157,7 @@ export class DatabaseOwnership implements Ownership {
       claim.answer({ _tag: "Granted", token, state: null, isFinal: true })
     }
     endOrdered.add(claim)
-    this.options.reconciler.absences.trouble()
+    this.options.reconciler.absences.unsettle()
     for (const name of others) {
       bus.send(name, FrameKind.OwnerOrder, writeOwnerOrder({ clientId, token, wanted: Wanted.End, mark: null }))
       takeover.arrivals.granted(clientId, token, name, (outcome) => outcome === "none" && confirm(name))

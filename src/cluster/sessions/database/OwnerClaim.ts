@@ -174,7 +174,7 @@ export class OwnerClaim {
       this.nextStepAt = now() + endMillis
       this.order(Wanted.End, (outcome) => {
         // The client may still have a connection on the other node, so the nodes have to keep connection records.
-        if (outcome === "failed") reconciler.absences.trouble()
+        if (outcome === "failed") reconciler.absences.unsettle()
         if (this.phase === "ending") this.grant()
       })
     })
@@ -285,10 +285,10 @@ export class OwnerClaim {
     const { clientId, connect, parts: { reconciler, takeover }, phase } = this
     // The client may give up, and end its session on another node. That leaves no row, so it has to leave a connection
     // record.
-    if (this.isStalled) reconciler.absences.trouble()
+    if (this.isStalled) reconciler.absences.unsettle()
     if (phase === "ending") {
       if (now < this.nextStepAt) return
-      reconciler.absences.trouble()
+      reconciler.absences.unsettle()
       return this.grant()
     }
     if (phase === "storing" && !takeover.arrivals.has(clientId)) return this.finish(this.unavailable)

@@ -61,7 +61,7 @@ export class GossipOwnership implements Ownership {
     const directory = this.directory = new Directory({
       ...options,
       onYield: this.onYield.bind(this),
-      onFound: this.trouble.bind(this),
+      onFound: this.unsettle.bind(this),
       hasSession: this.hasResumableSession.bind(this),
       isInTransit: takeover.isInTransit.bind(takeover),
       authorizeUser: takeover.authorizeUser.bind(takeover)
@@ -151,7 +151,7 @@ export class GossipOwnership implements Ownership {
     const { directory } = this
     const { unanswered } = directory.claims
     directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, (granted) => {
-      if (granted.token > 0 && directory.claims.unanswered > unanswered) this.trouble()
+      if (granted.token > 0 && directory.claims.unanswered > unanswered) this.unsettle()
       this.answered({ ...claim, searches: 0 }, granted)
     })
   }
@@ -274,12 +274,12 @@ export class GossipOwnership implements Ownership {
   // --- questions of the parts --------------------------------------------------------------------------------------
 
   private onYield(order: Yield): void {
-    if (order.wanted === Wanted.Merge) this.trouble()
+    if (order.wanted === Wanted.Merge) this.unsettle()
     if (order.to !== this.options.bus.self.name) this.takeover.departures.order(order)
   }
 
-  private trouble(): void {
-    this.options.reconciler?.absences.trouble()
+  private unsettle(): void {
+    this.options.reconciler?.absences.unsettle()
   }
 
   private hasResumableSession(clientId: string): boolean {

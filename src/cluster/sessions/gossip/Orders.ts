@@ -88,7 +88,7 @@ export class Orders {
     const { directory, reconciler, takeover } = this.options
     if (this.connected(clientId) === undefined || takeover.isOffering) return false
     // The directory names the wrong node until it has the new token.
-    reconciler?.absences.trouble()
+    reconciler?.absences.unsettle()
     return directory.raise(clientId) > 0
   }
 

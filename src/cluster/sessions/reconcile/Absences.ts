@@ -1,10 +1,10 @@
 // Knows whether the cluster is unsettled: a node misses a member, or did so a short time ago. A client can have
 // sessions on two nodes only in this state. So nodes record connections and received messages only then.
-// Invariant: each peer knows whether this node has trouble, even if the peer itself sees all members.
+// Invariant: each peer knows whether this node is unsettled, even if the peer itself sees all members.
 import { type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 
-/** The cluster stays unsettled for this long after the last sign of trouble, in ms. */
+/** The cluster stays unsettled for this long after the last sign of a failure, in ms. */
 const settleMillis = 30_000
 /** A member that has just joined gets its links within this time, in ms. */
 const joinMillis = 2_000
@@ -15,16 +15,16 @@ export interface AbsencesOptions extends ClusterContext {
 }
 
 export class Absences implements BusPart, MembersListener {
-  readonly kinds = [FrameKind.Trouble]
+  readonly kinds = [FrameKind.Unsettled]
   private readonly options: AbsencesOptions
   /** Undefined: it has to be worked out again. */
   private known: ReadonlySet<string> | undefined
   private hasHadLink = false
   private completeAt: number
-  private troubledUntil = 0
+  private unsettledUntil = 0
   /** The state that was last sent to the peers. */
-  private hasTrouble = false
-  private readonly troubledPeers = new Set<string>()
+  private isUnsettledHere = false
+  private readonly unsettledPeers = new Set<string>()
 
   constructor(options: AbsencesOptions) {
     this.options = options
@@ -43,50 +43,50 @@ export class Absences implements BusPart, MembersListener {
   }
 
   get isUnsettled(): boolean {
-    return this.hasTrouble || this.troubledPeers.size > 0 || this.missesMembers
+    return this.isUnsettledHere || this.unsettledPeers.size > 0 || this.missesMembers
   }
 
   /** Something has happened that can leave a second session behind. */
-  trouble(): void {
-    this.troubledUntil = this.options.now() + settleMillis
+  unsettle(): void {
+    this.unsettledUntil = this.options.now() + settleMillis
     this.tell(true)
   }
 
   linkUp({ name }: Peer): void {
     this.known = undefined
     this.hasHadLink = true
-    if (this.hasTrouble) this.options.bus.send(name, FrameKind.Trouble, Uint8Array.of(1))
+    if (this.isUnsettledHere) this.options.bus.send(name, FrameKind.Unsettled, Uint8Array.of(1))
   }
 
   linkDown({ name }: Peer): void {
     this.known = undefined
-    this.troubledPeers.delete(name)
-    this.trouble()
+    this.unsettledPeers.delete(name)
+    this.unsettle()
   }
 
   memberChanged(_: string, status: string): void {
     this.known = undefined
     // The other end of a cut link may notice the cut first, and give a client of this node a second session.
-    if (status === "suspect") this.trouble()
+    if (status === "suspect") this.unsettle()
   }
 
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
-    if (body.readUInt8(0) === 0) this.troubledPeers.delete(name)
-    else this.troubledPeers.add(name)
+    if (body.readUInt8(0) === 0) this.unsettledPeers.delete(name)
+    else this.unsettledPeers.add(name)
   }
 
   tick(now: number): void {
     // No call reports that a member from before this node's start was forgotten. So the set is computed again.
     if (this.known?.size !== 0) this.known = undefined
     if (!this.missesMembers) this.completeAt = now
-    if (now - this.completeAt > joinMillis) this.trouble()
-    else if (now >= this.troubledUntil) this.tell(false)
+    if (now - this.completeAt > joinMillis) this.unsettle()
+    else if (now >= this.unsettledUntil) this.tell(false)
   }
 
-  private tell(hasTrouble: boolean): void {
-    if (hasTrouble === this.hasTrouble) return
-    this.hasTrouble = hasTrouble
+  private tell(isUnsettled: boolean): void {
+    if (isUnsettled === this.isUnsettledHere) return
+    this.isUnsettledHere = isUnsettled
     const { bus } = this.options
-    for (const name of bus.peers.keys()) bus.send(name, FrameKind.Trouble, Uint8Array.of(hasTrouble ? 1 : 0))
+    for (const name of bus.peers.keys()) bus.send(name, FrameKind.Unsettled, Uint8Array.of(isUnsettled ? 1 : 0))
   }
 }

@@ -81,7 +81,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
       states.delete(number)
     }
     for (const [number, state] of states) new DedupWindow(state, number, journal, this.windows).end()
-    if (sessions.size > 0) this.absences.trouble()
+    if (sessions.size > 0) this.absences.unsettle()
   }
 
   get node(): string {
@@ -191,7 +191,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
     const { services } = this.options
     const record = this.records.get(clientId)
     if (record.token > token || record.willsBefore > token) return
-    this.absences.trouble()
+    this.absences.unsettle()
     const will = LastWill.restore({ packet, by, delaySeconds: 0, dueAt: 0 }, { clientId, token }, services, node)
     will?.publish(services, clientId)
   }

@@ -74,7 +74,7 @@ export const openSqlSink = <Connection extends KeptConnection, Parameter>(
         Result.map(parseStatement(template), (statement) => {
           if (statement.placeholders.some(({ isQuoted }) => isQuoted)) {
             const message = `${name}: a placeholder must not stand in quotes, because its value is a parameter`
-            const failure = Effect.fail(new SinkFailed({ trouble: "setting", message }))
+            const failure = Effect.fail(new SinkFailed({ kind: "setting", message }))
             return { write: () => failure, check: failure }
           }
           const atOnce = resultsAtOnce(statement)

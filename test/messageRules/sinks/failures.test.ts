@@ -24,7 +24,7 @@ describe("a rule with a web service", () => {
           const client = await at.connect(5)
           for (const v of "abcde") await client.publish("t", v, { qos: 1 })
           await eventually("the last result was tried", () => seen.some(({ body }) => body === "e"))
-          await eventually("the rule is in trouble", () => statuses()[0]?.state === "troubled")
+          await eventually("the rule is failing", () => statuses()[0]?.state === "troubled")
           isRepairing = true
           await client.publish("t", "f", { qos: 1 })
           await eventually("all are written", () => statuses()[0]?.written === 6)
@@ -47,7 +47,7 @@ describe("a rule with a web service", () => {
           for (let n = 0; n < 5; n++) await stranger.publish("t", `unknown${n}`, { qos: 1 })
           // A result whose first refusal comes after the other one was taken waits for the next such proof.
           await eventually("each was tried", () => asked.size === 5)
-          await eventually("the rule is in trouble", () => statuses()[0]?.state === "troubled")
+          await eventually("the rule is failing", () => statuses()[0]?.state === "troubled")
           await (await at.connect(5)).publish("t", "known", { qos: 1 })
           await eventually("they are dead-lettered", () => statuses()[0]?.deadLetters === 5)
           assert.deepInclude(statuses()[0], { state: "running", written: 1 })
@@ -55,7 +55,7 @@ describe("a rule with a web service", () => {
     )
   })
 
-  it("shows trouble after a long run of refusals, without their words", () =>
+  it("shows a failure after a long run of refusals, without their words", () =>
     withService(
       ({ body }, response) =>
         response.writeHead(body === "good" ? 204 : 400).end(body === "good" ? "" : `bad: ${body}`),

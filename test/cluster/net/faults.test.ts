@@ -2,8 +2,8 @@
 import { afterEach, describe, it } from "@effect/vitest"
 import { onlyIf } from "../../support/applicable.ts"
 import { agreed, healed, isWhole, rounds, seed, told } from "../chaosChecks.ts"
-import { isNetworkDenied, networkMissing, type WireQuality } from "./Network.ts"
 import { NetRun } from "./NetRun.ts"
+import { isNetworkDenied, networkMissing, type WireQuality } from "./Network.ts"
 
 if (networkMissing !== undefined) console.log(`skipped: ${networkMissing}`)
 
@@ -13,7 +13,7 @@ afterEach(async (context) => {
   run?.close()
 })
 
-interface Trouble {
+interface Fault {
   readonly what: string
   readonly nodes: number
   readonly begin: (run: NetRun) => Promise<void>
@@ -21,7 +21,7 @@ interface Trouble {
   readonly hasNoSides?: true
 }
 
-const wires = (what: string, quality: WireQuality): Trouble => ({
+const wires = (what: string, quality: WireQuality): Fault => ({
   what,
   nodes: 3,
   begin: (run) => run.wire(quality),
@@ -33,7 +33,7 @@ const splitAlone = async (run: NetRun) => {
   await run.split([alone], run.others(alone))
 }
 
-const troubles: ReadonlyArray<Trouble> = [
+const faults: ReadonlyArray<Fault> = [
   { what: "two nodes apart", nodes: 2, begin: splitAlone },
   { what: "one node of three apart from the two others", nodes: 3, begin: splitAlone },
   {
@@ -103,7 +103,7 @@ const troubles: ReadonlyArray<Trouble> = [
 ]
 
 /** Runs under load. Clients may change sides meanwhile. */
-const tried = async ({ begin, hasNoSides, nodes, what }: Trouble, times: number, hops: number): Promise<void> => {
+const tried = async ({ begin, hasNoSides, nodes, what }: Fault, times: number, hops: number): Promise<void> => {
   run = new NetRun(seed)
   await run.begin(nodes)
   for (let time = 0; time < times; time++) {
@@ -126,18 +126,18 @@ const needsNetwork = { skip: networkMissing !== undefined, ...onlyIf(!isNetworkD
 /** In `make test-long`, once, while clients stay where they are. */
 const selected = ["one node of three apart from the two others"]
 
-describe(`trouble under load, seed ${seed}`, { ...needsNetwork, timeout: 240_000 }, () => {
-  it.each(troubles.filter(({ what }) => selected.includes(what)))(
+describe(`faults under load, seed ${seed}`, { ...needsNetwork, timeout: 240_000 }, () => {
+  it.each(faults.filter(({ what }) => selected.includes(what)))(
     "$what, and healed",
-    (trouble) => tried(trouble, 1, 0)
+    (fault) => tried(fault, 1, 0)
   )
 })
 
 if (isWhole) {
-  describe(`trouble ${rounds} times while clients are on the move, seed ${seed}`, {
+  describe(`each fault ${rounds} times while clients are on the move, seed ${seed}`, {
     ...needsNetwork,
     timeout: 60_000 + rounds * 30_000
   }, () => {
-    it.each(troubles.map((one) => [one.what, one] as const))("%s", (_, trouble) => tried(trouble, rounds, 4))
+    it.each(faults.map((one) => [one.what, one] as const))("%s", (_, fault) => tried(fault, rounds, 4))
   })
 }
